@@ -13,6 +13,8 @@ import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-sta
 import type { HostedStreams } from './streams/hosted-streams.js';
 import { isInheriting } from './split/host-splits.js';
 
+const POLL_MS = { inheriting: 2, held: 20 };
+
 /** The views of a host by name, with their lag and health. */
 export class HostedViews extends Map<string, HostedView> {
   /** Decides which version of a projection is served. ViewHost sets it. */
@@ -55,15 +57,18 @@ export class HostedViews extends Map<string, HostedView> {
     if (start === undefined) {
       throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
     }
+    if (start.heldBy !== null) throw start.heldBy;
     const problem = start.health?.problem;
     if (start.lacksSource) throw lastingRefusal(problem!);
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
   }
 
-  /** See `isInheriting` of split/host-splits.ts. */
-  isInheriting(name: string, partition: number): boolean {
+  /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */
+  beginningPollMs(name: string, partition: number): number | null {
     const view = this.get(name) ?? this.projected.serving(name);
-    return view !== null && isInheriting(view, partition);
+    if (view === null) return null;
+    if (view.starts.get(partition)?.heldBy) return POLL_MS.held;
+    return isInheriting(view, partition) ? POLL_MS.inheriting : null;
   }
 
   /** Until all partitions of a shared topic have been loaded once, it is not known where its keys are, and none of them answers. */
@@ -97,8 +102,8 @@ export class HostedViews extends Map<string, HostedView> {
     let lag = 0;
     for (const view of this.values()) {
       if (this.projected.isBuilding(view)) continue;
-      for (const { served: hosted, isMovingHere } of view.starts.values()) {
-        if (isMovingHere) continue;
+      for (const { served: hosted, isMovingHere, heldBy } of view.starts.values()) {
+        if (isMovingHere || heldBy !== null) continue;
         if (hosted === null) return null;
         const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
         if (hosted.haltedError === null && !isPaused)

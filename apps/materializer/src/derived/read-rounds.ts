@@ -53,9 +53,11 @@ export class ReadRounds implements StallCause {
 
   errorFor(number: Offset): TidelineError | null {
     const barriers = this.rounds.find((round) => round.number >= number)?.barriers ?? [];
-    const errors = barriers.map((barrier, i) =>
-      this.watches[i].errorFor({ reached: this.feeds[i].input.offset, awaited: viewOffsetOf(barrier) }),
-    );
+    const errors = barriers.map((barrier, i) => {
+      const { problem, input } = this.feeds[i];
+      if (problem?.code === 'transaction-open') return problem;
+      return this.watches[i].errorFor({ reached: input.offset, awaited: viewOffsetOf(barrier) });
+    });
     return errors.find((error) => error !== null) ?? null;
   }
 

@@ -1,4 +1,4 @@
-import { asOffset, type Clock, type Offset } from '#kernel';
+import { asOffset, type Clock, type Offset, type TidelineError } from '#kernel';
 import type { PartitionProgress } from '#views';
 import type { HostedPartition } from './hosted-partition.js';
 import type { Start, StartRequest } from './start-sources.js';
@@ -14,6 +14,8 @@ export class Build implements StartRequest {
   /** Null until the view begins to apply the log. */
   partition: HostedPartition | null = null;
   isEndKnown = false;
+  /** Names the open transaction that keeps the view from beginning; null if none does. */
+  heldBy: TidelineError | null = null;
   /** Counts the pieces of work before the view applies its log. */
   steps = 0;
   private phase: PartitionProgress['phase'] = 'snapshot';
@@ -37,6 +39,10 @@ export class Build implements StartRequest {
   logEnds(offset: Offset): void {
     this.target = offset;
     this.isEndKnown = true;
+  }
+
+  waitsBehind(open: TidelineError | null): void {
+    this.heldBy = open;
   }
 
   feeding(name: string, partition: HostedPartition): void {

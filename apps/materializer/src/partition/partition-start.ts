@@ -166,6 +166,11 @@ export class PartitionStart {
     return this.build !== null;
   }
 
+  /** Names the open transaction because of which no view is served; null if there is none. */
+  get heldBy(): TidelineError | null {
+    return this.served === null ? (this.build?.heldBy ?? null) : null;
+  }
+
   /** The start of the view that is being built, once it has been found. */
   get buildStart(): Start | null {
     return this.build?.start ?? null;

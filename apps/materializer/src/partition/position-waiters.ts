@@ -103,7 +103,9 @@ export class PositionWaiters {
     const now = this.clock.monotonicMs();
     const timeout = new TidelineError('timeout', 'the view did not reach the offset in time', { outcome: 'unknown' });
     this.completeWhere(
-      (waiter) => waiter.deadlineMs <= now,
+      // A known cause is given a sweep early, so that it reaches a client before the client's own time is up.
+      ({ deadlineMs, offset }) =>
+        deadlineMs <= now || (deadlineMs <= now + SWEEP_MS && Boolean(this.cause?.errorFor(offset))),
       (offset) => this.cause?.errorFor(offset) ?? timeout,
     );
     if (this.waiters.length > 0 && this.cancelSweep === null) this.sweepLater();

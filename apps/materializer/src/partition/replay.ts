@@ -19,14 +19,15 @@ export interface ReplayParts {
 /** The hosts of the served view archive its entries. */
 export const replayOptionsOf = ({ settings }: HostedView): MapViewOptions => ({ ...settings, archive: false });
 
-/** Returns a request that reports no progress, and is cancelled with the given one. */
-export const silently = (request: Pick<StartRequest, 'cancelled'>): StartRequest => ({
+/** Returns a request that reports no progress but a wait behind a transaction, and is cancelled with the given one. */
+export const silently = (request: Pick<StartRequest, 'cancelled'> & Partial<StartRequest>): StartRequest => ({
   get cancelled() {
     return request.cancelled;
   },
   reading: () => undefined,
   read: () => undefined,
   logEnds: () => undefined,
+  waitsBehind: (open) => request.waitsBehind?.(open),
 });
 
 /** Applies a partition's history once more, in a view that serves nothing, to get its state at a fence or at a start record. */

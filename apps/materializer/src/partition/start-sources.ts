@@ -62,6 +62,8 @@ export interface StartRequest {
   read(part: number): void;
   /** Reports the end of the log. */
   logEnds(offset: Offset): void;
+  /** Reports the open transaction that keeps the view from beginning, and null when it no longer does. */
+  waitsBehind(open: TidelineError | null): void;
 }
 
 /** A snapshot here or on another host. */
@@ -129,6 +131,7 @@ export class StartSources implements PartitionHistory {
   private async beginning(wanted: Wanted, request: StartRequest): Promise<Start> {
     const { inheritance } = this;
     if (inheritance !== null) {
+      await inheritance.untilFenceIsStable(request);
       const share = await inheritance.awaited(request);
       if (share === null && inheritance.isExpected && !request.cancelled) return this.best(wanted, request);
       return this.ofShare(share ?? (await inheritance.computed(request, wanted)));

@@ -31,6 +31,7 @@ import type { Start, StartRequest, Wanted } from '../partition/start-sources.js'
 import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
 import { StartRecords, type LocatedStart } from './start-records.js';
+import { untilStable } from '../partition/transaction-watch.js';
 
 /** The answer to a request for a view below an offset, if the version begins after that offset. */
 export const BEGINS_LATER = lastingRefusal('the version begins later in the log');
@@ -146,12 +147,20 @@ export class VersionBeginning {
     if (record === null) return null;
     if (record.firstOffset === 1 && record.stage !== 'here')
       return this.noted(await this.inherited(history, wanted, request), record);
+    if (record.stage === 'here') await this.untilAppendedIsStable(request);
     const located = await this.records.locate(record);
     if ((located ?? record).firstOffset > below) throw BEGINS_LATER;
     if (located === null || located.firstOffset - 1 <= after) return null;
     const view = record.migrates ? await this.options.migration?.at(located, request) : this.emptyAt(located);
     const name = record.migrates ? 'the states of the version before' : `the log from offset ${located.firstOffset}`;
     return view ? { view, name, archiveIncomplete: false, isNew: true } : null;
+  }
+
+  /** A record that tells a version where to begin may lie behind an open transaction, and no host can read it then. */
+  protected async untilAppendedIsStable(request: StartRequest): Promise<void> {
+    const { host } = this.options;
+    const { offset, held } = await host.log.barrier(this.target, { isUntimed: true });
+    if (held !== undefined) await untilStable(host, { ...this.target, offset }, request);
   }
 
   /** Lets a view of the whole history pass the records that this one has replaced. */

@@ -54,7 +54,6 @@ const NO_RECENT_CHANGES = { read: () => () => undefined, since: () => null };
 
 /** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
-const INHERITANCE_POLL_MS = 2;
 
 /** The keys that a read names, in one of the forms that requests have. */
 interface Keyed {
@@ -149,11 +148,9 @@ export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
       const attempt = (): void => {
         if (request.at?.placement !== undefined)
           assertPlacement(request.view, request.at, placementOf(views.named(request.view).topicId, false));
-        if (
-          views.isInheriting(request.view, request.partition) &&
-          clock.monotonicMs() < (untilMs ??= clock.monotonicMs() + request.timeoutMs)
-        )
-          return void scheduler.after(INHERITANCE_POLL_MS, attemptOrReject);
+        const pollMs = views.beginningPollMs(request.view, request.partition);
+        if (pollMs !== null && clock.monotonicMs() < (untilMs ??= clock.monotonicMs() + request.timeoutMs))
+          return void scheduler.after(pollMs, attemptOrReject);
         const hosted = views.partition(request.view, request.partition);
         const { haltedError } = hosted;
         if (isMisrouted(hosted, request)) return reject(repartitioned(hosted.view.partitions));

@@ -1,4 +1,4 @@
-import { TidelineError, pause, type Birth } from '#kernel';
+import { TidelineError, pause, asOffset, type Birth } from '#kernel';
 import type { MapView, ViewState } from '#views';
 import type { HostedViews } from '../hosted-views.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
@@ -6,6 +6,7 @@ import type { HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { Replay, silently, type ReplayParts } from '../partition/replay.js';
 import type { StartRequest, Wanted } from '../partition/start-sources.js';
+import { untilStable } from '../partition/transaction-watch.js';
 
 const SHARE_POLL_MS = 5;
 /** The longest wait for a parent that is far from its fence, before snapshots are looked for again. */
@@ -47,6 +48,13 @@ export class Inheritance {
 
   get isExpected(): boolean {
     return this.parent !== null;
+  }
+
+  /** No view passes the fence before the transactions that were open at it have ended. */
+  untilFenceIsStable(request: StartRequest): Promise<void> {
+    const { view, birth } = this;
+    const fence = { topic: view.topic, id: view.topicId, partition: birth.parent, offset: asOffset(birth.fence) };
+    return untilStable(this.options.host, fence, request);
   }
 
   /** Waits a while for the parent's share. Returns null if it does not come. */

@@ -23,6 +23,7 @@ import { assertStreamsLevel } from './version-turn.js';
 const POLL_MS = 50;
 /** After this many polls the wait for the version before is reported. */
 const POLLS_MAX = 100;
+const POLLS_PER_BARRIER = 20;
 /** The longest time for which a new version lets the host's other views be built first. */
 const OTHERS_FIRST_MS_MAX = 30_000;
 
@@ -90,6 +91,7 @@ export class StreamBeginning extends VersionBeginning {
       } else if (!(await this.isRunning(last.from)))
         await turns.append(last, { ...last, stage: 'given', firstOffset: await this.endOf(last.from, request) });
       else if (polls >= POLLS_MAX) throw this.waitsFor(last.from);
+      else if (polls % POLLS_PER_BARRIER === 1) await this.untilAppendedIsStable(request);
       // A refused turn needs the pause too, since that of another host may not be committed yet.
       await pause(this.options.host.scheduler, POLL_MS);
     }
