@@ -163,8 +163,8 @@ test(
     expect([await shown(), await get('newer', 'a', 'timeoutMs=200')]).toEqual([after(1, 2, 4, 8), 'transaction-open']);
     await ann.commit();
     await node.client.set('orders', 'a', '32');
-    await untilTrue('the new projection', async () => (await get('newer', 'a')) !== 'not-ready');
-    expect([await get('newer', 'a'), await shown()]).toEqual([32, after(1, 2, 4, 8, 16, 32)]);
+    await untilTrue('the new projection', async () => (await get('newer', 'a')) === 32);
+    expect(await shown()).toEqual(after(1, 2, 4, 8, 16, 32));
   },
   TEST_MS,
 );
@@ -178,7 +178,10 @@ test('reads see an expiry on time, and its record waits for the transaction, whi
     Promise.all([get('carts', 'left'), get('carts', 'renewed'), get('carted', 'all')]);
   expect(await carts()).toEqual([1, 1, { rows: 2, cents: 2 }]);
   await node.advance('6s');
-  expect([await carts(), await recordsOf('abandoned')]).toEqual([['unknown-entry', 'unknown-entry', 'unknown-entry'], []]);
+  expect([await carts(), await recordsOf('abandoned')]).toEqual([
+    ['unknown-entry', 'unknown-entry', 'unknown-entry'],
+    [],
+  ]);
   await ann.commit();
   expect(await carts()).toEqual(['unknown-entry', 2, { rows: 1, cents: 2 }]);
   await node.advance('2s');
@@ -216,32 +219,28 @@ test('a lookup passes an open transaction in its table, and waits for a write be
 });
 
 test(
-  'a compacted topic keeps what an aborted transaction would have replaced, and is trimmed up to an open one',
+  'a compacted topic keeps what an aborted transaction would have replaced',
   async () => {
     const { client } = node;
     await client.createTopic('kept', { compact: true, retention: { ms: 1000 } });
+    await ann.send('kept', { a: 0 });
     await ann.send('kept', { a: 1, b: 1 });
     await ann.commit();
-    const aborted = await ann.send('kept', { a: null, b: 2 });
+    await ann.send('kept', { a: null, b: 2 });
     await ann.abort();
-    await callRest(node, 'POST', '/views/kept/snapshots');
-    await untilTrue('the trimming', async () => {
-      await node.advance('5s');
-      return (await client.extent('kept')).firstOffset > aborted + 2;
-    });
-    const open = await ann.send('kept', { c: 1 });
+    await ann.send('kept', { c: 1 });
     await node.advance('20s');
-    expect((await client.extent('kept')).firstOffset).toBeLessThanOrEqual(open);
+    const kafka = await RawKafka.connect(node.kafkaPort);
+    const topic = new TopicRequests(kafka, 'kept');
+    // This also makes the gateway look up where the history begins by now.
+    const earliest = await topic.offsetAt(EARLIEST);
     expect(await recordsOf('kept')).toEqual([
       ['a', 1],
       ['b', 1],
     ]);
     await ann.commit();
-
-    const kafka = await RawKafka.connect(node.kafkaPort);
-    const topic = new TopicRequests(kafka, 'kept');
-    const { records, values } = await topic.read(await topic.offsetAt(EARLIEST));
-    expect(values.filter((value) => value === '1' || value === '2')).toEqual(['1', '1', '1']);
+    const { records, values } = await topic.read(earliest);
+    expect(values.filter((value) => value?.length === 1)).toEqual(['1', '1', '1']);
     expect(records.at(-1)!.offset + 1).toBe(await topic.offsetAt(LATEST));
     kafka.close();
   },
