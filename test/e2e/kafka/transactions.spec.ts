@@ -128,6 +128,16 @@ test('batches that are sent behind the one that adds their partition keep their 
   expect(await valuesOf(topic)).toEqual(values);
 });
 
+test('under protocol 2, a producer whose transaction has timed out aborts and goes on', async () => {
+  const { topic, producer } = await start('resumed', { protocol: 2, transactionTimeoutMs: 1 });
+  const { name } = topic;
+  await producer.sendOffset(name, name, 1);
+  await untilTrue('the timeout', async () => (await offsetOf(name, name, true))[1] === none);
+  expect(await producer.send(name, 'late')).toMatchObject({ errorCode: KafkaError.invalidProducerEpoch });
+  expect(await producer.end('abort')).toBe(none);
+  expect(await producer.sendOffset(name, name, 2)).toBe(none);
+});
+
 test('a delayed EndTxn on an older connection closes it, and does not end the next transaction', async () => {
   const older = await RawKafka.connect(node.kafkaPort);
   const { topic, producer } = await start('delayed');
@@ -229,7 +239,7 @@ test('transactions are listed by state, producer and age, and described until th
   expect(await list({ durationMs: 0 })).toMatchObject({ transactions: [] });
   expect(await described('nobody')).toMatchObject({ errorCode: KafkaError.transactionalIdNotFound });
   const patient = await TransactionRequests.init(kafka, 'described');
-  for (const each of [producer, patient]) await each.add(topic.name);
+  for (const each of [patient, producer]) await each.add(topic.name);
   const topics = [{ name: topic.name, partitions: [0] }];
   expect(await described('described')).toMatchObject({ ...patient.names, state: 'Ongoing', timeoutMs: 60_000, topics });
   await untilTrue('the timeout', async () => (await described()).state === 'CompleteAbort');

@@ -1,5 +1,6 @@
 import { TidelineError, isMemoryFull, toTidelineError, type ErrorCode } from '#kernel';
 import { KafkaError } from '#kafka';
+import { limitRefusalOf } from '../transactions/limit-refusal.js';
 
 export { KafkaError };
 
@@ -100,14 +101,11 @@ export const groupErrorNumberOf = (thrown: unknown): number => {
     : number;
 };
 
-/** The codes with which a limit of transactions refuses. Others of these codes, without the detail `limit`, are the log's. */
-const OF_LIMITS: readonly ErrorCode[] = ['request-too-large', 'overloaded', 'no-room'];
-
 /** Returns Kafka's error number for a call to the coordinator of transactions. Clients ask again after any failure that may pass. */
 export const transactionErrorNumberOf = (thrown: unknown): number => {
   const { code, details, retriable } = toTidelineError(thrown);
   if (details['parameter'] === 'timeoutMs') return KafkaError.invalidTransactionTimeout;
-  if (OF_LIMITS.includes(code) && 'limit' in details) return KafkaError.policyViolation;
+  if (limitRefusalOf(thrown) !== null) return KafkaError.policyViolation;
   if (code === 'transaction-open') return KafkaError.concurrentTransactions;
   if (code === 'method-not-allowed') return KafkaError.unsupportedVersion;
   const number = groupErrorNumberOf(thrown);

@@ -11,6 +11,7 @@ import { LEVEL_OF, TidelineError } from '#kernel';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
+import { limitRefusalOf } from './limit-refusal.js';
 import { LogPartitions } from './log-partitions.js';
 import { Rounds, type RoundsParts } from './rounds.js';
 import { ViewTransactionStore } from './view-transaction-store.js';
@@ -34,7 +35,8 @@ export class Transactions {
   private readonly rounds: Rounds;
   /** The coordinator's side of the calls that other gateways send it. */
   readonly served = {
-    addPartitions: (request) => this.producers.addPartitions(request),
+    addPartitions: (request) =>
+      this.producers.addPartitions(request).catch((error: unknown) => Promise.reject(limitRefusalOf(error) ?? error)),
     abortTransaction: async ({ transactionalId }) => ({ wasOpen: await this.producers.abort(transactionalId) }),
     runInRound: ({ request, digest }) => this.rounds.run(request, digest),
   } satisfies Partial<GroupCalls>;
