@@ -264,3 +264,32 @@ test.each(['commit', 'abort'] as const)(
   },
   TEST_MS,
 );
+
+test(
+  "a tail and a group get a key's records in order across a split at which its transaction was open",
+  async () => {
+    const { client } = node;
+    const key = keysOf(10).find((each) => placeOf(each, 2) === 1)!;
+    await client.createTopic('ordered');
+    await client.set('ordered', key, '1');
+    await ann.send('ordered', { [key]: 2 });
+    await client.alterTopic('ordered', { partitions: 2 });
+    await client.set('ordered', key, '3');
+    const stop = new AbortController();
+    const { signal } = stop;
+    const [consumed, tailed]: string[][] = [[], []];
+    const reading = Promise.all([
+      client.consume('ordered', { group: 'g', signal }, ({ value }) => void consumed.push(String(value))),
+      (async () => {
+        for await (const { value } of client.tail('ordered', { from: 'earliest', signal })) tailed.push(String(value));
+      })(),
+    ]);
+    await untilTrue('the first record', async () => consumed.length > 0 && tailed.length > 0, 10_000);
+    await ann.commit();
+    await untilTrue('all records', async () => consumed.length >= 3 && tailed.length >= 3);
+    stop.abort();
+    await reading;
+    expect([consumed.join(), tailed.join()]).toEqual(['1,2,3', '1,2,3']);
+  },
+  TEST_MS,
+);

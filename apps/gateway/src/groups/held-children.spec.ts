@@ -19,6 +19,7 @@ const topic = {
 } as unknown as LogTopic;
 
 const children = new HeldChildren({
+  extent: async () => ({ lastOffset: 300 }),
   read: async (_user: unknown, _target: unknown, { offset }: { offset: number }) => ({ records: [{ offset }] }),
 } as never);
 const offsetsOf = (...offsets: number[]) =>

@@ -35,7 +35,7 @@ export const isAtBirth = (topic: WithSplits, partition: number, offset: number):
  * (kafka/held-fetches.ts), and the TypeScript client's at their joins (topic-consumers.ts).
  */
 export class HeldChildren {
-  constructor(private readonly records: Pick<RecordReader, 'read'>) {}
+  constructor(private readonly records: Pick<RecordReader, 'read' | 'extent'>) {}
 
   /** Returns the held ones among the partitions. */
   async among(topic: LogTopic, partitions: readonly number[], reader: ChildReader): Promise<number[]> {
@@ -58,6 +58,8 @@ export class HeldChildren {
     const position = positionAt(topic, parent, reader.positions);
     if (position === null ? !reader.isPatient : position > fence) return false;
     const target = { topic: topic.name, id: topic.id, partition: parent };
+    // A transaction that was open at the fence may still give the parent records.
+    if ((await this.records.extent(SYSTEM_USER, target)).lastOffset < fence) return true;
     const one = { limit: 1, maxBytes: 1, waitMs: 0, effects: reader.effects, committedBelow: asOffset(fence + 1) };
     const read = (start: StreamStart) => this.records.read(SYSTEM_USER, target, start, one);
     const { records } = await read({ kind: 'offset', offset: asOffset(position ?? 0) }).catch((error: unknown) => {
