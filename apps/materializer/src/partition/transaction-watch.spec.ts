@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { readPointOf } from '#command-log';
-import { SampleProducer, roundMarker, sampleRound } from '../../../../libs/wire/src/testing/transaction-samples.js';
+import { SampleProducer, roundMarker, sampleRound } from '../../../../libs/wire/src/testing/index.js';
 import { Counts, World, errorOf, event } from '../testing/projection-world.js';
 
 const TARGET = { topic: 'events', partition: 0 };

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { asOffset, randomBelow } from '#kernel';
 import { decodeRecords, type Appended, type FetchResult } from '#wire';
-import { SampleProducer, roundMarker, sampleRound } from '../../../wire/src/testing/transaction-samples.js';
+import { SampleProducer, roundMarker, sampleRound } from '../../../wire/src/testing/index.js';
 import { batchesOf, codeOf, valuesAt } from '../testing/log-contents.js';
 import { Pending, ReplicaCluster, textBatch, type ClusterMachine } from '../testing/replica-cluster.js';
 

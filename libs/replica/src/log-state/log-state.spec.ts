@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { ByteWriter, LEVEL_OF, asGroupId, asLogTime, asNodeId, asOffset, asTerm } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, producerSession, stampBatch } from '#wire';
-import { SampleProducer, roundMarker, sampleRound } from '../../../wire/src/testing/transaction-samples.js';
+import { SampleProducer, roundMarker, sampleRound } from '../../../wire/src/testing/index.js';
 import { codeOf } from '../testing/log-contents.js';
 import { EVICTED_MS_MIN } from './evicted-producers.js';
 import { LogState } from './log-state.js';

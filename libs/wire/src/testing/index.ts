@@ -1,0 +1,1 @@
+export * from './transaction-samples.js';
