@@ -8,6 +8,8 @@ import { FAILURES } from './billing.js';
 /** There are so few that the tellers' transfers often conflict. */
 const ACCOUNTS = Array.from({ length: 6 }, (_, i) => `account-${i}`);
 const TELLERS = ['teller-0', 'teller-1'];
+/** An audit conflicts with every transfer, and the tellers wait while it runs again. */
+const AUDIT_EVERY_TURNS = 5;
 
 /** `customer` pays the cents to `payee`. */
 interface Transfer extends Event {
@@ -42,7 +44,8 @@ const serve = async (app: Application, teller: string): Promise<void> => {
 };
 
 const audit = async (app: Application): Promise<void> => {
-  while (await app.nextTurn()) {
+  for (let turn = 0; await app.nextTurn(); turn++) {
+    if (turn % AUDIT_EVERY_TURNS !== 0) continue;
     const balances = await app.call('read of accounts', () =>
       app.client.transaction((tx) => Promise.all(ACCOUNTS.map((key) => numberIn(tx, 'accounts', key)))),
     );
