@@ -48,7 +48,7 @@ export interface ProducerDescription extends ProducerAt {
  *     unknown-transaction  the id is unknown, has expired, has another producer id, or is from before a restore
  *     producer-fenced      the epoch is not the present one
  *     request-too-large    a limit of one transaction
- *     overloaded           the limit of open transactions
+ *     overloaded           a limit of all open transactions
  *
  * and with the errors of the log, such as `no-leader`, `timeout` and `storage-full`.
  */

@@ -1,5 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { MAILS, ORDERS, TIMEOUT_MS, TransactionBench } from '../testing/transaction-bench.js';
+import { TidelineError } from '#kernel';
+import { type ProducerAt } from './producer-coordinator.js';
 
 const refused = (call: Promise<unknown>, code: string, message: string) =>
   expect(call).rejects.toMatchObject({ code, message });
@@ -46,6 +48,21 @@ test('producers that never end their transactions hold the places of open ones o
   await bench.time.advance(TIMEOUT_MS + 200);
   await open(2);
   expect(await bench.partitions.open()).toMatchObject([{ transactionalId: 'c' }]);
+});
+
+test('open transactions share a size, which a refused write and an ended transaction give back', async () => {
+  const bench = new TransactionBench({ openBytesMax: 5000 });
+  const [ann, bob] = [await bench.opened('ann'), await bench.opened('bob')];
+  const commit = (producer: ProducerAt) =>
+    bench.producers.commitOffsets({ ...producer, group: 'billing', offsets: offsets(1, 'x'.repeat(3000)), member: null });
+  bench.store.beforeWrite = () => Promise.reject(new TidelineError('no-leader', 'no leader'));
+  await refused(commit(bob), 'no-leader', 'no leader');
+  bench.store.beforeWrite = () => undefined;
+  await commit(ann);
+  const message = 'a cluster has at most 5000 bytes of partitions and offsets in open transactions';
+  await refused(commit(bob), 'overloaded', message);
+  await bench.producers.end({ ...ann, commits: false });
+  await commit(bob);
 });
 
 test('ids are limited, and an id that is idle expires with all that was stored for it', async () => {

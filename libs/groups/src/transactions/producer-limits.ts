@@ -13,6 +13,8 @@ export interface ProducerLimits {
   readonly recordBytesMax: number;
   /** Transactions of the cluster that have begun and not ended. */
   readonly openMax: number;
+  /** The size of their records together, which the coordinator and the hosts of the groups topic have in memory. */
+  readonly openBytesMax: number;
   readonly idsMax: number;
   /** A transactional id is forgotten when it has had no transaction for this long. */
   readonly idleMsMax: number;
@@ -25,6 +27,7 @@ export const PRODUCER_LIMITS: ProducerLimits = {
   groupsMax: 64,
   recordBytesMax: 1_000_000,
   openMax: 10_000,
+  openBytesMax: 64 * 1024 * 1024,
   idsMax: 100_000,
   idleMsMax: 7 * 24 * 3_600_000,
 };
@@ -68,3 +71,30 @@ export const checkSize = (
   check(offsets, limits.offsetsMax, 'offsets');
   check(bytes, limits.recordBytesMax, 'bytes of partitions, offsets and their metadata');
 };
+
+/** The transactions that have begun and not ended, as they count toward the limits of the cluster. */
+export class OpenTransactionRoom {
+  /** The size of each one's record, by its transactional id. */
+  private readonly sizes = new Map<string, number>();
+  private bytes = 0;
+
+  constructor(private readonly limits: ProducerLimits) {}
+
+  /** Counts a transaction with its new size, and returns the function that undoes this. @throws TidelineError `overloaded` */
+  take(id: string, bytes: number): () => void {
+    const { sizes, limits } = this;
+    const before = sizes.get(id) ?? 0;
+    if (before === 0) checkCount(sizes.size + 1, limits.openMax, 'overloaded', ['a cluster', 'open transactions']);
+    const parts = 'bytes of partitions and offsets in open transactions';
+    checkCount(this.bytes - before + bytes, limits.openBytesMax, 'overloaded', ['a cluster', parts]);
+    this.set(id, bytes);
+    return () => this.set(id, before);
+  }
+
+  /** Counts a transaction whatever the limits. The size 0 ends it. */
+  set(id: string, bytes: number): void {
+    this.bytes += bytes - (this.sizes.get(id) ?? 0);
+    if (bytes === 0) this.sizes.delete(id);
+    else this.sizes.set(id, bytes);
+  }
+}

@@ -1,7 +1,7 @@
 import { TidelineError, type OpenTransaction } from '#kernel';
 import type { CoordinatorTerm } from './coordinator-term.js';
 import { offsetChanges } from './pending-offsets.js';
-import { checkCount, checkSize, type ProducerLimits } from './producer-limits.js';
+import { checkCount, checkSize, OpenTransactionRoom, type ProducerLimits } from './producer-limits.js';
 import {
   PRODUCER_PREFIX,
   decodeProducer,
@@ -48,16 +48,21 @@ export class ProducerTable {
   private readonly turns = new Map<string, Promise<unknown>>();
   /** The ids and the open transactions that count toward the limits, which include those that are being stored. */
   private readonly arriving = new Set<string>();
-  private readonly underWay = new Set<string>();
+  private readonly room: OpenTransactionRoom;
 
   constructor(
     readonly term: CoordinatorTerm,
     private readonly parts: ProducerTableParts,
-  ) {}
+  ) {
+    this.room = new OpenTransactionRoom(parts.limits);
+  }
 
   async load(): Promise<void> {
     const stored = (await this.term.list(PRODUCER_PREFIX)).toSorted((a, b) => a.version - b.version);
-    for (const entry of stored) this.adopt(entry.key.slice(PRODUCER_PREFIX.length), decodeProducer(entry));
+    for (const entry of stored) {
+      const id = entry.key.slice(PRODUCER_PREFIX.length);
+      if (isUnderWay(this.adopt(id, decodeProducer(entry)).transaction)) this.room.set(id, entry.value.length);
+    }
     this.term.repeat(TICK_MS, async () => this.tick());
   }
 
@@ -104,15 +109,14 @@ export class ProducerTable {
     const record = { ...next, usedAtMs: this.context.wallMs };
     const { transaction } = record;
     const value = encodeProducer(record);
-    const opens = transaction?.state === 'open' && !this.underWay.has(id);
-    if (transaction?.state === 'open') checkSize(transaction, value.length, limits);
-    if (opens) checkCount(this.underWay.size + 1, limits.openMax, 'overloaded', ['a cluster', 'open transactions']);
+    const isOpen = transaction?.state === 'open';
+    if (isOpen) checkSize(transaction, value.length, limits);
     if (before === undefined) {
       const count = this.records.size + this.arriving.size + 1;
       checkCount(count, limits.idsMax, 'no-room', ['a cluster', 'transactional ids']);
       this.arriving.add(id);
     }
-    if (opens) this.underWay.add(id);
+    const giveBack = isOpen ? this.room.take(id, value.length) : null;
     const { puts, ...changes } = offsetChanges(id, before?.transaction ?? null, transaction);
     const put = { key: PRODUCER_PREFIX + id, value, ...(!isUnderWay(transaction) && { ttlMs: limits.idleMsMax }) };
     const isUrgent = isEnding(transaction) && transaction!.partitions.length > 0;
@@ -120,7 +124,7 @@ export class ProducerTable {
       const offset = await this.term.write({ ...changes, conditions, puts: [put, ...puts], isUrgent });
       return this.adopt(id, storedAt(record, offset));
     } catch (error) {
-      if (opens) this.underWay.delete(id);
+      giveBack?.();
       throw error;
     } finally {
       this.arriving.delete(id);
@@ -161,7 +165,6 @@ export class ProducerTable {
       this.running.delete(id);
       return record;
     }
-    this.underWay.add(id);
     if (!isSame) this.running.set(id, { dueAtMs: this.deadlineOf(record), begins: new Map(), ending: null });
     if (isEnding(transaction)) this.end(id, record);
     return record;
@@ -181,7 +184,7 @@ export class ProducerTable {
     running.ending = this.term.mark(transaction.partitions, markerOf(id, transaction)).then(() => {
       const state = isCommit(transaction) ? 'committed' : 'aborted';
       this.records.set(id, { ...record, transaction: { ...transaction, state, partitions: [] } });
-      this.underWay.delete(id);
+      this.room.set(id, 0);
       running.dueAtMs = this.parts.time.clock.monotonicMs() + END_STORED_AFTER_MS;
     });
     // The markers fail only with the term, and the next term repeats them.
