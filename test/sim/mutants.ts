@@ -92,8 +92,8 @@ export const MUTANTS = {
   'skip-one-barrier': [
     {
       file: 'apps/materializer/src/derived/read-rounds.js',
-      find: 'feed.hasReached(barriers[i].offset)',
-      replace: 'i === 0 || feed.hasReached(barriers[i].offset)',
+      find: 'feed.hasReached(offsetOf(barriers[i]))',
+      replace: 'i === 0 || feed.hasReached(offsetOf(barriers[i]))',
     },
   ],
   'join-running-round': [

@@ -19,7 +19,7 @@ let coordinatorAt: number;
 beforeAll(async () => {
   cluster = await startRealCluster({ nodes: 1, split: true, gateways: 2, topics: 'orders,mails,held' });
   coordinator = await connectToCoordinator(portOf(0));
-  coordinatorAt = [0, 1].findIndex((at) => portOf(at) === coordinator.port);
+  coordinatorAt = [0, 1].findIndex((at) => portOf(at) === coordinator.socket.remotePort);
   other = await RawKafka.connect(portOf(1 - coordinatorAt));
 }, 90_000);
 afterAll(async () => {
