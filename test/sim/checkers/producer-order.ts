@@ -1,12 +1,4 @@
-import {
-  batchIsControl,
-  batchSessionHigh,
-  batchSessionLow,
-  followsProducer,
-  isProducer,
-  producerPlace,
-  type ProducerPosition,
-} from '#wire';
+import { batchIsControl, batchSessionHigh, batchSessionLow, followsProducer, isProducer, producerPlace, batchIsForwarded, type ProducerPosition } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
@@ -17,7 +9,7 @@ export class ProducerOrderChecker implements Checker {
 
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
     const bytes = Buffer.from(entry.bytes!);
-    if (batchIsControl(bytes) || !isProducer(batchSessionHigh(bytes))) return;
+    if ((batchIsControl(bytes) && !batchIsForwarded(bytes)) || !isProducer(batchSessionHigh(bytes))) return;
     const producer = `${record.id}/${batchSessionLow(bytes)}`;
     const place = this.places.get(producer);
     const next = producerPlace(bytes);

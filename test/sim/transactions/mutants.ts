@@ -69,7 +69,8 @@ export const TRANSACTION_MUTANTS = {
   ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
-const RANDOM = ['offsets-before-decision', 'stable-past-open', 'marker-ignores-number', 'append-without-begin'];
+/** These need a late request or marker, which only random faults bring. */
+const RANDOM = ['marker-ignores-number', 'append-without-begin'];
 
 export const TRANSACTION_SCENARIO_OF: Readonly<Record<string, string>> = Object.fromEntries(
   Object.keys(TRANSACTION_MUTANTS).map((name) => [
