@@ -51,7 +51,9 @@ const rest = (method: string, path: string, body?: object): Promise<Response> =>
 
 test('any gateway adds partitions to a transaction, and aborts it', async () => {
   const producer = await opened('stuck', ['held']);
-  expect(await (await rest('POST', '/transactions/abort', { transactionalId: 'stuck' })).json()).toEqual({ aborted: true });
+  expect(await (await rest('POST', '/transactions/abort', { transactionalId: 'stuck' })).json()).toEqual({
+    aborted: true,
+  });
   expect(await producer.end('commit')).toBe(KafkaError.invalidTxnState);
   await new TopicRequests(other, 'held').send(record('later'));
   expect(await valuesIn('held')).toEqual(['later']);

@@ -1,4 +1,13 @@
-import { batchIsControl, batchSessionHigh, batchSessionLow, followsProducer, isProducer, producerPlace, batchIsForwarded, type ProducerPosition } from '#wire';
+import {
+  batchIsControl,
+  batchSessionHigh,
+  batchSessionLow,
+  followsProducer,
+  isProducer,
+  producerPlace,
+  batchIsForwarded,
+  type ProducerPosition,
+} from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';

@@ -13,7 +13,7 @@ test('a timeout and an id have limits', async () => {
   const bench = new TransactionBench({ timeoutMsMax: TIMEOUT_MS - 1 });
   await refused(bench.init(), 'bad-request', "a transaction's timeout is 1 to 9999 ms (--transaction-timeout-max)");
   for (const id of ['', 'ü'.repeat(128)])
-    await refused(bench.init(id), 'bad-request', 'a transactional id has 1 to 255 bytes');
+    await refused(bench.init(id), 'bad-request', 'a transactional id has 1 to 255 bytes, and no NUL');
 });
 
 test('a transaction that would be too large stays as it was, and can commit', async () => {
@@ -54,7 +54,12 @@ test('open transactions share a size, which a refused write and an ended transac
   const bench = new TransactionBench({ openBytesMax: 5000 });
   const [ann, bob] = [await bench.opened('ann'), await bench.opened('bob')];
   const commit = (producer: ProducerAt) =>
-    bench.producers.commitOffsets({ ...producer, group: 'billing', offsets: offsets(1, 'x'.repeat(3000)), member: null });
+    bench.producers.commitOffsets({
+      ...producer,
+      group: 'billing',
+      offsets: offsets(1, 'x'.repeat(3000)),
+      member: null,
+    });
   bench.store.beforeWrite = () => Promise.reject(new TidelineError('no-leader', 'no leader'));
   await refused(commit(bob), 'no-leader', 'no leader');
   bench.store.beforeWrite = () => undefined;
