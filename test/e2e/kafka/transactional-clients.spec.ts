@@ -21,6 +21,8 @@ const PRINTED = [
   'the slow producer is too late',
 ];
 const KAFKA_PORT_OFFSET = 5;
+/** Java's optimising compiler costs more than it saves in these short programs. */
+const QUICK_START = '-XX:TieredStopAtLevel=1';
 const folder = mkdtempSync(join(tmpdir(), 'tideline-kafka-'));
 
 let cluster: RealCluster;
@@ -41,7 +43,7 @@ afterAll(async () => {
 const testIf = (isInstalled: boolean) => (isInstalled ? test.concurrent : test.skip);
 
 const java = (protocol: number): Promise<string[]> =>
-  outputOf('java', javaArguments('Transactions.java', address, `java${protocol}`, protocol));
+  outputOf('java', [QUICK_START, ...javaArguments('Transactions.java', address, `java${protocol}`, protocol)]);
 
 const LIBRARIES: readonly (readonly [string, boolean, () => Promise<string[]>])[] = [
   ['Java under the first protocol', hasJava, () => java(1)],
@@ -71,7 +73,13 @@ testIf(hasKafkaBroker)(
   async () => {
     const classPath = kafkaClassPath(folder);
     const tool = (...args: readonly string[]): Promise<string> =>
-      runKafkaTool(classPath, ['org.apache.kafka.tools.TransactionsCommand', '--bootstrap-server', address, ...args]);
+      runKafkaTool(classPath, [
+        QUICK_START,
+        'org.apache.kafka.tools.TransactionsCommand',
+        '--bootstrap-server',
+        address,
+        ...args,
+      ]);
     const kafka = await connectToCoordinator(port);
     const producer = await TransactionRequests.init(kafka, 'shown');
     await producer.add('tool');
