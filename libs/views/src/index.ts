@@ -105,3 +105,4 @@ export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';
 export * from './topics/invalid-records.js';
+export { failedConditionText } from './types/conditions.js';

@@ -60,6 +60,11 @@ describe.each(DOORS)('a transaction over %s', (name, door) => {
         details: about,
       });
     }
+    const inOnePartition = {
+      conditions: [{ ...about, ifNoneMatch: '*' }],
+      commands: [{ ...put(ann, '1'), topic: 'mails' }],
+    };
+    await expect(door(node, inOnePartition)).rejects.toMatchObject({ code: 'condition-failed', details: about });
     expect(await stored(ann, bob)).toEqual([null, null]);
     await door(node, {
       conditions: [

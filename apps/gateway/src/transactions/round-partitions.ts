@@ -6,7 +6,7 @@ import { CHECK_IF, encodeCondition, encodeRound } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import { rejectionOf } from '../service/records/commands.js';
 import type { PlannedPart } from './round-plan.js';
-import type { TopicCondition } from './transaction-request.js';
+import { conditionFailed } from './transaction-checks.js';
 
 export interface RoundPartitionsParts {
   readonly log: CommandLog;
@@ -19,13 +19,6 @@ export interface RoundPartitionsParts {
 const FAILED_PAUSE_MS = 20;
 
 const targetOf = ({ topic, topicId: id, partition }: TransactionPlace): Target => ({ topic, id, partition });
-
-const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: number): TidelineError =>
-  new TidelineError(
-    'condition-failed',
-    `the condition for key ${JSON.stringify(key.toString().slice(0, 64))} of topic ${topic} does not hold`,
-    { details: { topic, key: key.toString(), entryOffset } },
-  );
 
 /** What rounds do in the log and the view of one partition. */
 export class RoundPartitions {

@@ -1,5 +1,5 @@
-import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError } from '#kernel';
-import { isReadCommand } from '#views';
+import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, isTidelineError } from '#kernel';
+import { isReadCommand, failedConditionText } from '#views';
 import { decodeOp } from '#wire';
 import type { User } from '../access/user.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
@@ -7,7 +7,7 @@ import { checkCommand } from '../service/records/commands.js';
 import { checkKey } from '../service/records/record-json.js';
 import { allowRecords, checkUnguarded } from '../service/writes/allowed-records.js';
 import { bytesOf } from './round-plan.js';
-import type { TransactionRequest } from './transaction-request.js';
+import type { TopicCondition, TransactionRequest } from './transaction-request.js';
 
 const tooLarge = (what: string, limit: number): TidelineError =>
   new TidelineError('request-too-large', `a transaction has at most ${limit} ${what}`, { details: { limit } });
@@ -42,4 +42,16 @@ export const checkTransaction = (user: User, request: TransactionRequest, limits
   user.allowAll('read', consumed.topic);
   if (!isCount(consumed.partition) || !isCount(consumed.offset))
     throw new TidelineError('bad-request', "the consumed record's partition and offset are whole numbers from 0");
+};
+
+export const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: number): TidelineError =>
+  new TidelineError('condition-failed', `in topic ${topic}, ${failedConditionText(key)}`, {
+    details: { topic, key: key.toString(), entryOffset },
+  });
+
+/** Gives the rejection of a guard the details of a round's. Only its message tells the key, and long keys may have the same one. */
+export const withFailedKey = (error: unknown, conditions: readonly TopicCondition[]): unknown => {
+  if (!isTidelineError(error, 'condition-failed')) return error;
+  const named = conditions.filter(({ key }) => failedConditionText(key) === error.message);
+  return named.length === 1 ? conditionFailed(named[0], Number(error.details['entryOffset'])) : error;
 };

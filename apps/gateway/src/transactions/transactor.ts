@@ -17,7 +17,7 @@ import type { GrowthLimit } from '../service/writes/growth-limit.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { planOf, topicNamesOf } from './round-plan.js';
-import { checkTransaction } from './transaction-checks.js';
+import { checkTransaction, withFailedKey } from './transaction-checks.js';
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
 
 export interface TransactorParts {
@@ -65,7 +65,8 @@ export class Transactor {
       try {
         return await this.inOneBatch(user, request);
       } catch (error) {
-        if (!isTidelineError(error, 'cross-partition') || error.outcome !== 'rejected') throw error;
+        if (!isTidelineError(error, 'cross-partition') || error.outcome !== 'rejected')
+          throw withFailedKey(error, request.conditions);
       }
     return this.inRound(user, request, topics, calls);
   }

@@ -16,7 +16,7 @@ import {
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ApplyResult, KeyCommand } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
-import { conditionHolds } from '../types/conditions.js';
+import { conditionHolds, failedConditionText } from '../types/conditions.js';
 import { CommandTable, unknownCommand } from '../types/command-table.js';
 import {
   valueBytesMax,
@@ -72,7 +72,7 @@ const checkGuard = (args: readonly Buffer[], read: (key: Buffer) => StoredEntry 
     const state = entry && { offset: asOffset(entry.offset), version: asOffset(entry.usedAt) };
     if (conditionHolds(state, condition)) continue;
     const entryOffset: Offset = state?.offset ?? asOffset(0);
-    const message = `the condition for key ${JSON.stringify(key.toString().slice(0, 64))} does not hold`;
+    const message = failedConditionText(key);
     return { result: { ...OK, ok: false, code: 'condition-failed', message, entryOffset }, skipped: records };
   }
   return { result: OK, skipped: 0 };

@@ -12,6 +12,10 @@ export const conditionHolds = (
   return state !== null && state.offset === condition.offset;
 };
 
+/** Returns the message with which a transaction's guard is rejected. */
+export const failedConditionText = (key: Buffer): string =>
+  `the condition for key ${JSON.stringify(key.toString().slice(0, 64))} does not hold`;
+
 const conditionProblem = (arg: Buffer): string | null => {
   try {
     decodeCondition(arg);
