@@ -9,6 +9,7 @@ import type { Cluster, TransactionList } from '#api';
 import { TidelineClient } from '#client';
 import { nodeFileSystem } from '#storage';
 import { TIDELINE, runTideline } from '../../support/command-line.js';
+import { reservePorts } from '../../support/free-ports.js';
 import { startRealCluster } from '../../support/real-cluster.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
@@ -31,7 +32,7 @@ const tideline = (...args: string[]) => runTideline(['--http', new URL(node.url)
 describe('one node', () => {
   const { roomSync } = nodeFileSystem;
   const dataDir = mkdtempSync(join(tmpdir(), 'tideline-transactions-'));
-  const isDiskFull = false;
+  let isDiskFull = false;
   const start = async (basePort = 0): Promise<void> => {
     node = await startTestNode({
       topics: ['orders', 'mails'],
@@ -90,6 +91,49 @@ describe('one node', () => {
     expect((await abort(id)).body).toEqual({ aborted: false });
     await harmless.commit();
     await untilTrue('no problem', async () => (await problems()).length === 0);
+  });
+
+  test('ends transactions on a full disk by hand, by timeout and by commit, and begins none', async () => {
+    await producers.open('by-hand', 'by-hand', ['orders']);
+    const committed = await producers.open('committed', 'committed', ['orders']);
+    await producers.open('by-timeout', 'by-timeout', ['orders'], { timeoutMs: 3_000 });
+    isDiskFull = true;
+    try {
+      await untilProblem('disk-full');
+      expect((await abort('by-hand')).body).toEqual({ aborted: true });
+      await committed.commit();
+      await untilTrue('the timeout', async () => (await listed()).length === 0);
+      await expect(producers.open('committed', 'next', ['orders'])).rejects.toThrow();
+      expect(await listed()).toEqual([]);
+      const found = await Promise.all(
+        ['by-hand', 'committed', 'by-timeout'].map((key) => node.client.get('orders', key)),
+      );
+      expect(found.map((entry) => entry !== null)).toEqual([false, true, false]);
+    } finally {
+      isDiskFull = false;
+    }
+    await untilTrue('room', async () => (await problems()).length === 0);
+  });
+
+  test('aborts a transaction as a new coordinator, on a disk that was full at its start', async () => {
+    await producers.open('earlier', 'earlier', ['orders'], { timeoutMs: 2_000 });
+    await node.client.append('orders', [{ key: 'later', value: '1' }]);
+    await producers.close();
+    await node.stop();
+    const { basePort, release } = await reservePorts(1);
+    isDiskFull = true;
+    // The node serves, but is not ready until its disk has room.
+    const starting = start(basePort);
+    try {
+      const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${basePort + 1}`] });
+      await untilTrue('a read', () => client.get('orders', 'later').then(Boolean, () => false)).finally(() =>
+        client.close(),
+      );
+    } finally {
+      isDiskFull = false;
+      await starting.finally(release);
+    }
+    expect(await node.client.get('orders', 'earlier')).toBeNull();
   });
 
   test('lets monitors list, and those abort who may write a topic named like the id', async () => {

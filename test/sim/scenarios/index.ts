@@ -33,8 +33,8 @@ import {
   withGoodClocks,
   setClocks,
 } from './stage.js';
-import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_STEPS } from './transactions.js';
 import { TRANSACTION_STALLS } from './transaction-stalls.js';
+import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_RESTORES, TRANSACTION_STEPS } from './transactions.js';
 
 /**
  * Runs with scripted faults. The roles of the nodes, the clients' operations and all timing still come from the seed.
@@ -53,6 +53,7 @@ export const SCENARIOS = {
   'stream-faults': STREAMS_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
   'transaction-stalls': TRANSACTION_STALLS,
+  'transaction-restores': TRANSACTION_RESTORES,
   'transaction-faults': TRANSACTIONS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,

@@ -41,6 +41,20 @@ export const TRANSACTION_STEPS: Script = {
   },
 };
 
+/** Backups are taken and restored while producers and coordinators fail. */
+export const TRANSACTION_RESTORES: Script = {
+  // The logs of transactions are trimmed less often, so that more of them reach back to the time of `--until`.
+  swarm: (given) => ({ ...swarm(given), segmentBytes: 64 * 1024 }),
+  play(world) {
+    const transactions = world.transactions!;
+    transactions.serves();
+    world.run(3000);
+    transactions.actAtRandom(STEPS_MS);
+    const restores = transactions.restores();
+    for (let run = 0; run < 3; run++) restores.backUpAndRestore();
+  },
+};
+
 /** A run with transactions and with the faults of its seed, as only a few of the other seeds are. */
 export const TRANSACTIONS_UNDER_FAULTS: Script = {
   swarm: (given) => ({

@@ -12,6 +12,7 @@ import { Caller, orNull } from './caller.js';
 import { CoordinatorFaults } from './coordinator-faults.js';
 import { KafkaProducer, TIMEOUT_MS_MAX } from './kafka-producer.js';
 import { TransactionReader } from './reader.js';
+import { Restores } from './restores.js';
 import { RoundClients } from './round-clients.js';
 import { BALANCES, PAYMENTS, TransactionTopics, ACCOUNTS } from './topics.js';
 
@@ -113,6 +114,10 @@ export class Transactions {
   /** Returns a process that a scenario drives itself. */
   producer(transactionalId: string, replace = (): void => undefined): KafkaProducer {
     return new KafkaProducer(this, transactionalId, OWNER, this.rng.fork(), replace);
+  }
+
+  restores(): Restores {
+    return new Restores(this, this.rng.fork());
   }
 
   /** Opens a transaction that no coordinator knows, as a restored log may have one. */
