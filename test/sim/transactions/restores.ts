@@ -16,6 +16,16 @@ const ROOT = '/backup';
 /** A restore with `--until` goes back at most this far before the end of the last run. */
 const BACK_MS_MAX = 3000;
 
+/** A backup renames the folder of its run, and a simulated disk renames only files. This disk never crashes. */
+class BackupDisk extends SimulatedDisk {
+  override renameSync(from: string, to: string): void {
+    if (!/\/(\d+|data)$/.test(from)) return super.renameSync(from, to);
+    this.mkdirSync(to);
+    for (const name of this.readdirSync(from)) this.renameSync(`${from}/${name}`, `${to}/${name}`);
+    this.rmdirSync(from);
+  }
+}
+
 /** An operator who takes backups while transactions run, and restores them on a machine of its own. */
 export class Restores {
   private readonly site: Omit<Site, 'dataDir'> & Required<Pick<Site, 'scheduler'>>;
@@ -29,7 +39,7 @@ export class Restores {
     const { queue } = run.world;
     const scheduler = queue.scheduler(OWNER, () => true);
     const clock = { wallMs: () => Math.floor(EPOCH_MS + queue.now), monotonicMs: () => queue.now };
-    this.site = { fs: new SimulatedDisk(scheduler, rng.fork()), clock, scheduler, rng };
+    this.site = { fs: new BackupDisk(scheduler, rng.fork()), clock, scheduler, rng };
     const caller = new Caller(run.world, OWNER, rng.fork());
     // The pauses give transactions the time to commit between the steps of a backup.
     this.source = forwarded(backupServiceV1, async (callOn) => {
