@@ -67,14 +67,18 @@ export const TRANSACTION_MUTANTS = {
   'decisions-need-room': [
     { file: 'libs/replica/src/group/appends.js', find: 'isMarker || usesReserve', replace: 'isMarker' },
   ],
+  /** A restore keeps commit markers whose decisions its groups lack. */
+  'restore-passes-decision': [
+    { file: 'libs/backup/src/founding/transaction-cut.js', find: 'this.ends.get(log) ?? Infinity', replace: 'Infinity' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 /** These need a late request or marker, which only random faults bring. */
 const RANDOM = ['marker-ignores-number', 'append-without-begin'];
 
-export const TRANSACTION_SCENARIO_OF: Readonly<Record<string, string>> = Object.fromEntries(
-  Object.keys(TRANSACTION_MUTANTS).map((name) => [
-    name,
-    RANDOM.includes(name) ? 'transaction-steps' : 'transaction-stalls',
-  ]),
-);
+export const TRANSACTION_SCENARIO_OF: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    Object.keys(TRANSACTION_MUTANTS).map((name) => [name, RANDOM.includes(name) ? 'transaction-steps' : 'transaction-stalls']),
+  ),
+  'restore-passes-decision': 'transaction-restores',
+};

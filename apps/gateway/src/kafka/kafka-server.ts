@@ -6,6 +6,7 @@ import type { Access } from '../access/access.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { Brokers, NO_BROKER, type Broker } from './brokers.js';
 import { RecordTimes } from './record-times.js';
+import { FirstDescription } from './first-description.js';
 import { KafkaConnection } from './kafka-connection.js';
 import { LogStarts } from './log-starts.js';
 import { FetchWaiters } from './fetch-waiters.js';
@@ -25,6 +26,7 @@ export class KafkaServer {
   readonly recordTimes: RecordTimes;
   readonly emptyRanges = new EmptyRanges();
   readonly transactionalIds: TransactionalIds;
+  readonly firstDescription: FirstDescription;
   readonly producerTurns = new ProducerTurns();
   /** This gateway as clients know it. It is set once the port is open. */
   broker: Broker = { nodeId: NO_BROKER, host: '', port: 0, rack: null };
@@ -40,6 +42,7 @@ export class KafkaServer {
     this.topicIds = new TopicIds(services.topics);
     this.pages = new SharedPages(new PageSource(services), services);
     this.fetchWaiters = new FetchWaiters(this.pages, services.time.clock);
+    this.firstDescription = new FirstDescription(services.time);
     this.logStarts = new LogStarts(services);
     this.recordTimes = new RecordTimes(services);
     this.transactionalIds = new TransactionalIds(services);

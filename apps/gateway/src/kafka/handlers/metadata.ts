@@ -19,7 +19,7 @@ export const metadataHandler = handler({
   async answer({ topics: asked, allowAutoTopicCreation }, call) {
     const { server, client, version } = call;
     const describe = (): Promise<ClusterDescription> => server.services.topics.describe(SYSTEM_USER);
-    let cluster = await describe();
+    let cluster = await (server.services.ownNode === null ? describe() : server.firstDescription.of(describe));
     const wantsAll = asked === null || (version === 0 && asked.length === 0);
     const missing = new Map<AskedTopic, number>();
     for (const topic of wantsAll ? [] : asked) {
