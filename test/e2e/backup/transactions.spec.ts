@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
-import { restoreBackup, type BackupSource, type RestoreResult } from '#backup';
+import { restoreBackup, salvageDirectory, type BackupSource, type RestoreResult } from '#backup';
 import { META_GROUP, TidelineError, type GroupId } from '#kernel';
 import { events } from '#views';
 import { untilTrue } from '../../support/until-true.js';
@@ -23,6 +23,7 @@ let names = 0;
 const newPath = (): string => join(folder, `path-${++names}`);
 
 let node: TestNode;
+let live: string;
 let root: string;
 let producers: KafkajsProducers;
 /** The groups of the topics above. Any later one is that of the groups topic. */
@@ -33,7 +34,8 @@ const groupOf = async (topic: string): Promise<GroupId> => (await node.client.de
 const isGroupsLog = (group: GroupId): boolean => group !== META_GROUP && !knownGroups.includes(group);
 
 beforeEach(async () => {
-  node = await startTestNode(SETUP);
+  live = newPath();
+  node = await startTestNode({ ...SETUP, options: { 'data-dir': live } });
   started.push(node);
   root = newPath();
   producers = new KafkajsProducers(node.kafkaPort);
@@ -59,14 +61,19 @@ const open = async (n: number, by = producers) => {
 
 const handle = async (n: number, by = producers): Promise<void> => (await open(n, by)).commit();
 
+/** Starts a node, and waits until it has no open transaction. */
+const startOn = async (dataDir: string): Promise<TestNode> => {
+  const founded = await startTestNode({ ...SETUP, options: { 'data-dir': dataDir } });
+  started.push(founded);
+  const listed = async () => (await callRest(founded, 'GET', '/transactions')).body.transactions;
+  await untilTrue('the end of all transactions', async () => (await listed()).length === 0, 10_000);
+  return founded;
+};
+
 const restore = async (until: number | null = null): Promise<[TestNode, RestoreResult]> => {
   const dataDir = newPath();
   const result = await restoreBackup({ ...offlineSite(dataDir, node.clock), root, until });
-  const restored = await startTestNode({ ...SETUP, options: { 'data-dir': dataDir } });
-  started.push(restored);
-  const listed = async () => (await callRest(restored, 'GET', '/transactions')).body.transactions;
-  await untilTrue('the end of all transactions', async () => (await listed()).length === 0, 10_000);
-  return [restored, result];
+  return [await startOn(dataDir), result];
 };
 
 /** Returns the keys in the logs of both outputs and of the stream's target, and the group's offset. */
@@ -193,4 +200,21 @@ test('a restore says that a partition of an earlier run may tear transactions', 
   const [restored, { notes }] = await restore();
   expect(notes).toEqual([expect.stringContaining('transactions of mails/0 may be torn')]);
   expect(await stateOf(restored)).toEqual({ ...stateWith('1,2', 2), mails: '1' });
+});
+
+test('no transaction stays open after a salvage, also of a disk that lacks the groups', async () => {
+  await handle(1);
+  await open(2);
+  await producers.close();
+  await started.pop()!.stop();
+  for (const hasGroups of [true, false]) {
+    const disk = newPath();
+    cpSync(live, disk, { recursive: true });
+    const groups = readdirSync(disk).find(
+      (name) => name.startsWith('group-') && isGroupsLog(Number(name.slice(6)) as GroupId),
+    );
+    if (!hasGroups) rmSync(join(disk, groups!), { recursive: true });
+    await salvageDirectory({ ...offlineSite(disk, node.clock), confirm: async () => undefined });
+    expect(await stateOf(await startOn(disk))).toEqual(stateWith('1', hasGroups ? 1 : null));
+  }
 });

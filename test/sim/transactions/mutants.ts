@@ -69,7 +69,11 @@ export const TRANSACTION_MUTANTS = {
   ],
   /** A restore keeps commit markers whose decisions its groups lack. */
   'restore-passes-decision': [
-    { file: 'libs/backup/src/founding/transaction-cut.js', find: 'this.ends.get(log) ?? Infinity', replace: 'Infinity' },
+    {
+      file: 'libs/backup/src/founding/transaction-cut.js',
+      find: 'this.ends.get(log) ?? Infinity',
+      replace: 'Infinity',
+    },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
@@ -78,7 +82,10 @@ const RANDOM = ['marker-ignores-number', 'append-without-begin'];
 
 export const TRANSACTION_SCENARIO_OF: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    Object.keys(TRANSACTION_MUTANTS).map((name) => [name, RANDOM.includes(name) ? 'transaction-steps' : 'transaction-stalls']),
+    Object.keys(TRANSACTION_MUTANTS).map((name) => [
+      name,
+      RANDOM.includes(name) ? 'transaction-steps' : 'transaction-stalls',
+    ]),
   ),
   'restore-passes-decision': 'transaction-restores',
 };

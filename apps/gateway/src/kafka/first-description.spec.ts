@@ -21,7 +21,12 @@ const firstOf = async (steps: readonly ClusterDescription[]) => {
 test('a node that has just started lists no brokers until it knows the others and their regions', async () => {
   const complete = clusterOf([OWN, OWN]);
   const unconnected = clusterOf([OWN, { ...OWN, alive: false }]);
-  const { first, found } = await firstOf([clusterOf([OWN], []), clusterOf([OWN, { ...OWN, region: '' }]), unconnected, complete]);
+  const { first, found } = await firstOf([
+    clusterOf([OWN], []),
+    clusterOf([OWN, { ...OWN, region: '' }]),
+    unconnected,
+    complete,
+  ]);
   expect(found).toBe(complete);
   expect(await first.of(async () => unconnected)).toBe(unconnected);
 });

@@ -291,7 +291,8 @@ class Restore {
       });
     });
     const areGroupsAhead = groups !== undefined && this.isAheadOfLogs(groups);
-    const groupsEnd = groups ? await this.writeLog({ ...groups, until: this.groupsUntil(groups) }, { onRead }) : 0;
+    const groupsUntil = groups === undefined ? 0 : this.groupsUntil(groups);
+    const groupsEnd = groups === undefined ? 0 : await this.writeLog({ ...groups, until: groupsUntil }, { onRead });
     // Groups of a much earlier time would take all transactions since then back with them, and every write in between.
     const isEarlier = groups?.deviation && (groups.deviation.time ?? 0) < this.plan.until;
     const lastDecision = isEarlier ? Math.max(groupsEnd, cut.settledDecision) : groupsEnd;
@@ -300,9 +301,14 @@ class Restore {
       lastDecision,
     );
     await forEachAtOnce([...waiting], LOGS_AT_ONCE, async (partition) => void (await this.writeLog(partition, {})));
+    const hasCommits = others.some(({ files }) => cut.hasCommits(files));
+    // A base may stand for a late marker that no file has.
+    const mayHideCommit = ({ base }: BackedUpLog): boolean =>
+      hasCommits && base !== null && base.logTime > (isEarlier ? this.plan.until - SKEW_MS_MAX : groupsUntil);
     const torn = others.filter(
       ({ files, deviation }) =>
-        cut.hasCommits(files) && (areGroupsAhead || deviation !== null || uncut.includes(files)),
+        mayHideCommit(files) ||
+        (cut.hasCommits(files) && (areGroupsAhead || deviation !== null || uncut.includes(files))),
     );
     if (torn.length > 0) {
       const names = torn.map(({ files }) => files.name).join(', ');
