@@ -1,3 +1,4 @@
+export { withLog, type Site } from './founding/found-cluster.js';
 export { restoreBackup, type RestoreResult } from './founding/restore.js';
 export { salvageDirectory, type Survey, type SurveyedPartition } from './founding/salvage.js';
 export { takeBackup, type BackupResult } from './taking/backup.js';

@@ -1,16 +1,15 @@
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import { backupSourceFor } from '../../../apps/gateway/src/service/backup-source.js';
-import { withLog, type Site } from '../../../libs/backup/src/founding/found-cluster.js';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
-import { restoreBackup, takeBackup, type BackupSource, type RestoreResult } from '#backup';
+import { restoreBackup, takeBackup, withLog, type BackupSource, type RestoreResult, type Site } from '#backup';
 import { GROUPS_TOPIC, randomBelow, type GroupId, type SeededRng } from '#kernel';
 import { forwarded } from '#net';
 import { backupServiceV1, forEachBatch } from '#wire';
 import { checkRestored, type RestoredLog } from '../checkers/restored-transactions.js';
 import { EPOCH_MS } from '../machine.js';
 import { Caller } from './caller.js';
-import { OWNER, type Transactions } from './transactions.js';
+import type { Transactions } from './transactions.js';
 
 const ROOT = '/backup';
 /** A restore with `--until` goes back at most this far before the end of the last run. */
@@ -34,13 +33,14 @@ export class Restores {
 
   constructor(
     private readonly run: Transactions,
+    owner: number,
     private readonly rng: SeededRng,
   ) {
     const { queue } = run.world;
-    const scheduler = queue.scheduler(OWNER, () => true);
+    const scheduler = queue.scheduler(owner, () => true);
     const clock = { wallMs: () => Math.floor(EPOCH_MS + queue.now), monotonicMs: () => queue.now };
     this.site = { fs: new BackupDisk(scheduler, rng.fork()), clock, scheduler, rng };
-    const caller = new Caller(run.world, OWNER, rng.fork());
+    const caller = new Caller(run.world, owner, rng.fork());
     // The pauses give transactions the time to commit between the steps of a backup.
     this.source = forwarded(backupServiceV1, async (callOn) => {
       await caller.sleep(30);

@@ -117,7 +117,7 @@ export class Transactions {
   }
 
   restores(): Restores {
-    return new Restores(this, this.rng.fork());
+    return new Restores(this, OWNER, this.rng.fork());
   }
 
   /** Opens a transaction that no coordinator knows, as a restored log may have one. */

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { VirtualTime } from '../../../../libs/kernel/src/testing/virtual-time.js';
+import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
 import type { ClusterDescription } from '#command-log';
 import { CONNECTING_MS, FirstDescription } from './first-description.js';
 
