@@ -20,6 +20,8 @@ const JOIN = {
   effects: false,
 };
 
+const PATIENT = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 };
+
 export type Application = (run: Transactions, producer: KafkaProducer, rng: Rng) => Promise<void>;
 
 /** Returns whether the producer goes on, after a pause and once it has an epoch. */
@@ -69,7 +71,7 @@ export const copy: Application = async (run, producer, rng) => {
   const member = `${producer.transactionalId}.${rng.nextU32()}`;
   const work = async (): Promise<void> => {
     const { generation, partitions } = await caller.retried(async ({ groups }) =>
-      (await groups.membersOf(SYSTEM_USER, COPIERS)).join({ ...JOIN, member }),
+      (await groups.membersOf(SYSTEM_USER, COPIERS)).join({ ...JOIN, ...(run.isPatient && PATIENT), member }),
     );
     const places = await takeOver(
       run,

@@ -59,7 +59,8 @@ export class KafkaProducer {
   /** Gets a new epoch if it needs one, which ends what an error has left open. Returns false if that fails. */
   async prepare(): Promise<boolean> {
     if (!this.needsEpoch) return true;
-    const { transactionalId, timeoutMs, current, caller } = this;
+    const { transactionalId, current, caller } = this;
+    const timeoutMs = this.run.isPatient ? TIMEOUT_MS_MAX : this.timeoutMs;
     const request = { transactionalId, timeoutMs, current };
     try {
       await this.step();

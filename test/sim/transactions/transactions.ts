@@ -44,6 +44,8 @@ export class Transactions {
   hasFaults = false;
   /** While this is true, the applications begin no transaction. */
   isIdle = false;
+  /** Once this is true, timeouts are long enough for the slowest network. */
+  isPatient = false;
   isOver = false;
   private commits = 0;
   private aborts = 0;
@@ -195,6 +197,7 @@ export class Transactions {
   stop(): void {
     this.hasFaults = false;
     this.faults.rate = 0;
+    this.isPatient = true;
     this.serves();
     this.within(
       SERVED_MS,
