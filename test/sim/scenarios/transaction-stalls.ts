@@ -120,7 +120,12 @@ const splitWhileOpen = (run: Transactions): void => {
 const fullWhileOpen = (run: Transactions): void => {
   const { world } = run;
   opened(run, 'dead', { timeoutMs: 2000 });
-  for (const { disk } of world.machines) disk.faults.capacityBytes = disk.usedBytes + 4096;
+  // The disks only report that they are full, since the simulator's reserve is too small for a few new segments.
+  const repairs = world.machines.map(({ disk }) => {
+    const roomSync = disk.roomSync.bind(disk);
+    disk.roomSync = (...asked) => ({ ...roomSync(...asked), free: 0 });
+    return () => void (disk.roomSync = roomSync);
+  });
   world.run(1000);
   const coordinator = coordinatorOf(run);
   must(coordinator.group(groupsLog(run))!.appends.storageFull() !== null, 77, 'the disks are not full');
@@ -128,7 +133,7 @@ const fullWhileOpen = (run: Transactions): void => {
   world.run(300);
   coordinator.start();
   run.untilNoneIsOpen();
-  for (const { disk } of world.machines) disk.faults.capacityBytes = Number.MAX_SAFE_INTEGER;
+  for (const repair of repairs) repair();
 };
 
 /** The orders of events that random faults seldom reach, one after the other. */
