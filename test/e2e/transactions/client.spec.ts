@@ -2,7 +2,6 @@ import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
-import { Kafka, Partitioners, logLevel } from 'kafkajs';
 import { z } from 'zod';
 import { TidelineClient, json, topic } from '#client';
 import type { ConsumedRecord, PendingCommand, RecordHandler, RecordOf, TransactionScope } from '#client';
@@ -205,31 +204,6 @@ test('a slow transaction gets its turn among quick ones of the same client', asy
     () => add(1, 0),
   );
   expect(await stored(key)).toEqual([String(1_000_000 + quick)]);
-}, 30_000);
-
-test('beside an open Kafka transaction, one that reads its partition is refused with its name, and one that only writes commits', async () => {
-  await client.createTopic('mixed');
-  const kafka = new Kafka({
-    brokers: [`127.0.0.1:${node.kafkaPort}`],
-    logLevel: logLevel.NOTHING,
-    connectionTimeout: 30_000,
-  });
-  const producer = kafka.producer({ transactionalId: 'exporter', createPartitioner: Partitioners.DefaultPartitioner });
-  await producer.connect();
-  const open = await producer.transaction();
-  await open.send({ topic: 'mixed', messages: [{ key: 'theirs', value: '1' }] });
-  const copy = () =>
-    client.transaction(async (tx) => tx.set('mails', 'copy', (await tx.get('mixed', 'ours'))?.text() ?? 'none'));
-  await expect(copy()).rejects.toMatchObject({
-    code: 'transaction-open',
-    outcome: 'rejected',
-    details: { transactionalId: 'exporter' },
-  });
-  await client.transaction((tx) => ['mixed', 'mails'].forEach((name) => tx.set(name, 'ours', '2')));
-  await open.abort();
-  await producer.disconnect();
-  await copy();
-  expect([(await client.get('mails', 'copy'))?.text(), await client.get('mixed', 'theirs')]).toEqual(['2', null]);
 }, 30_000);
 
 test('transfers go on while their topics are split', async () => {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { TidelineClient } from '#client';
+import { TidelineClient, type TransactionScope } from '#client';
 import { KafkaError } from '#kafka';
 import { sum, table } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
@@ -7,6 +7,7 @@ import type { RawKafka } from '../kafka/raw-kafka.js';
 import { record } from '../kafka/requests.js';
 import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
 import { Bank } from './bank.js';
+import { rest } from './doors.js';
 
 const total = table<number>('accounts')
   .aggregate({ cents: sum((balance) => balance) })
@@ -38,22 +39,63 @@ const openInvoices = async (id: string): Promise<TransactionRequests> => {
   return producer;
 };
 
-test('a condition beside an open Kafka transaction is refused with its name, and other partitions go on', async () => {
+test('REST refuses a condition beside an open Kafka transaction with its name, and the client waits for its end', async () => {
   const producer = await openInvoices('billing 1');
-  const send = (): Promise<unknown> =>
-    client.transaction(async (tx) => {
-      if ((await tx.get('invoices', 'first')) === null) tx.set('mails', 'first', 'unpaid');
-    });
-  await expect(send()).rejects.toMatchObject({
+  const paying = client.transaction(async (tx) => {
+    if ((await tx.get('invoices', 'first')) === null) tx.set('mails', 'first', 'unpaid');
+  });
+  const conditions = [{ topic: 'invoices', key: 'first', ifNoneMatch: '*' }];
+  await expect(
+    rest(node, { conditions, commands: [{ topic: 'mails', key: 'first', value: 'due' }] }),
+  ).rejects.toMatchObject({
     code: 'transaction-open',
     outcome: 'rejected',
-    message: expect.stringContaining("tideline transaction abort 'billing 1'"),
+    details: { command: "tideline transaction abort 'billing 1'" },
   });
-  expect(await textOf('mails', 'first')).toBeNull();
   await client.transaction((tx) => ['mails', 'receipts'].forEach((topic) => tx.set(topic, 'other', 'sent')));
-  await producer.end('abort');
-  await send();
+  expect(await textOf('mails', 'first')).toBeNull();
+  await producer.end('commit');
+  await paying;
   expect(await textOf('mails', 'first')).toBe('unpaid');
+});
+
+test("at its time limit, the client's transaction names the open one, whatever it waits for", async () => {
+  const producer = await openInvoices('billing-3');
+  const hasty = await TidelineClient.connect({ addresses: [node.address], timeoutMs: 1500 });
+  const failureOf = (work: (tx: TransactionScope) => unknown) =>
+    hasty.transaction(work).catch((error: unknown) => error);
+  const named = { code: 'transaction-open', details: { transactionalId: 'billing-3' } };
+  const read = await failureOf(async (tx) => tx.set('mails', 'third', String(await tx.get('invoices', 'third'))));
+  const written = await Promise.all([
+    failureOf((tx) => tx.set('invoices', 'third', 'alone')),
+    failureOf((tx) => ['invoices', 'mails'].forEach((topic) => tx.command(topic, 'count', 'incr'))),
+  ]);
+  expect([read, ...written]).toMatchObject(
+    ['rejected', 'unknown', 'unknown'].map((outcome) => ({ ...named, outcome })),
+  );
+  await producer.end('abort');
+  await hasty.close();
+  expect([await textOf('invoices', 'count'), await textOf('mails', 'count')]).toEqual(['1', '1']);
+});
+
+test('a repeat under an idempotency key gets the failure of its condition, although that holds by now', async () => {
+  await client.set('invoices', 'taken', '1');
+  const request = {
+    conditions: [{ topic: 'invoices', key: 'taken', ifNoneMatch: '*' }],
+    commands: [{ topic: 'mails', key: 'taken', value: 'free' }],
+    idempotencyKey: 'once',
+  };
+  const failure = { code: 'condition-failed', details: { topic: 'invoices', key: 'taken' } };
+  await expect(rest(node, request)).rejects.toMatchObject(failure);
+  await client.del('invoices', 'taken');
+  await expect(rest(node, request)).rejects.toMatchObject(failure);
+  expect(await textOf('mails', 'taken')).toBeNull();
+});
+
+test("a consumed record beyond its log's end is refused", async () => {
+  const consumed = { group: 'hasty', topic: 'mails', partition: 0, offset: 99_999_999 };
+  await expect(rest(node, { consumed })).rejects.toMatchObject({ code: 'offset-out-of-range', outcome: 'rejected' });
+  expect(await rest(node, { consumed: { ...consumed, offset: 1 } })).toMatchObject({ skipped: false });
 });
 
 test('writes without conditions commit behind an open Kafka transaction, and outlast its abort', async () => {

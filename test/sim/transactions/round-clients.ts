@@ -6,7 +6,7 @@ import { SerializabilityChecker, type Operation } from '../checkers/serializable
 import { oneOf } from '../swarm.js';
 import { must } from '../violation.js';
 import { Caller, orNull } from './caller.js';
-import { ACCOUNTS, COPIES, OUTBOX } from './topics.js';
+import { ACCOUNTS, OUTBOX } from './topics.js';
 import type { Transactions } from './transactions.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
@@ -92,7 +92,8 @@ export class RoundClients {
   private relay(): Act {
     let offset = 0;
     return async (caller) => {
-      await this.transact(caller, { group: RELAYS, topic: COPIES, partition: 0, offset });
+      if (this.run.world.record(this.run.topics.groupsOf(OUTBOX)[0]).committed.length <= offset) return;
+      await this.transact(caller, { group: RELAYS, topic: OUTBOX, partition: 0, offset });
       offset++;
     };
   }
@@ -120,7 +121,7 @@ export class RoundClients {
       ],
       consumed,
       idempotencyKey: operation.name,
-      retryForMs: RETRY_FOR_MS,
+      retryForMs: oneOf(rng, [RETRY_FOR_MS, null]),
     };
     const { unanswered } = caller;
     try {

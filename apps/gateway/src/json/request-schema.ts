@@ -78,7 +78,8 @@ export const requestCheck = <S extends TObject>(schema: S): ((given: unknown) =>
       .Errors(read)[1]
       .map((error) => ({ ...error, path: error.instancePath.slice(1).split('/') }));
     const { requiredProperties } = errors[0].params as { requiredProperties?: string[] };
-    if (requiredProperties) return reject(requiredProperties[0], 'is needed');
+    const within = errors[0].instancePath === '' ? '' : ` in ${errors[0].path.join('.')}`;
+    if (requiredProperties) return reject(requiredProperties[0], `is needed${within}`);
     // In a union, the deepest error belongs to the alternative that fits best.
     const depth = Math.max(...errors.map(({ path }) => path.length));
     const { instancePath, path } = errors.find((error) => error.path.length === depth)!;

@@ -92,10 +92,10 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         });
       },
       validate: async ({ topic, batch }) => writes.checkSchemas(user, topic, batch),
-      transact: async (request) => {
+      transact: async ({ request, timeoutMs }) => {
         checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);
-        return services.transactor.run(user, request);
+        return services.transactor.run(user, request, timeoutMs);
       },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {

@@ -29,8 +29,17 @@ export interface Decision extends RoundName {
   readonly offset: Offset;
 }
 
-/** A request's digest, and the partition and offset of each of its writes. */
-type StoredAnswer = readonly [digest: string, writes: readonly (readonly [partition: number, offset: number])[]];
+/** A request's digest, and then the partition and offset of each of its writes, or the error of its failed condition. */
+type StoredAnswer = readonly [
+  digest: string,
+  end: readonly (readonly [partition: number, offset: number])[] | Pick<TidelineError, 'message' | 'details'>,
+];
+
+const answerEntry = ({ request, digest }: Entrant, end: StoredAnswer[1]): NonNullable<StoreWrite['puts']>[number] => ({
+  key: ANSWER_PREFIX + request.idempotencyKey!,
+  value: Buffer.from(JSON.stringify([digest, end])),
+  ttlMs: Math.min((request.retryForMs ?? Infinity) + ANSWER_MARGIN_MS, ANSWER_KEPT_MS),
+});
 
 const keyOf = ({ producerId, number }: RoundName): string =>
   `${ROUND_PREFIX}${producerId - TRANSACTIONAL_ID_MIN}/${number}`;
@@ -72,9 +81,10 @@ export class RoundDecisions {
     return entrants.map(({ request, digest }) => {
       const entry = request.idempotencyKey === null ? null : entries[next++];
       if (entry === null) return null;
-      const [storedDigest, places] = JSON.parse(entry.value.toString()) as StoredAnswer;
+      const [storedDigest, end] = JSON.parse(entry.value.toString()) as StoredAnswer;
       if (storedDigest !== digest) return keyConflict();
-      const writes = places.map(([partition, offset], i) => ({
+      if ('message' in end) return new TidelineError('condition-failed', end.message, { details: end.details });
+      const writes = end.map(([partition, offset], i) => ({
         topic: request.writes[i].topic,
         partition,
         offset: asOffset(offset),
@@ -90,17 +100,27 @@ export class RoundDecisions {
     places: readonly TransactionPlace[],
     outcomes: ReadonlyMap<Entrant, TransactionOutcome>,
   ): Promise<Decision> {
-    const puts: { key: string; value: Buffer; ttlMs?: number }[] = [
-      { key: keyOf(round), value: Buffer.from(JSON.stringify(places)) },
-    ];
-    for (const [{ request, digest }, { writes }] of outcomes) {
-      const { idempotencyKey, retryForMs } = request;
-      if (idempotencyKey === null) continue;
-      const answer: StoredAnswer = [digest, writes.map(({ partition, offset }) => [partition, offset])];
-      const ttlMs = Math.min((retryForMs ?? Infinity) + ANSWER_MARGIN_MS, ANSWER_KEPT_MS);
-      puts.push({ key: ANSWER_PREFIX + idempotencyKey, value: Buffer.from(JSON.stringify(answer)), ttlMs });
-    }
+    const answers = [...outcomes]
+      .filter(([{ request }]) => request.idempotencyKey !== null)
+      .map(([entrant, { writes }]) =>
+        answerEntry(
+          entrant,
+          writes.map(({ partition, offset }) => [partition, offset] as const),
+        ),
+      );
+    const puts = [{ key: keyOf(round), value: Buffer.from(JSON.stringify(places)) }, ...answers];
     return { ...round, places, offset: await this.write({ puts, commits: commitsOf(outcomes.keys()) }) };
+  }
+
+  /**
+   * Resolves when no copy of these requests can commit while their conditions fail, since no successor runs one. If a caller has chosen the
+   * key itself, the failure is stored as its answer. @throws (rejects) as `CoordinatorTerm.write`
+   */
+  async refuse(failed: ReadonlyMap<Entrant, TidelineError>): Promise<void> {
+    const puts = [...failed]
+      .filter(([{ request }]) => request.idempotencyKey !== null && request.retryForMs === null)
+      .map(([entrant, { message, details }]) => answerEntry(entrant, { message, details }));
+    await (puts.length > 0 ? this.write({ puts }) : this.term.confirm());
   }
 
   /** Notes that each partition of the round has its marker. */

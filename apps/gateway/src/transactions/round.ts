@@ -162,16 +162,14 @@ export class Round {
     return { failed, silent };
   }
 
-  /** A caller takes a failed condition to mean that no copy of its request commits. That holds only if no successor may run one. */
+  /** The round does not wait for the answers of those that leave it. */
   private dismiss({ failed, silent }: Findings): void {
-    let confirmed: Promise<void> | null = null;
-    for (const [entrant, error] of failed) {
-      if (!this.entrants.delete(entrant)) continue;
-      (confirmed ??= this.parts.term.confirm()).then(
-        () => entrant.reject(error),
-        (thrown: unknown) => entrant.reject(notRun(toTidelineError(thrown))),
+    const refused = new Map([...failed].filter(([entrant]) => this.entrants.delete(entrant)));
+    if (refused.size > 0)
+      this.parts.decisions.refuse(refused).then(
+        () => refused.forEach((error, entrant) => entrant.reject(error)),
+        (thrown: unknown) => refused.forEach((_error, entrant) => entrant.reject(notRun(toTidelineError(thrown)))),
       );
-    }
     for (const [share, error] of silent) this.setAside(share, error, true);
   }
 

@@ -16,6 +16,7 @@ import type { DeclaredWrites } from '../service/writes/declared-writes.js';
 import type { GrowthLimit } from '../service/writes/growth-limit.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
+import { ConsumedRecords } from './consumed-records.js';
 import { planOf, topicNamesOf } from './round-plan.js';
 import { checkTransaction, withFailedKey } from './transaction-checks.js';
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
@@ -43,14 +44,18 @@ const digestOf = (content: string | Uint8Array): string =>
 /** Runs the transactions of all doors: in one batch if one partition has all their keys, and otherwise in a round of the coordinator. */
 export class Transactor {
   private readonly awaited: AwaitedResults;
+  private readonly consumed: ConsumedRecords;
 
   constructor(private readonly parts: TransactorParts) {
     this.awaited = new AwaitedResults(parts);
+    this.consumed = new ConsumedRecords(parts.log);
   }
 
   /** @throws (rejects) `condition-failed`, then nothing is written · `transaction-open` · `request-too-large` · `forbidden` … */
-  async run(user: User, request: TransactionRequest): Promise<TransactionOutcome> {
-    const { limits, groups, schemas, level, calls } = this.parts;
+  async run(user: User, request: TransactionRequest, timeoutMs = 0): Promise<TransactionOutcome> {
+    const { limits, groups, schemas, level, calls, time } = this.parts;
+    const deadlineMs = time.clock.monotonicMs() + Math.min(timeoutMs || Infinity, limits.writeTimeoutMs);
+    const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - time.clock.monotonicMs()));
     if (calls === undefined)
       throw new TidelineError(
         'method-not-allowed',
@@ -63,12 +68,13 @@ export class Transactor {
     const topics = await this.topicsOf(request);
     if (mayTakeOneBatch(user, request, topics))
       try {
-        return await this.inOneBatch(user, request);
+        return await this.inOneBatch(user, request, leftMs());
       } catch (error) {
         if (!isTidelineError(error, 'cross-partition') || error.outcome !== 'rejected')
           throw withFailedKey(error, request.conditions);
       }
-    return this.inRound(user, request, topics, calls);
+    if (request.consumed !== null) await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
+    return this.inRound(user, request, topics, { calls, leftMs });
   }
 
   /** @throws (rejects) TidelineError `unknown-topic` · `unknown-view` · `bad-request` */
@@ -88,11 +94,13 @@ export class Transactor {
     return found;
   }
 
-  private async inOneBatch(user: User, request: TransactionRequest): Promise<TransactionOutcome> {
+  private async inOneBatch(user: User, request: TransactionRequest, timeoutMs: number): Promise<TransactionOutcome> {
     const { conditions, writes, idempotencyKey } = request;
     const [{ topic }] = writes;
     const commands = writes.map(({ record }) => record as EntryCommand);
-    const answer = await this.parts.writes.transaction(user, topic, { conditions, commands }, idempotencyKey);
+    const answer = await this.parts.writes.transaction(user, topic, { conditions, commands }, idempotencyKey, {
+      timeoutMs,
+    });
     let offset = answer.firstOffset - 1;
     const outcomes = commands.map(({ op }, i): WriteOutcome => {
       offset += 1 + (op ? recordsOfOtherKeys(decodeOp(op)).length : 0);
@@ -105,7 +113,7 @@ export class Transactor {
     user: User,
     given: TransactionRequest,
     topics: ReadonlyMap<string, LogTopic>,
-    calls: GroupCalls,
+    { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
     const { level, growth, system } = this.parts;
     const foreign = [...given.conditions, ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
@@ -133,7 +141,7 @@ export class Transactor {
     return this.awaited.withRoom(targets, async () => {
       const outcome = await calls.runInRound({ request, digest });
       if (outcome.isSkipped) return outcome;
-      const results = await this.resultsOf(writes, outcome.writes);
+      const results = await this.resultsOf(writes, outcome.writes, leftMs);
       return {
         isSkipped: false,
         writes: places.map((place) => ({ ...outcome.writes[place], result: results.get(place) ?? null })),
@@ -159,6 +167,7 @@ export class Transactor {
   private async resultsOf(
     writes: readonly TopicWrite[],
     outcomes: readonly WriteOutcome[],
+    leftMs: () => number,
   ): Promise<ReadonlyMap<number, WriteOutcome['result']>> {
     const commands = new Map<string, number[]>();
     for (const [index, { topic, partition }] of outcomes.entries()) {
@@ -170,7 +179,7 @@ export class Transactor {
     const fetchResults = async (indexes: readonly number[]): Promise<void> => {
       const { topic: view, partition, offset: firstOffset } = outcomes[indexes[0]];
       const range = { view, partition, firstOffset, lastOffset: outcomes[indexes.at(-1)!].offset };
-      const found = await this.awaited.results(range, () => this.parts.limits.writeTimeoutMs);
+      const found = await this.awaited.results(range, leftMs);
       for (const index of indexes) results.set(index, found[outcomes[index].offset - firstOffset]);
     };
     await Promise.all([...commands.values()].map(fetchResults)).catch((thrown: unknown) => {

@@ -15,7 +15,6 @@ import {
   type Rng,
   type Scheduler,
   type Term,
-  type ErrorCode,
 } from '#kernel';
 import { FirstAnswer, ask, type Connection } from '#net';
 import { isRejection } from '#views';
@@ -62,8 +61,6 @@ interface Call<Request, Response> {
   readonly attemptTimeoutMs?: number;
   /** Set for reads that may be hedged to a second gateway. Reads of one kind usually take equally long. */
   readonly kind?: string;
-  /** A retriable code that ends this call, because its cause may last long. */
-  readonly finalCode?: ErrorCode | undefined;
 }
 
 /**
@@ -314,7 +311,6 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       readonly attemptTimeoutMs?: number;
       readonly repeatable?: boolean;
       readonly kind?: string;
-      readonly finalCode?: ErrorCode;
     } = {},
   ): Promise<Response> {
     return this.send({
@@ -322,7 +318,6 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       request: typeof request === 'function' ? (request as (timeoutMs: number) => Request) : () => request,
       prefer: () => this.nearest(near ? [this.leaderOf(near), ...this.hostsOf(near)] : []),
       repeatable: options.repeatable ?? true,
-      finalCode: options.finalCode,
       timeoutMs: options.timeoutMs ?? this.options.timeoutMs,
       ...(options.attemptTimeoutMs !== undefined && { attemptTimeoutMs: options.attemptTimeoutMs }),
       ...(options.kind !== undefined && { kind: options.kind }),
@@ -367,7 +362,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       const last = error.code === 'timeout' ? (behindOpen ?? error) : error;
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
-      if (!mayRepeat || error.code === call.finalCode) throw errorOfCall(error, inDoubt, false);
+      if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
       if (isRegionUnreachable(error) && error.details['region'] !== this.region) {
         // The nearby nodes are cut off from the partition's home. This client is too, unless it has a connection of its own to another region.
         detour = this.elsewhere();

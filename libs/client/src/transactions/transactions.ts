@@ -240,6 +240,6 @@ export class Transactions {
       conditions.at(0) ?? (writes.length === 0 ? null : { topic: writes[0].topic, key: writes[0].record.key });
     const near = first?.key ? writer.targetIfKnown(first.topic, first.key) : null;
     const request = { conditions, writes, consumed, idempotencyKey, retryForMs };
-    return router.ask(gatewayServiceV1.transact, request, near, { finalCode: 'transaction-open' });
+    return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near);
   }
 }

@@ -134,7 +134,7 @@ export const gatewayServiceV1 = {
   /** Fails as `append` would for a topic's schemas, and appends nothing. False: the topic is not checked. Gateways before 0.4.0 do not have this call. */
   validate: requestCall(0x0424, message({ topic: text, batch: rest }), bool),
   /** Writes to any topics atomically. Gateways before 0.4.0 have neither this call nor `committedOffset`. */
-  transact: requestCall(0x0425, transactionRequest, transactionOutcome),
+  transact: requestCall(0x0425, message({ request: transactionRequest, timeoutMs: u32 }), transactionOutcome),
   fetch: requestCall(
     0x0403,
     joined(message({ ...target, from: offset, maxBytes: u32, maxWaitMs: u32, raw }), effects),

@@ -313,10 +313,10 @@ export class WritePath {
     viewName: string,
     transaction: Transaction,
     idempotencyKey: string | null,
-    { usesReserve = false } = {},
+    { usesReserve = false, timeoutMs = 0 } = {},
   ): Promise<TransactionAnswer> {
     const { topics, limits, level } = this.parts;
-    const deadlineMs = this.deadlineMs();
+    const deadlineMs = this.deadlineMs(timeoutMs);
     const { conditions } = transaction;
     const { records, places } = recordsOfTransaction(transaction, limits);
     level.assertKnowsAll(records);
