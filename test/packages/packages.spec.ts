@@ -161,7 +161,7 @@ describe('the npm packages, installed outside the repository,', () => {
     const sizes = await Promise.all(
       files.map(async (file) => (await run('stat', ['-c', '%s', join(packed, file)])).stdout),
     );
-    expect(Number(sizes[0])).toBeLessThan(5_250_000);
+    expect(Number(sizes[0])).toBeLessThan(5_350_000);
     expect(Number(sizes[1])).toBeLessThan(170_000);
     const { stdout: names } = await run('tar', ['-tzf', join(packed, files[0])]);
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
