@@ -129,11 +129,14 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   transact: [
     WRITE,
     {
-      conditions: [],
-      writes: [{ topic: 'default', record: { key, value: key } }],
-      consumed: null,
-      idempotencyKey: null,
-      retryForMs: null,
+      request: {
+        conditions: [],
+        writes: [{ topic: 'default', record: { key, value: key } }],
+        consumed: null,
+        idempotencyKey: null,
+        retryForMs: null,
+      },
+      timeoutMs: 0,
     },
   ],
   fetch: [READ, { ...target, from: asOffset(1), maxBytes: 1000, maxWaitMs: 0 }],
