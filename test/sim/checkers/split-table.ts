@@ -11,6 +11,8 @@ interface Change {
 
 /** One reader's way through the partitions of a compacted topic. */
 export class SplitTableReader {
+  /** The partition that has shown each key. */
+  readonly partitions = new Map<string, number>();
   readonly values = new Map<string, string | null>();
   /** The next offset of each partition that it reads. */
   readonly next = new Map<number, number>();
@@ -72,11 +74,16 @@ export class SplitTableChecker {
     }
   }
 
-  /** Takes a page of a topic whose records are all older than its history, in any order of the partitions. */
+  /**
+   * Takes a page of a topic whose records are all older than its history, in any order of the partitions. A view keeps replaced records for
+   * its readers, so one may precede its successor, but only in the same partition.
+   */
   pageOfOldRecords(topic: TopicEntry, reader: SplitTableReader, partition: number, page: FetchResult): void {
-    const before = new Set(reader.values.keys());
-    const again = this.take(topic, reader, partition, page).find((key) => before.has(key));
-    must(again === undefined, 70, () => `partition ${partition} shows ${again} once more`);
+    for (const key of this.take(topic, reader, partition, page)) {
+      const first = reader.partitions.get(key) ?? partition;
+      must(first === partition, 70, () => `partition ${partition} shows ${key}, which partition ${first} has shown`);
+      reader.partitions.set(key, partition);
+    }
   }
 
   /** Tombstones count, since none is old enough to be dropped. */

@@ -59,6 +59,7 @@ const start = (lastOffset: number, limits: Partial<ReplicaLimits> = {}) => {
     counters: new GroupCounters(),
     state: stateAt(lastOffset),
     readableOffset: asOffset(lastOffset),
+    reads: { stableOffset: asOffset(lastOffset) },
     failure: null,
     wake: noop,
   } as unknown as Group;

@@ -49,7 +49,7 @@ test('every command added after 0.1.0 declares its feature level in `since`', ()
 
 test('the documentation names every command', () => {
   const text = readFileSync('docs/data-types.md', 'utf8');
-  const internal = new Set(['put-if', 'del-if', 'restore-entry', 'steps', 'copy-entry', 'scan-items']);
+  const internal = new Set(['put-if', 'del-if', 'check-if', 'restore-entry', 'steps', 'copy-entry', 'scan-items']);
   const isDocumented = (name: string): boolean => new RegExp(`\`${name.replace('.', '[.]')}[\` ]`).test(text);
   expect(new CommandTable(BUILT_IN_TYPES).names.filter((name) => !internal.has(name) && !isDocumented(name))).toEqual(
     [],

@@ -1,4 +1,4 @@
-import { isTidelineError } from '#kernel';
+import { isTidelineError, LEVEL_OF } from '#kernel';
 import { DEL_IF, PUT_IF, decodeCondition, result, CHECK_IF, type EntryCondition } from '#wire';
 import type { CommandState, DataType, Read, Write } from './data-type.js';
 
@@ -48,6 +48,7 @@ const delIf: Write = {
 };
 
 const checkIf: Read = {
+  since: LEVEL_OF.transactions,
   usage: 'key condition',
   validate: ([condition]) => conditionProblem(condition),
   read: (state, [condition]) =>
