@@ -13,6 +13,7 @@ import {
   topicNameProblem,
   topicSettingsOf,
   withConfigs,
+  isTidelineError,
   type ConfigChanges,
   type TopicConfigs,
   type GivenTopicSettings,
@@ -120,6 +121,11 @@ export class TopicDirectory extends ViewDirectory {
 
   /** Describes all topics, or only the named one, with the first and last offsets of their partitions. */
   async describeTopics(user: User, only?: string): Promise<TopicWithLogs[]> {
+    // This node may not have heard of a new topic yet. The look-up asks the leader of the metadata.
+    if (only !== undefined && this.known(only) === null)
+      await this.ports.log.topic(only).catch((error: unknown) => {
+        if (!isTidelineError(error, 'unknown-topic')) throw error;
+      });
     const { topics } = await this.describe(user);
     const wanted = topics.filter(({ name }) => only === undefined || name === only);
     return Promise.all(
