@@ -34,6 +34,8 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 /** A turn may last this long, or as long as so many of its transaction's runs, but leaves the others half of their time. */
 const TURN_MS = 1_000;
 const TURN_RUNS = 4;
+/** The pause after a conflict is at most as long as the run, and as this: a run that has waited for a failover tells nothing about the others. */
+const PAUSE_MS_MAX = 250;
 
 /** @throws TidelineError `bad-option` */
 const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void => {
@@ -140,7 +142,7 @@ export class Transactions {
         const { contested, isChanged } = ending;
         const leftMs = (): number => deadlineMs - clock.monotonicMs();
         const runMs = clock.monotonicMs() - startMs;
-        const pauseMs = Math.min(randomBelow(rng, runMs + 1), leftMs());
+        const pauseMs = Math.min(randomBelow(rng, Math.min(runMs, PAUSE_MS_MAX) + 1), leftMs());
         if (contested.some(([name]) => !turn?.has(name))) {
           for (const [name] of contested) wanted.add(name);
           turn?.end();
