@@ -384,6 +384,11 @@ export class LogProcess implements LogCopies, LogNodes {
     return this.follower ? [...this.follower.metadata.topics.values()] : [];
   }
 
+  /** Whether this node leads the metadata, and has yet to create some topics of `--topics`. */
+  get isCreatingTopics(): boolean {
+    return this.local.leader?.createsWanted ?? false;
+  }
+
   /** Whether the metadata names a voter of the group on this node. For group 0, every node of the home region counts as a voter. */
   isVoter(group: GroupId): boolean {
     const { places, members } = this.follower?.metadata ?? {};
@@ -550,6 +555,7 @@ export class LogProcess implements LogCopies, LogNodes {
 
   /** Transfers this node's leaderships before a stop, so that writes continue without waiting for an election timeout. */
   handOver(): Promise<void> {
+    this.beats.announceStop();
     return new Promise((resolve) => {
       const cancel = this.environment.scheduler.after(HAND_OVER_MS, resolve);
       this.node.handOver(() => {

@@ -1,4 +1,10 @@
-import { Inject, type BeforeApplicationShutdown, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import {
+  Inject,
+  type BeforeApplicationShutdown,
+  type OnApplicationShutdown,
+  type OnModuleDestroy,
+  type OnModuleInit,
+} from '@nestjs/common';
 import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
 import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, Metrics, MetricsHistory } from '#platform';
 import type { Group } from '#replica';
@@ -37,7 +43,7 @@ const TRANSACTION_METRICS = {
 };
 
 /** Starts and stops the log with the app, and reports on it. */
-export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeApplicationShutdown {
+export class LogService implements OnModuleInit, OnModuleDestroy, OnApplicationShutdown, BeforeApplicationShutdown {
   private readonly stopReporting: (() => void)[] = [];
   /** The groups as of an offset of the metadata. */
   private named: { readonly offset: Offset | undefined; readonly groups: readonly NamedGroup[] } | null = null;
@@ -58,6 +64,12 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
       // A node that knows the leader of the metadata is with the majority, so a partition without a leader has none for any node.
       const isOwn = without.some(({ id }) => id === META_GROUP);
       if (log.topics.length === 0) return leaders.failed({ isOwn, detail: 'the topics are not known yet' });
+      if (log.isCreatingTopics)
+        return leaders.failed({
+          isOwn,
+          detail: 'the topics of --topics are being created',
+          progress: log.topics.length,
+        });
       if (without.length === 0) return leaders.passed(`${groups.length} partitions`);
       const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
       return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });
@@ -139,6 +151,12 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
     );
   }
 
+  /** Nest calls this before the gateway closes. A leader's gateway coordinates and runs scripts, and the views' last snapshots take seconds. */
+  async onModuleDestroy(): Promise<void> {
+    await this.log.handOver();
+  }
+
+  /** The node may have won an election since. */
   async beforeApplicationShutdown(): Promise<void> {
     for (const stop of this.stopReporting) stop();
     await this.log.handOver();

@@ -300,7 +300,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     });
   }
 
-  private get createsWanted(): boolean {
+  get createsWanted(): boolean {
     const { parts, cancelWanted, wanted, metadata } = this;
     return parts.group.isLeader && cancelWanted === null && wanted.some(({ name }) => !metadata.knows(name));
   }

@@ -49,6 +49,8 @@ describe('a self-healing cluster', () => {
   /** Nodes without memory for views. */
   const crowded = new Set<NodeId>();
 
+  const stopping = new Set<NodeId>();
+
   /** Lets time pass, with one beat per node and second. */
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 250) {
@@ -59,7 +61,11 @@ describe('a self-healing cluster', () => {
           await nodes
             .get(leader)!
             .leader.beat(
-              beatOf(machine.id, { logs, ...(crowded.has(machine.id) && { memory: { free: 1, size: 100 } }) }),
+              beatOf(machine.id, {
+                logs,
+                isStopping: stopping.has(machine.id),
+                ...(crowded.has(machine.id) && { memory: { free: 1, size: 100 } }),
+              }),
             )
             .catch(() => undefined);
         }
@@ -104,6 +110,7 @@ describe('a self-healing cluster', () => {
   beforeEach(async () => {
     cluster = new ReplicaCluster({ nodes: 5, groups: [0] });
     nodes = new Map();
+    stopping.clear();
     cluster.machines.forEach(startMetadata);
     cluster.time.runUntil(() => cluster.elect(0) !== undefined && leaderMetadata().topics.has('orders'));
     await pass(2000);
@@ -204,6 +211,25 @@ describe('a self-healing cluster', () => {
     expect(led(most)).toBeGreaterThan(PARTITIONS / 5 + 1);
     await pass(40_000);
     for (const id of cluster.ids) expect(led(id)).toBeLessThanOrEqual(PARTITIONS / 5 + 1);
+  });
+
+  test('gives no leadership to a node that is stopping', async () => {
+    const leaders = (): NodeId[] => groups().map((group) => cluster.elect(group).id);
+    const [busy] = holdersOf(groups()[0]);
+    for (const id of cluster.ids) if (id !== busy) stopping.add(id);
+    for (const group of groups().filter((each) => holdersOf(each).includes(busy))) {
+      cluster
+        .elect(group)
+        .group(group)
+        .transferLeadership(busy, () => undefined);
+      cluster.time.runUntil(() => cluster.leader(group)?.id === busy);
+    }
+    const before = leaders();
+    await pass(40_000);
+    expect(leaders()).toEqual(before);
+    stopping.clear();
+    await pass(10_000);
+    expect(leaders()).not.toEqual(before);
   });
 });
 

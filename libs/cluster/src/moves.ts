@@ -203,7 +203,9 @@ export class Mover {
     if (this.asked.size > 0 || Math.abs(wallMs - this.spreadAtMs) < SPREAD_EVERY_MS) return;
     this.spreadAtMs = wallMs;
     const beats = reports.beats(metadata.members);
-    const nodes = [...metadata.members.nodes.values()].filter(({ id, state }) => state === 'up' && beats.has(id));
+    const nodes = [...metadata.members.nodes.values()].filter(
+      ({ id, state }) => state === 'up' && beats.has(id) && !beats.get(id)!.isStopping,
+    );
     if (nodes.length < 2) return;
     const homes = new Map(
       metadata.partitions.map(({ group, topic }) => [group, regionsOf(topic, metadata.members).home]),

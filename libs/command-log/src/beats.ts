@@ -58,6 +58,7 @@ export class Beats {
   private readonly listeners = new Set<(answer: BeatAnswer) => void>();
   private cancelNext: () => void = () => undefined;
   private waiting = false;
+  private isStopping = false;
 
   constructor(private readonly options: BeatsOptions) {}
 
@@ -78,6 +79,13 @@ export class Beats {
   onAnswer(listener: (answer: BeatAnswer) => void): () => void {
     this.listeners.add(listener);
     return () => this.listeners.delete(listener);
+  }
+
+  /** Tells the cluster now, and with each further beat, that this node is to get no more leaderships. */
+  announceStop(): void {
+    if (this.isStopping) return;
+    this.isStopping = true;
+    this.options.controller.beat(this.report()).catch(() => undefined);
   }
 
   close(): void {
@@ -119,6 +127,7 @@ export class Beats {
       problems,
       ...(viewNames !== undefined && { viewNames }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames }),
+      ...(this.isStopping && { isStopping: true }),
       viewBytes,
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),

@@ -107,6 +107,8 @@ export const LEVEL_OF = {
   streams: 6,
   /** 0.4.0: transactions across partitions: their markers, log state 3, the coordinator's calls, and barriers that name an open one. */
   transactions: 6,
+  /** 0.4.0: a node tells in its beats that it is stopping. */
+  stoppingNodes: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

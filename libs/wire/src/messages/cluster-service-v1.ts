@@ -144,11 +144,14 @@ const viewTotals = joined(
   joined(optionalField(LEVEL_OF.nodeProblems, 'viewBytes', u64), checkedTopics),
 );
 
+/** Present once the node has begun to stop. */
+const isStopping = optionalField(LEVEL_OF.stoppingNodes, 'isStopping', bool);
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
-    joined(optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)), viewTotals),
+    joined(optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)), joined(viewTotals, isStopping)),
   ),
 );
 export type Beat = Decoded<typeof beat>;
