@@ -26,3 +26,6 @@ export const recordTooLarge = (what: string, size: number, limit: number, detail
   new TidelineError('record-too-large', `${what} has ${size} bytes, the limit is ${limit} (--record-bytes-max)`, {
     details: { option: 'record-bytes-max', limit, size, ...details },
   });
+
+/** An idempotency key is remembered for this long after its write. */
+export const IDEMPOTENCY_KEY_MS = 5 * 60_000;

@@ -4,6 +4,7 @@ import {
   TRANSACTIONAL_ID_MIN,
   TidelineError,
   asOffset,
+  IDEMPOTENCY_KEY_MS,
   type Offset,
   type TransactionMarker,
 } from '#kernel';
@@ -14,8 +15,6 @@ const ROUND_PREFIX = 'r/';
 const ANSWER_PREFIX = 'k/';
 /** The time for which an answer is kept beyond its caller's last attempt, for a copy of the request that is still on its way. */
 const ANSWER_MARGIN_MS = 10_000;
-/** As long as a log keeps an idempotency key. */
-const ANSWER_KEPT_MS = 300_000;
 const FORGET_EVERY_MS = 1_000;
 /** The most entries that one write deletes. */
 const FORGOTTEN_MAX = 1_000;
@@ -38,7 +37,7 @@ type StoredAnswer = readonly [
 const answerEntry = ({ request, digest }: Entrant, end: StoredAnswer[1]): NonNullable<StoreWrite['puts']>[number] => ({
   key: ANSWER_PREFIX + request.idempotencyKey!,
   value: Buffer.from(JSON.stringify([digest, end])),
-  ttlMs: Math.min((request.retryForMs ?? Infinity) + ANSWER_MARGIN_MS, ANSWER_KEPT_MS),
+  ttlMs: Math.min((request.retryForMs ?? Infinity) + ANSWER_MARGIN_MS, IDEMPOTENCY_KEY_MS),
 });
 
 const keyOf = ({ producerId, number }: RoundName): string =>

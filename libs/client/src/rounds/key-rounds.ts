@@ -8,6 +8,7 @@ import {
   isTidelineError,
   randomBelow,
   toTidelineError,
+  IDEMPOTENCY_KEY_MS,
 } from '#kernel';
 import type { Clock, ErrorCode, Rng } from '#kernel';
 import type { TopicDescriptionMessage } from '#wire';
@@ -29,7 +30,6 @@ import type { ViewEntry } from '../values.js';
  * Every call is answered after the commit, also a refusal, because it may rest on the writes of the calls before it. A call with an
  * idempotency key leaves a *receipt*: a hidden entry that the same transaction writes, on condition that it is absent.
  */
-export const RECEIPT_MS = 5 * 60_000;
 const ROUND_CALLS_MAX = 500;
 const ROUND_BYTES_MAX = 1024 * 1024;
 /** Calls that may wait for one key. A further one is refused with `overloaded`. */
@@ -104,7 +104,7 @@ interface Run<State> {
 const receiptRecord = (key: Buffer): RecordToAppend & { readonly key: Buffer } => ({
   key,
   value: '',
-  ttlMs: RECEIPT_MS,
+  ttlMs: IDEMPOTENCY_KEY_MS,
 });
 
 /** Returns the error for a call that has certainly written nothing. */

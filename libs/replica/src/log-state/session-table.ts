@@ -1,4 +1,13 @@
-import { ByteReader, ByteWriter, TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
+import {
+  ByteReader,
+  ByteWriter,
+  TidelineError,
+  asLogTime,
+  asOffset,
+  IDEMPOTENCY_KEY_MS,
+  type LogTime,
+  type Offset,
+} from '#kernel';
 import {
   ControlKind,
   batchControlKind,
@@ -52,7 +61,7 @@ export const SESSION_LIMITS: SessionLimits = {
   sessionsMax: 10_000,
   sessionIdleMsMax: 60 * 60 * 1000,
   idempotencyKeysMax: 1_000_000,
-  idempotencyKeyMsMax: 5 * 60 * 1000,
+  idempotencyKeyMsMax: IDEMPOTENCY_KEY_MS,
 };
 
 /** The decision about a batch that arrived. `append` needs no facts and is one shared object. */
