@@ -47,7 +47,7 @@ export interface HistoryPage extends SearchProgress {
   readonly logStartOffset: number;
 }
 
-/** What a record did in its view. A command that has failed on its entry has `code` and `message` in place of `result`. */
+/** This is the effect of a record on its view. A command that has failed on its entry has `code` and `message` in place of `result`. */
 export interface RecordResult {
   readonly ok: boolean;
   readonly result?: unknown;
@@ -59,7 +59,7 @@ export interface RecordResult {
 export interface Transacted {
   /** True if the group was past the consumed record, so that nothing was written. */
   readonly skipped: boolean;
-  /** In the order of the commands. */
+  /** The results have the order of the commands. */
   readonly results: readonly (RecordResult & {
     readonly topic: string;
     readonly partition: number;

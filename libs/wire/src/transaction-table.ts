@@ -45,7 +45,7 @@ interface LastTransaction extends OpenTransaction {
   readonly lastOffset: Offset;
 }
 
-/** What a barrier tells of a log in which a transaction has open records. */
+/** A barrier carries this if a transaction has open records in the log. */
 export interface HeldBarrier {
   /** The offset that a view must reach to have every acknowledged write. It lies behind the transaction only if such a write does. */
   readonly viewOffset: Offset;

@@ -100,13 +100,13 @@ const recordsOf = async (topic: string, partition = 0): Promise<[string, unknown
   const { records } = await node.client.fetch(topic, { partition, from: 0 });
   return records.map(({ key, value }) => [String(key), value && JSON.parse(String(value))]);
 };
-/** What the views of `orders` show: the map, the projection, and the derived views of its table, its events and its stream. */
+/** Returns the contents of the views of `orders`: the map, the projection, and the derived views of its table, its events and its stream. */
 const shown = (query = ''): Promise<unknown[]> =>
   Promise.all([
     ...['orders', 'sums'].map((view) => get(view, 'a', query)),
     ...['stock', 'flow', 'downstream'].map((view) => get(view, 'all', query)),
   ]);
-/** What they show after these values were written to the key `a`. */
+/** Returns the contents that the views should have after these values were written to the key `a`. */
 const after = (...values: number[]): unknown[] => {
   const flow = { rows: values.length, cents: values.reduce((a, b) => a + b) };
   return [values.at(-1), flow.cents, { rows: 1, cents: values.at(-1) }, flow, flow];

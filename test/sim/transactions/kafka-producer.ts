@@ -20,7 +20,7 @@ export interface ProducedRecord {
   readonly value: string;
 }
 
-/** What a producer's application does in one transaction. */
+/** A producer's application does this work in one transaction. */
 export type Work = (attempt: Attempt) => Promise<void>;
 
 /** One process of an application, which uses the gateways as Kafka's clients do, under either protocol. */

@@ -44,7 +44,7 @@ export class PageSource {
       ? await Promise.all(plain.map((batch) => this.compressed(batch)))
       : plain;
     const shownEnd = (fetched.at(-1)?.lastOffset ?? from - 1) + 1;
-    // As in Kafka, a consumer passes the marker of a transaction, and with it the aborted records.
+    // A consumer's position moves past a transaction's marker and its aborted records, as it does in Kafka.
     const markersEnd = endOfMarkers(batches);
     if (recordsEnd > Math.max(shownEnd, markersEnd) && (await this.isLast(target, recordsEnd)))
       fetched.push(endMarker(recordsEnd - 1));

@@ -20,7 +20,7 @@ const FAILED_PAUSE_MS = 20;
 
 const targetOf = ({ topic, topicId: id, partition }: TransactionPlace): Target => ({ topic, id, partition });
 
-/** What rounds do in the log and the view of one partition. */
+/** Runs the steps of a round in the log and the view of one partition. */
 export class RoundPartitions {
   constructor(private readonly parts: RoundPartitionsParts) {}
 

@@ -6,7 +6,7 @@ import { otherKeysOf } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
 
-/** What a request reads and writes in one partition. */
+/** A part has the conditions and records of one request in one partition. */
 export interface PlannedPart {
   readonly place: TransactionPlace;
   /** The topic's count of partitions by which the keys were placed. */
@@ -18,7 +18,7 @@ export interface PlannedPart {
 }
 
 export interface RoundPlan {
-  /** By `placeName`. */
+  /** The keys are the partitions' names, as `placeName` makes them. */
   readonly parts: ReadonlyMap<string, PlannedPart>;
   /** The names of the partitions and of the group's offset, which no other round may have meanwhile. */
   readonly locks: readonly string[];

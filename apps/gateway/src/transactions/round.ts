@@ -55,7 +55,7 @@ export class Round {
   private readonly entrants: Set<Entrant>;
   /** The partitions that may have records of the round, by name. */
   private readonly written = new Map<string, TransactionPlace>();
-  /** What a failed partition must finish before it gets another round, by its name. */
+  /** A partition that has failed gets no further round until its recovery resolves. The keys are the partitions' names. */
   private readonly recoveries = new Map<string, () => Promise<void>>();
   private readonly stepMs: number;
 

@@ -41,6 +41,6 @@ export interface WriteOutcome {
 export interface TransactionOutcome {
   /** True if the group was past the consumed record already, so that nothing was written. */
   readonly isSkipped: boolean;
-  /** In the order of the request's writes. */
+  /** The outcomes have the order of the request's writes. */
   readonly writes: readonly WriteOutcome[];
 }

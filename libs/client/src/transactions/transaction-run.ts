@@ -58,7 +58,7 @@ const entryOf = ({ key, value, headers }: RecordInput): ViewEntry | null => {
 
 /** One run of a transaction's function: what it has read, and what it wants to write. */
 export class TransactionRun implements TransactionScope {
-  /** By entry name. */
+  /** The keys are the entries' names. */
   readonly reads = new Map<string, Read>();
   readonly writes: { readonly topic: string; readonly record: RecordInput }[] = [];
   /** The last record for each entry, by its name. */

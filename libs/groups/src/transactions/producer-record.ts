@@ -40,7 +40,7 @@ export interface ProducerTransaction extends ProducerEpoch {
  * The producer id, the number and the decision may be OF_THIS_WRITE.
  */
 export interface ProducerRecord extends ProducerEpoch {
-  /** What the same producer had before its epoch was raised. A request that names it is a repeat, or has missed an abort. */
+  /** The producer had this id and epoch before the epoch was raised. A request that names them is a repeat, or has missed an abort. */
   readonly previous: ProducerEpoch | null;
   readonly timeoutMs: number;
   /** The cluster that gave out the producer id. A restored cluster has another id, and its logs may know later epochs than this record. */

@@ -27,7 +27,7 @@ export interface StepContext {
 export interface InitRequest {
   readonly transactionalId: string;
   readonly timeoutMs: number;
-  /** What a running producer has, if it asks for a new epoch to recover from an error (KIP-360). */
+  /** A running producer states its id and epoch when it asks for a new epoch to recover from an error (KIP-360). */
   readonly current?: ProducerEpoch | null;
 }
 

@@ -41,7 +41,7 @@ const END_STORED_AFTER_MS = 1_000;
 
 /** The transactional ids during one term. It stores their steps, sends the markers that follow from them, and keeps their deadlines. */
 export class ProducerTable {
-  /** In the order of their last use. */
+  /** The entries are in the order of their last use. */
   private readonly records = new Map<string, ProducerRecord>();
   private readonly running = new Map<string, Running>();
   /** The last turn of each id that has one under way. */

@@ -52,7 +52,7 @@ const inTurn = (
   return done.then(() => KafkaError.none, refused);
 };
 
-/** As in Kafka, no partition is added if one is refused. */
+/** If one partition is refused, none is added. Kafka does the same. */
 const addPartitionsHandler = handler({
   api: addPartitionsToTxn,
   async answer({ topics, ...producer }, call) {
