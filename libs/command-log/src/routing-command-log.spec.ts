@@ -460,6 +460,19 @@ describe('the controller', () => {
     expect(await time.until(log.controller.status())).toMatchObject({ node: three.id });
   });
 
+  test('gives the status of a leader that is elected late, and then waits for the beat of a dead node', async () => {
+    const { time, cluster, log, two } = setUp({ local: 0 });
+    const answer = two.controller.status.bind(two.controller);
+    two.controller.status = async () => {
+      const status = await answer();
+      await new Promise<void>((resolve) => time.after(2600, resolve));
+      return status;
+    };
+    cluster.elect(NO_NODE);
+    time.after(1000, () => cluster.elect(two.id));
+    expect(await time.until(log.controller.status())).toMatchObject({ node: two.id });
+  });
+
   test('fails a beat within the beat timeout if there is no leader', async () => {
     const { time, cluster, log } = setUp({ local: 0 });
     cluster.elect(NO_NODE);

@@ -69,9 +69,16 @@ export const APPEND_TIMEOUT_MS = 10_000;
 /** Time limit of one attempt at a repeatable call, ms. After it the leader is looked up again. */
 export const ATTEMPT_TIMEOUT_MS = 3_000;
 export const DESCRIBE_POLL_MS = 1_000;
-/** A beat is useless once the next one is due. A status request also has a short timeout, to report a missing leader soon. */
+/** A beat is useless once the next one is due. */
 export const BEAT_TIMEOUT_MS = 1_000;
-const CONTROLLER_TIMEOUTS_MS: Readonly<Record<string, number>> = { beat: BEAT_TIMEOUT_MS, status: 3_000 };
+/**
+ * The search for a leader that gives the status is short, so that a missing leader is reported soon. The answer has its own time, because
+ * a new leader first waits up to 2.5 s for the beat of every node.
+ */
+const CONTROLLER_LIMITS: Readonly<Record<string, { readonly timeoutMs: number; readonly attemptMs?: number }>> = {
+  beat: { timeoutMs: BEAT_TIMEOUT_MS },
+  status: { timeoutMs: 3_000, attemptMs: 4_000 },
+};
 export const TAIL_CREDIT_BYTES = 4 * 1024 * 1024;
 /** Recovery takes long, because it waits for the nodes of the lost region to answer. */
 const RECOVERY_TIMEOUT_MS = 25_000;
@@ -115,7 +122,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
 
   readonly controller = forwarded(clusterServiceV1, (callOn, name) =>
     this.calls.onLeader(METADATA, {
-      timeoutMs: CONTROLLER_TIMEOUTS_MS[name] ?? this.timeoutMs,
+      ...(CONTROLLER_LIMITS[name] ?? { timeoutMs: this.timeoutMs }),
       repeatable: true,
       run: (node) => callOn(node.controller),
     }),
