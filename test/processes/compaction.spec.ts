@@ -89,16 +89,18 @@ describe.each([
     return pairs;
   };
 
-  const isOnDisk = (secret: string, suffix = ''): boolean =>
-    readdirSync(cluster.directory, { recursive: true, withFileTypes: true }).some((file) => {
-      try {
-        return (
-          file.isFile() && file.name.endsWith(suffix) && readFileSync(join(file.parentPath, file.name)).includes(secret)
-        );
-      } catch {
-        return true;
-      }
-    });
+  /** The search begins again if a file vanishes under it, because the file may have been renamed. */
+  const filesWith = (secret: string, suffix = ''): string[] => {
+    try {
+      return readdirSync(cluster.directory, { recursive: true, withFileTypes: true })
+        .filter((file) => file.isFile() && file.name.endsWith(suffix))
+        .map((file) => join(file.parentPath, file.name))
+        .filter((path) => readFileSync(path).includes(secret));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      return filesWith(secret, suffix);
+    }
+  };
 
   test('every door gives each live key once and then the changes, and a deleted value leaves the disk', async () => {
     const topic = await TopicRequests.create(kafka, 'table', {
@@ -116,7 +118,7 @@ describe.each([
       'the value to leave the disk',
       async () => {
         await client.extent('table');
-        return !isOnDisk('erase me');
+        return filesWith('erase me').length === 0;
       },
       90_000,
     );
@@ -263,7 +265,7 @@ describe.each([
     expect([batches[0].codec, values[0]]).toEqual(['gzip', value]);
     expect(await tail('packed', 2)).toEqual([`k=${value}`, `k=${value}`]);
     expect(await (await rest('/views/packed/entries/k')).text()).toBe(value);
-    expect(isOnDisk(value, '.log')).toBe(false);
+    expect(filesWith(value, '.log')).toEqual([]);
   }, 60_000);
 
   test('a compacted topic refuses records without a key, by every door', async () => {
