@@ -28,6 +28,7 @@ import {
   type GatewayAppendResponse,
   type RecordInput,
   type Result,
+  type TopicDescriptionMessage,
 } from '#wire';
 import type {
   AppendOptions,
@@ -55,6 +56,7 @@ import { batchesWithin, contentBytes, recordBytes, recordBytesMaxOf } from './pr
 import { recordInput, transactionRecords } from './record-inputs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
+import { WriteLookUps } from './write-look-ups.js';
 
 const MISPLACED_IN_APPEND = [...CONDITIONS, 'ttl', 'ttlMs'] as const;
 
@@ -109,8 +111,8 @@ export class RecordWriter {
   private readonly clock: Clock;
   private readonly timeoutMs: number;
   readonly seen: SeenOffsets;
-  /** The look-ups in progress of partitions that the last description lacked, by `topic/partition`. */
-  private readonly partitionLookUps = new Map<string, Promise<void>>();
+  /** The look-ups of what the last description lacked, by `topic` or `topic/partition`. */
+  private readonly lookUps = new WriteLookUps();
   /** Counts the records without a key, which go to the partitions in turn. */
   private keylessRecords = 0;
 
@@ -129,7 +131,7 @@ export class RecordWriter {
     options: AppendOptions,
   ): Promise<readonly AppendedRange[]> {
     // With a known topic nothing is awaited before the records are queued, so calls keep their order.
-    const description = this.router.topicIfKnown(topic);
+    const description = this.writableNow(topic);
     if (description === undefined) return this.afterLookUp(topic, () => this.append(topic, records, options));
     const inputs = (Array.isArray(records) ? (records as readonly RecordToAppend[]) : [records as RecordToAppend]).map(
       recordInput,
@@ -141,7 +143,7 @@ export class RecordWriter {
     const { partition: only } = options;
     const { length } = description.partitions;
     if (only !== undefined && !(Number.isInteger(only) && only >= 0)) throw unknownPartition(topic, only, length);
-    if (only !== undefined && (only >= length || this.partitionLookUps.has(`${topic}/${only}`)))
+    if (only !== undefined && (only >= length || this.lookUps.has(`${topic}/${only}`)))
       return this.afterLookUp(topic, () => this.append(topic, records, options), only);
     const signed = inputs.map((record) => this.prepare(record));
     if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
@@ -205,26 +207,23 @@ export class RecordWriter {
     return ranges;
   }
 
-  /** Looks up a topic, or a partition of it, that is not known yet, then writes. The look-up counts towards the write's timeout. */
-  private async afterLookUp<T>(topic: string, write: () => Promise<T>, partition?: number): Promise<T> {
-    const deadline = this.clock.monotonicMs() + this.timeoutMs;
-    await (partition === undefined ? this.router.topic(topic, 'write') : this.lookUpPartition(topic, partition));
-    return this.router.within(deadline - this.clock.monotonicMs(), write(), 'unknown');
+  /** Returns the topic, unless it is unknown or earlier writes still wait for its look-up. */
+  private writableNow(topic: string): TopicDescriptionMessage | undefined {
+    return this.lookUps.has(topic) ? undefined : this.router.topicIfKnown(topic);
   }
 
-  /** Writes to one partition share a look-up, so that they keep their order. @throws (rejects) TidelineError `unknown-partition` */
-  private lookUpPartition(topic: string, partition: number): Promise<void> {
-    const name = `${topic}/${partition}`;
-    const lookUp =
-      this.partitionLookUps.get(name) ??
-      this.router
-        .topicWith(topic, partition)
-        .then(({ partitions: { length } }) => {
-          if (partition >= length) throw unknownPartition(topic, partition, length);
-        })
-        .finally(() => this.partitionLookUps.delete(name));
-    this.partitionLookUps.set(name, lookUp);
-    return lookUp;
+  /** Looks up a topic, or a partition of it, that is not known yet, then writes. The look-up counts towards the write's timeout. */
+  private afterLookUp<T>(topic: string, write: () => Promise<T>, partition?: number): Promise<T> {
+    const { router, clock, lookUps } = this;
+    const deadline = clock.monotonicMs() + this.timeoutMs;
+    const inTime = (): Promise<T> => router.within(deadline - clock.monotonicMs(), write(), 'unknown');
+    if (partition === undefined) return lookUps.after(topic, () => router.topic(topic, 'write'), inTime);
+    return lookUps.after(`${topic}/${partition}`, () => this.lookUpPartition(topic, partition), inTime);
+  }
+
+  private async lookUpPartition(topic: string, partition: number): Promise<void> {
+    const { length } = (await this.router.topicWith(topic, partition)).partitions;
+    if (partition >= length) throw unknownPartition(topic, partition, length);
   }
 
   /** Appends the records of each partition as a batch of their own, whose header carries the idempotency key. */
@@ -301,7 +300,7 @@ export class RecordWriter {
   }
 
   async transaction(view: string, transaction: Transaction): Promise<TransactionResult> {
-    const topic = this.router.topicIfKnown(view);
+    const topic = this.writableNow(view);
     if (topic === undefined) return this.afterLookUp(view, () => this.transaction(view, transaction));
     const { idempotencyKey } = transaction;
     const { records: given, guards, keys } = transactionRecords(transaction);
@@ -369,7 +368,7 @@ export class RecordWriter {
     build: () => RecordInput,
     answer: (written: Written, result: Result | null) => Answer,
   ): Promise<Answer> {
-    const topic = this.router.topicIfKnown(view);
+    const topic = this.writableNow(view);
     if (topic === undefined) return this.afterLookUp(view, () => this.submit(view, acks, build, answer));
     // An error thrown by `build` rejects the promise.
     return new Promise((resolve, reject) => {
