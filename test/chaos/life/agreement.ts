@@ -7,6 +7,7 @@ import { PARTS, type Application } from './application.js';
 import type { Counts, Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
 import type { Release, Rows } from './part.js';
+import { isTidelineError } from '#kernel';
 
 /** The time in which followers, expiries and each node's own views must have caught up. */
 const CAUGHT_UP_MS_MAX = 90_000;
@@ -78,6 +79,12 @@ export const compareReaders = async (
   return findings;
 };
 
+/** A restored node applies the topics' retention, so trimming can overtake a reader. The page then ends at the log's new start. */
+const passTrimmed = (error: unknown): { readonly records: readonly never[]; readonly nextOffset: number } => {
+  if (!isTidelineError(error, 'offset-out-of-range') || error.details['logStartOffset'] === undefined) throw error;
+  return { records: [], nextOffset: Number(error.details['logStartOffset']) };
+};
+
 /** Reads how many events of each key a restored node has. The view lacks keys that have expired, and the log those that were trimmed. */
 export const countsOn = async (node: LifeNode, model: Model): Promise<Counts> => {
   const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
@@ -89,7 +96,7 @@ export const countsOn = async (node: LifeNode, model: Model): Promise<Counts> =>
       for (const { partition } of (await client.describeTopic(topic)).partitions) {
         const { lastOffset } = await client.extent(topic, partition);
         for (let from = 0; from <= lastOffset;) {
-          const { records, nextOffset } = await client.fetch(topic, { partition, from });
+          const { records, nextOffset } = await client.fetch(topic, { partition, from }).catch(passTrimmed);
           for (const { key, value } of records) note(String(key), JSON.parse(String(value)) as Event);
           from = nextOffset;
         }
