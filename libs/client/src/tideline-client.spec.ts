@@ -298,6 +298,16 @@ describe('writing', () => {
     expect(error).toMatchObject({ code: 'no-leader', outcome: 'rejected' });
   });
 
+  test('a write that is rejected until its time is up stays rejected, since no attempt begins too late for its answer', async () => {
+    const { time, network, client, one, two, three } = await setUp({ timeoutMs: 1000 });
+    await time.until(client.set('orders', 'warm', 'up'));
+    Object.assign(network.weather, { delayMsMin: 40, delayMsMax: 60 });
+    const rejections = Array.from({ length: 1_000 }, () => new TidelineError('no-leader', 'nobody'));
+    for (const gateway of [one, two, three]) gateway.rejections = rejections;
+    for (let i = 0; i < 20; i++)
+      expect(await time.until(errorOf(client.set('orders', 'a', '1')))).toMatchObject({ outcome: 'rejected' });
+  });
+
   test('an idempotency key deduplicates repeated calls, and conflicts if the records differ', async () => {
     const { time, client, orders } = await setUp();
     const append = (value: string) =>

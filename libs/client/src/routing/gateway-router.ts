@@ -34,6 +34,8 @@ import type { Gateway, GatewayPool } from './gateway-pool.js';
 export const ATTEMPT_TIMEOUT_MS = 4_000;
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
+/** After rejections, no attempt begins with less time. Its answer could come too late, and the call's outcome would then be unknown. */
+const lastAttemptMsMin = (timeoutMs: number): number => Math.min(500, timeoutMs / 4);
 
 export interface RouterOptions {
   readonly pool: GatewayPool;
@@ -370,9 +372,11 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       }
       if (clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
       this.learnFromError(error, gateway, avoided);
-      await this.sleep(Math.min(retryDelayMs(attempt, { rng }), Math.max(0, deadline - clock.monotonicMs())));
+      const [pauseMs, leftMs] = [retryDelayMs(attempt, { rng }), Math.max(0, deadline - clock.monotonicMs())];
+      const isTooLate = !inDoubt && leftMs - pauseMs < lastAttemptMsMin(call.timeoutMs);
+      await this.sleep(isTooLate ? leftMs : Math.min(pauseMs, leftMs));
       if (this.closed) throw errorOfCall(new TidelineError('shutting-down', 'the client is closed'), inDoubt, false);
-      if (clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
+      if (isTooLate || clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
     }
   }
 
