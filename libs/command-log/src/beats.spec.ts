@@ -6,7 +6,7 @@ import { MemoryLogCluster, VirtualTime } from './testing/index.js';
 
 const DISK_SPACE = { free: 1, size: 2 };
 
-test('a node sends its current status once a second and gets the answer, also after a lost beat', async () => {
+const setUp = () => {
   const time = new VirtualTime();
   const cluster = new MemoryLogCluster({ topics: [{ name: 'orders' }], clock: time, scheduler: time });
   const [node] = cluster.nodes;
@@ -25,6 +25,11 @@ test('a node sends its current status once a second and gets the answer, also af
     room: (viewBytes) => ({ disk: DISK_SPACE, memory: { free: 10 - viewBytes, size: 10 } }),
     logs: { logCopies: () => [], metadataOffset: NO_OFFSET },
   });
+  return { time, cluster, node, beats };
+};
+
+test('a node sends its current status once a second and gets the answer, also after a lost beat', async () => {
+  const { time, cluster, node, beats } = setUp();
   const reportedLeaders: number[] = [];
   beats.onAnswer(({ logs }) => reportedLeaders.push(logs[0].leader));
   const passSecond = (): Promise<void> => time.advance(BEAT_EVERY_MS);
@@ -48,4 +53,18 @@ test('a node sends its current status once a second and gets the answer, also af
   cluster.metadata.beats.clear();
   await passSecond();
   expect(cluster.metadata.beats.size).toBe(0);
+});
+
+test("a problem is the node's own only when the others have had two beats to report it too", async () => {
+  const { time, node, beats } = setUp();
+  const answer = node.controller.beat.bind(node.controller);
+  const isAloneAfterEach: boolean[] = [];
+  beats.start();
+  for (const isNamed of [true, true, false, true, true, true, false]) {
+    node.controller.beat = async (beat) => ({ ...(await answer(beat)), ownProblems: isNamed ? ['disk-full'] : [] });
+    await time.advance(BEAT_EVERY_MS);
+    isAloneAfterEach.push(beats.isAloneWith('disk-full'));
+  }
+  beats.close();
+  expect(isAloneAfterEach).toEqual([false, false, false, false, false, true, false]);
 });

@@ -3,6 +3,8 @@ import type { Beat, BeatAnswer, LogCopy, NodeProblem, SplitObstacle, ViewReport 
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
+/** A problem that strikes all nodes at once reaches the leader beat by beat, so the first node to report it seems alone for a while. */
+const OWN_AFTER_ANSWERS = 3;
 /** A beat has at most so many problems, with details of at most so many characters. */
 const PROBLEMS_MAX = 100;
 const DETAIL_CHARS_MAX = 2000;
@@ -55,6 +57,8 @@ export class Beats {
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
   lastAnswer: BeatAnswer | null = null;
+  /** The number of answers in a row that have named each problem as this node's own. */
+  private answersByOwnProblem = new Map<string, number>();
   private readonly listeners = new Set<(answer: BeatAnswer) => void>();
   private cancelNext: () => void = () => undefined;
   private waiting = false;
@@ -68,7 +72,7 @@ export class Beats {
 
   /** Whether the node has this problem while enough others do not, so that those serve better. */
   isAloneWith(code: string): boolean {
-    return this.lastAnswer?.ownProblems?.includes(code) === true;
+    return (this.answersByOwnProblem.get(code) ?? 0) >= OWN_AFTER_ANSWERS;
   }
 
   start(): void {
@@ -101,6 +105,8 @@ export class Beats {
       this.waiting = false;
       if (answer === null) return;
       this.lastAnswer = answer;
+      const before = this.answersByOwnProblem;
+      this.answersByOwnProblem = new Map(answer.ownProblems?.map((code) => [code, (before.get(code) ?? 0) + 1]));
       for (const listener of this.listeners) listener(answer);
     };
     // A lost beat is not retried, because the next one follows.
