@@ -66,7 +66,12 @@ test(
     await lost.stop('SIGKILL');
     const refusal = await tideline(third, 'cluster', 'may-stop', '2');
     expect(refusal).toMatchObject({ code: 1, stdout: expect.stringContaining('node 2 should not stop now') });
-    const waiting = tideline(third, 'cluster', 'may-stop', '2', '--wait', '2m');
+    // An answer takes seconds, in which the new node could have taken over. So that node starts only after the first refusal.
+    let isRefused = false;
+    const waiting = runTideline(['-a', third.nativeAddress, 'cluster', 'may-stop', '2', '--wait', '2m'], {}, () => {
+      isRefused = true;
+    });
+    await untilTrue('the first refusal', async () => isRefused);
     rmSync(join(machines.directory, lost.name), { recursive: true });
     lost.start();
     await ready(lost);

@@ -8,12 +8,16 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** Runs the built `tideline` command without a terminal. */
-export const runTideline = (args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> =>
+/** Runs the built `tideline` command without a terminal. `onStderr` is called whenever it writes there. */
+export const runTideline = (
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+  onStderr = (): void => undefined,
+): Promise<Ended> =>
   new Promise((resolve) => {
     execFile(process.execPath, [TIDELINE, ...args], { env: { ...process.env, ...env } }, (error, stdout, stderr) =>
       resolve({ code: error === null ? 0 : Number(error.code ?? 1), stdout, stderr }),
-    );
+    ).stderr!.on('data', onStderr);
   });
 
 /** Runs a command with --json, and returns what it printed. @throws (rejects) if the command fails */
