@@ -5,7 +5,7 @@ interface WaitingWrite {
   fail(error: unknown): void;
 }
 
-/** Writes that wait until the client knows their topic or partition. Those of one name share a look-up, so that they keep their order. */
+/** Queues writes until the client knows their topic or partition. The writes of one name share a look-up, so they keep their order. */
 export class WriteLookUps {
   private readonly waiting = new Map<string, WaitingWrite[]>();
 
@@ -29,7 +29,7 @@ export class WriteLookUps {
         await lookUp();
         break;
       } catch (error) {
-        // What was missing may have been created before a write that came during the look-up, so that write gets another one.
+        // The topic or partition may have been created during the look-up. Writes that arrived meanwhile get a new look-up.
         const isMissing = isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-partition');
         for (const write of writes.splice(0, isMissing ? earlier : Infinity)) write.fail(error);
       }

@@ -3,7 +3,7 @@ import type { Beat, BeatAnswer, LogCopy, NodeProblem, SplitObstacle, ViewReport 
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
-/** A problem that strikes all nodes at once reaches the leader beat by beat, so the first node to report it seems alone for a while. */
+/** A problem is a node's own once this many answers in a row say so. Other nodes need that long to report a problem that they share. */
 const OWN_AFTER_ANSWERS = 3;
 /** A beat has at most so many problems, with details of at most so many characters. */
 const PROBLEMS_MAX = 100;

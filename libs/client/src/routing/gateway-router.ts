@@ -34,7 +34,7 @@ import type { Gateway, GatewayPool } from './gateway-pool.js';
 export const ATTEMPT_TIMEOUT_MS = 4_000;
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
-/** After rejections, no attempt begins with less time. Its answer could come too late, and the call's outcome would then be unknown. */
+/** The least time with which a rejected call is retried. An unanswered retry would make the call's outcome unknown. */
 const lastAttemptMsMin = (timeoutMs: number): number => Math.min(500, timeoutMs / 4);
 
 export interface RouterOptions {
