@@ -459,6 +459,7 @@ export class Group extends GroupListeners {
         firstOffset = asOffset(firstOffset + batchRecordCount(batch));
       }
       this.logClock.advance(logTime);
+      this.logClock.appended();
     }
     return proposed;
   }
@@ -545,6 +546,7 @@ export class Group extends GroupListeners {
     if (keepSuffix && this.uncommitted.lastOffset >= snapshot.offset) return;
     this.state = state;
     this.uncommitted.restart(state);
+    this.logClock.appended();
   }
 
   /** Called by the queue: everything up to this number is durable. */

@@ -67,6 +67,18 @@ describe('trimming', () => {
     expect(valuesAt(cluster, leader, { from: leader.group().logStartOffset })).toEqual(['goes on']);
   });
 
+  test('keeps young records when an idle partition has just got an append', () => {
+    const cluster = new ReplicaCluster({ log: SMALL });
+    fill(cluster, 1, 100);
+    cluster.time.pass(60_000);
+    const leader = cluster.elect();
+    const retained = () => leader.group().retainedFrom({ ageMs: 70_000, bytes: null });
+    expect(retained()).toBe(1);
+    cluster.append(leader, textBatch('the first after a minute'));
+    expect(retained()).toBe(1);
+    expect(leader.group().closeSegmentAfter(70_000)).toBe(false);
+  });
+
   test('does not go beyond what is committed', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     fill(cluster, 1, 50);
@@ -121,6 +133,20 @@ describe('trimming', () => {
     cluster.time.runUntil(() => cluster.leader() === lagging);
     const again = cluster.write('in session', { session: { low: id, high: 0, sequence: 1 } });
     expect(again).toMatchObject({ firstOffset: answer.firstOffset, duplicate: true, node: lagging.id });
+  });
+
+  test('leaves log time as it is on a follower that gets a snapshot after a long absence', () => {
+    const cluster = new ReplicaCluster({ log: SMALL });
+    cluster.write('before');
+    const leader = cluster.elect();
+    const [lagging] = cluster.others(leader);
+    cluster.cutOff(lagging);
+    cluster.time.pass(60_000);
+    fill(cluster, 1, 200);
+    trim(cluster, leader, 150);
+    cluster.network.heal();
+    cluster.time.runUntil(() => lagging.group().counters.snapshotsInstalled === 1);
+    expect(lagging.group().currentLogTime).toBeLessThan(leader.group().currentLogTime + 1000);
   });
 
   test('keeps records deleted on a follower that learns of the deletion by a snapshot, also after its restart', () => {

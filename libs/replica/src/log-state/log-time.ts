@@ -123,7 +123,7 @@ export class LogClock {
     this.appendedAt = clock.monotonicMs();
   }
 
-  /** Records that a batch has been appended, on a leader or a follower. */
+  /** Records that the log has a new last batch. It must be called at once, or `since` counts the time before that batch twice. */
   appended(): void {
     this.appendedAt = this.clock.monotonicMs();
   }
