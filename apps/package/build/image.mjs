@@ -4,7 +4,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { BUNDLE, copyServerFiles, packageFiles } from './bundle.mjs';
+import { BUNDLE, LIBRARIES_OF_COMMANDS, copyServerFiles, packageFiles } from './bundle.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -19,7 +19,7 @@ const programs = [
   'libs/catalog/src/archive-thread',
   // The command line loads these by name.
   'apps/standalone/src/index',
-  ...['storage', 'backup', 'catalog', 'platform'].map((library) => `libs/${library}/src/index`),
+  ...LIBRARIES_OF_COMMANDS.map((library) => `libs/${library}/src/index`),
 ];
 // Stack traces name the lines of the sources.
 const options = { ...BUNDLE, absWorkingDir: root, sourcemap: true, sourcesContent: false };
@@ -44,7 +44,7 @@ const commandLine = await build({
   entryPoints: ['dist/apps/cli/src/main.js'],
   outfile: join(out, 'apps/cli/tideline.cjs'),
   format: 'cjs',
-  external: [...options.external, '#apps/*', '#storage', '#backup', '#catalog', '#platform'],
+  external: [...options.external, '#apps/*', ...LIBRARIES_OF_COMMANDS.map((library) => `#${library}`)],
 });
 writeNotices(out, 'tideline', [...inputsOf([servers, commandLine]), ...copyServerFiles(out)]);
 

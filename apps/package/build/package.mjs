@@ -6,6 +6,7 @@ import { build } from 'esbuild';
 import {
   AS_FUNCTION_OF_REQUIRE,
   BUNDLE,
+  LIBRARIES_OF_COMMANDS,
   RXJS,
   bundleTypes,
   copyServerFiles,
@@ -31,7 +32,7 @@ const SEPARATE = {
   typescript: './typescript.cjs',
 };
 /** The command line loads these from the server's bundle; src/node.ts exports what it needs of them. */
-const LOADED_BY_COMMANDS = ['#apps/standalone', '#storage', '#backup', '#catalog', '#platform', '#view-files'];
+const LOADED_BY_COMMANDS = ['#apps/standalone', ...LIBRARIES_OF_COMMANDS.map((library) => `#${library}`)];
 const NEST = ['@nestjs/*', ...RXJS];
 /** Emulates `import.meta` in CommonJS. A name such as #catalog/archive-thread resolves to a file of the package. */
 const BANNER = [
