@@ -37,6 +37,7 @@ export default {
   // Specs that start processes wait much of the time, so two cores keep three workers busy.
   maxWorkers: 3,
   workerIdleMemoryLimit: '400MB',
+  runner: '<rootDir>/test/jest-runner.mjs',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
   testTimeout: 240_000,
 };

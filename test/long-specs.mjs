@@ -2,6 +2,7 @@
 export const LONG_SPECS = [
   'test/bench/bench.',
   'test/chaos/chaos.',
+  'test/chaos/life/life.',
   'test/e2e/backup/unsaved-partitions.',
   'test/e2e/console/',
   'test/e2e/grpc/clients.',

@@ -1,39 +1,7 @@
-import { spawn } from 'node:child_process';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { afterAll, expect, test } from '@jest/globals';
-import { CHORES } from './life/chores.js';
+import { expect, test } from '@jest/globals';
+import { passedRun } from './passed-run.js';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const RUN_MS_MAX = 280_000;
-/** One round of all chores takes eight minutes beside other specs. Each chore has its own limit. */
-const LIFE_MS_MAX = 780_000;
-
-let child: ReturnType<typeof spawn> | null = null;
-
-// On SIGTERM the chaos program stops its nodes, too.
-afterAll(async () => {
-  if (child === null || child.exitCode !== null || child.signalCode !== null) return;
-  const ended = new Promise((resolve) => child!.once('exit', resolve));
-  child.kill('SIGTERM');
-  await ended;
-});
-
-/** Runs the chaos program, expects it to pass, and resolves with its output. */
-const passedRun = async (...args: readonly string[]): Promise<string> => {
-  child = spawn(process.execPath, [join(root, 'dist', 'test', 'chaos', 'main.js'), ...args], {
-    cwd: root,
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  let output = '';
-  for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk: Buffer) => (output += String(chunk)));
-  const code = await new Promise((resolve) => child!.once('exit', resolve));
-  // The problems come first, since a reader of a long output may see only its beginning.
-  const problems = output.split('\n').filter((line) => /PROBLEM|^FAIL|^ {7}/.test(line));
-  expect([...problems, output].join('\n')).toMatch(/chaos passed/);
-  expect(code).toBe(0);
-  return output;
-};
 
 const VERDICTS = [
   'ok   nothing unexpected while it ran',
@@ -60,15 +28,4 @@ test(
     expect(output).toMatch(/^operations .*append done [1-9]\d\d/m);
   },
   RUN_MS_MAX,
-);
-
-test(
-  'an application lives through every chore of the manual, and gets only the errors that it announces',
-  async () => {
-    const output = await passedRun('--life', '--minutes', '2');
-    for (const chore of Object.keys(CHORES)) expect(output).toMatch(new RegExp(`^chores .*${chore} [1-9]`, 'm'));
-    expect(output).toMatch(/^errors +storage-full \S+ \d+ · view-halted \S+ \d+$/m);
-    expect(output).toMatch(/^calls .*write to ledger [1-9]\d\d/m);
-  },
-  LIFE_MS_MAX,
 );
