@@ -185,6 +185,21 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(await join('d6')).toBe(6);
   });
 
+  test('reports no problem of a node that has just been removed', async () => {
+    await beatFor(2000);
+    const { leader, metadata } = leading();
+    const joining = { directory: 'd4', addresses: { log: 'd4' } };
+    await passing(cluster, leader.join(beatOf(0, joining)));
+    await leader.beat(
+      beatOf(4, { ...joining, problems: [{ code: 'view-halted', view: 'a', detail: 'a has halted' }] }),
+    );
+    const details = async () => (await passing(cluster, leader.status())).problems.map(({ detail }) => detail);
+    expect(await details()).toContain('node 4: a has halted');
+    const gone = { ...metadata.members.nodes.get(asNodeId(4))!, state: 'gone' };
+    metadata.members.applyRecord('node/4', Buffer.from(JSON.stringify(gone)));
+    expect(await details()).not.toContain('node 4: a has halted');
+  });
+
   test('merges concurrent settings changes in order, and the next leader knows them', async () => {
     const { leader } = leading();
     const first = leader.alter({ replaceAfterMs: 5000, moveRateBytes: 9, home: null });

@@ -81,12 +81,12 @@ export class Reports {
     return [...this.last].flatMap(([directory, { beat }]) => (beat === null || this.isAway(directory) ? [] : [beat]));
   }
 
-  /** The last beat of each node that is up and has a record. */
+  /** The last beat of each node that is up and has a record. A removed node is left out, although its lease may still run. */
   beats({ nodes }: Members): ReadonlyMap<NodeId, Beat> {
     const beats = new Map<NodeId, Beat>();
-    for (const { id, directory } of nodes.values()) {
+    for (const { id, directory, state } of nodes.values()) {
       const beat = this.beatOf(directory);
-      if (beat !== null && !this.isAway(directory)) beats.set(id, beat);
+      if (beat !== null && state !== 'gone' && !this.isAway(directory)) beats.set(id, beat);
     }
     return beats;
   }
