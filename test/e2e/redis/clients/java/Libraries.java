@@ -87,6 +87,7 @@ public class Libraries {
   }
 
   record RedissonLibrary(RedissonClient redisson, ExecutorService other) implements Library {
+    @SuppressWarnings("deprecation") // Applications still use the delayed queue.
     public String use() throws Exception {
       String name = newName();
       RLock lock = redisson.getLock(name + ":lock");

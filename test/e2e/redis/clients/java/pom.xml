@@ -5,10 +5,11 @@
   <artifactId>redis-libraries</artifactId>
   <version>1</version>
   <dependencies>
+    <!-- The semaphore of 3.50 can lose a wake-up, and a subscription then fails with "Unable to acquire subscription lock". -->
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson</artifactId>
-      <version>3.50.0</version>
+      <version>4.8.0</version>
     </dependency>
     <dependency>
       <groupId>redis.clients</groupId>
