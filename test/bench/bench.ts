@@ -1,5 +1,16 @@
+import { RELEASE } from './release.js';
+
 /** The systems that a benchmark can run in turn with Tideline, on the same work. */
-export const PEER_NAMES = ['etcd', 'nats', 'redis', 'kafka', 'kafka-unsynced', 'bare', 'open', '0.3.0'] as const;
+export const PEER_NAMES = [
+  'etcd',
+  'nats',
+  'redis',
+  'kafka',
+  'kafka-unsynced',
+  'bare',
+  'open',
+  RELEASE.version,
+] as const;
 /** `open` is Tideline without users and TLS. `bare` is the least the runtime must do, by default the loop of peers/bare-node.ts. */
 export type PeerName = (typeof PEER_NAMES)[number];
 
@@ -32,6 +43,8 @@ export interface BenchmarkSettings {
   /** How long each run measures. Benchmarks of a fixed amount of work do less of it when this is below FULL_SIZE_SECONDS. */
   readonly seconds: number;
   readonly directory: string;
+  /** A built checkout whose servers run instead of this one's. A benchmark that honours it lists the release among its peers. */
+  readonly release?: string;
 }
 
 /** A system under measurement, Tideline or a peer. It is started once and run several times. */
@@ -53,7 +66,7 @@ export interface Benchmark {
   readonly cases: readonly string[];
   readonly peers: readonly PeerName[];
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;
-  /** Null: the peer is not installed. */
+  /** Starts a peer other than the release. Returns null if it is not installed. */
   peer?(settings: BenchmarkSettings, which: string, peer: PeerName): Promise<Contender | null>;
 }
 

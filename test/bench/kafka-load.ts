@@ -5,7 +5,8 @@ import { freeBasePort } from '../support/free-ports.js';
 import { KafkaBrokers, hasKafkaBroker, kafkaClassPath } from '../support/kafka-brokers.js';
 import type { Benchmark, BenchmarkSettings, Contender, PeerName, Sample } from './bench.js';
 import { measuringCpu, stopAll } from './processes.js';
-import { releasedServers, startTideline } from './tideline-cluster.js';
+import { startTideline } from './tideline-cluster.js';
+import { RELEASE } from './release.js';
 
 const KAFKA_PORT = 5;
 export const KAFKA_NODES = 3;
@@ -19,15 +20,14 @@ export interface KafkaServers extends Pick<Contender, 'description' | 'stop'> {
   readonly pids: readonly number[];
 }
 
-const startNodes = async (directory: string, release?: string): Promise<KafkaServers> => {
+const startNodes = async ({ directory, release }: BenchmarkSettings): Promise<KafkaServers> => {
   const { launcher, description, stop } = await startTideline(directory, { release });
   const brokers = launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT}`).join();
   const pids = launcher.processes.map(({ pid }) => pid);
   return { classPath: kafkaClassPath(directory), brokers, pids, description, stop };
 };
 
-const startPeer = async (directory: string, peer: PeerName): Promise<KafkaServers | null> => {
-  if (peer === '0.3.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
+const startPeer = async (peer: PeerName): Promise<KafkaServers | null> => {
   if (!hasKafkaBroker) return null;
   const isSynced = peer === 'kafka';
   const extra: Record<string, number> = isSynced ? { 'log.flush.interval.messages': 1 } : {};
@@ -52,10 +52,10 @@ export const onKafkaServers = (
       throw error;
     });
   return {
-    peers: ['kafka', 'kafka-unsynced', '0.3.0'],
-    ours: async (settings, which) => orStop(await startNodes(settings.directory), which, settings),
+    peers: ['kafka', 'kafka-unsynced', RELEASE.version],
+    ours: async (settings, which) => orStop(await startNodes(settings), which, settings),
     peer: async (settings, which, peer) => {
-      const servers = await startPeer(settings.directory, peer);
+      const servers = await startPeer(peer);
       return servers && orStop(servers, which, settings);
     },
   };

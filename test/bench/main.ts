@@ -1,90 +1,30 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { PEER_NAMES, type Benchmark, type Contender, type PeerName, type Sample } from './bench.js';
+import { FULL_SIZE_SECONDS, PEER_NAMES, type PeerName } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
+import { GUARD_SUMMARY, runGuard } from './guard.js';
 import { machine } from './machine.js';
-import { jsonOf, resultOf, tableOf, type CaseResult } from './result.js';
+import { jsonOf, tableOf, type CaseResult } from './result.js';
+import { runCase, stopCase } from './run-case.js';
 
 /**
  * `npm run bench` lists the benchmarks; `npm run bench -- NAME [--vs PEER] [--case C | --first] [--seconds S] [--runs R] [--json]
- * [--profile DIR]` runs one, or several, or `all`. Ours and the peer run in turn, in one run of this program; what was started is stopped by its
- * process id, also when the program is interrupted.
- *
- * Everybody is warmed up for as long, ours and the peer: V8 compiles what is hot in the first 15 to 20 s (ours, the bare loop, every client), and
- * the first run would measure that.
+ * [--profile DIR]` runs one, or several, or `all`. `npm run bench -- guard` compares this build with the last release.
  */
+
+/** V8 compiles what is hot in the first 15 to 20 s, in the servers and in the load. The first run would measure that. */
 const WARM_UP_SECONDS = 15;
-/** Runs below this many seconds are to see that a benchmark works, not to measure: they warm up no longer than they run. */
-const MEASURING_SECONDS_MIN = 3;
-
-/** Servers that are started meanwhile write profiles. */
-const profiled = async <T>(directory: string | null, start: () => Promise<T>): Promise<T> => {
-  if (directory === null) return start();
-  const profiler = new URL('profiler.js', import.meta.url).href;
-  const { NODE_OPTIONS } = process.env;
-  process.env['BENCH_PROFILE_DIR'] = resolve(directory);
-  process.env['NODE_OPTIONS'] = `${NODE_OPTIONS ?? ''} --import=${profiler}`;
-  try {
-    return await start();
-  } finally {
-    process.env['NODE_OPTIONS'] = NODE_OPTIONS ?? '';
-    // A peer may be ours as well, and loads no profiler.
-    delete process.env['BENCH_PROFILE_DIR'];
-  }
-};
-
-const runCase = async (
-  benchmark: Benchmark,
-  which: string,
-  options: { vs: PeerName | null; seconds: number; runs: number; profileTo: string | null },
-): Promise<CaseResult> => {
-  const directory = mkdtempSync(join(tmpdir(), 'tideline-bench-'));
-  const settings = { seconds: options.seconds, directory };
-  const started: Contender[] = [];
-  const stop = async (): Promise<void> => {
-    for (const contender of started.splice(0)) await contender.stop();
-    rmSync(directory, { recursive: true, force: true });
-  };
-  stopNow = stop;
-  try {
-    const ours = await profiled(options.profileTo, () => benchmark.ours(settings, which));
-    started.push(ours);
-    let peer: Contender | null = null;
-    if (options.vs) {
-      if (!benchmark.peers.includes(options.vs) || !benchmark.peer)
-        throw new Error(`${benchmark.name} is not measured against ${options.vs}`);
-      peer = await benchmark.peer(settings, which, options.vs);
-      if (peer) started.push(peer);
-      else
-        console.error(
-          `${options.vs} is not installed here or does not do this: ${benchmark.name} ${which} is measured without it`,
-        );
-    }
-    const warmUp = options.seconds < MEASURING_SECONDS_MIN ? options.seconds : WARM_UP_SECONDS;
-    for (const contender of started) await (contender.warmUp?.(warmUp) ?? contender.run(warmUp));
-    const runs: { ours: Sample; peer: Sample | null }[] = [];
-    for (let i = 0; i < options.runs; i++)
-      runs.push({ ours: await ours.run(options.seconds), peer: peer ? await peer.run(options.seconds) : null });
-    return resultOf(benchmark, which, { ours, peer, peerName: options.vs }, runs);
-  } finally {
-    await stop();
-  }
-};
-
-let stopNow: () => Promise<void> = () => Promise.resolve();
 
 const INTERRUPTED = 130;
 
 const interrupted = (): void => {
-  void stopNow().finally(() => process.exit(INTERRUPTED));
+  void stopCase().finally(() => process.exit(INTERRUPTED));
 };
 
 const list = (): void => {
   console.log(
     'npm run bench -- NAME|all [--vs PEER] [--case CASE | --first] [--seconds 5] [--runs 3] [--json] [--profile DIR]\n',
   );
+  console.log(`  ${'guard'.padEnd(16)} ${GUARD_SUMMARY}`);
   for (const benchmark of benchmarks) {
     console.log(`  ${benchmark.name.padEnd(16)} ${benchmark.summary}`);
     const details = [
@@ -113,6 +53,11 @@ const main = async (): Promise<number> => {
   if (positionals.length === 0) {
     list();
     return 0;
+  }
+  if (positionals.includes('guard')) {
+    if (process.argv.length === 3) return runGuard();
+    console.error('guard runs alone and takes no options');
+    return 2;
   }
   const seconds = Number(values.seconds);
   const runs = Number(values.runs);
@@ -151,6 +96,8 @@ const main = async (): Promise<number> => {
       if (vs && !usable && chosen.length === 1) console.error(`${benchmark.name} is not measured against ${vs}`);
       const result = await runCase(benchmark, which, {
         vs: usable,
+        // A short run only shows that a benchmark works, so it warms up no longer than it runs.
+        warmUpSeconds: seconds < FULL_SIZE_SECONDS ? seconds : WARM_UP_SECONDS,
         seconds,
         runs,
         profileTo: values.profile ?? null,

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { ClusterLauncher } from '../../apps/cli/src/cluster-launcher.js';
 import { freeBasePort } from '../support/free-ports.js';
 import { leaderFirst, measuringCpu, profileProcesses } from './processes.js';
+import { serversIn } from './release.js';
 import { untilTrue } from '../support/until-true.js';
 import type { Sample } from './bench.js';
 
@@ -22,14 +23,10 @@ export interface TidelineCluster {
 
 /** A release may take minutes to open a thousand partitions on a slow machine. */
 export const START_TIMEOUT_MS = 240_000;
-const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
 
 export const TIDELINE_DESCRIPTION = 'Tideline ×3, synced';
 
 export const describeTideline = (nodes: number): string => `Tideline ×${nodes}, synced`;
-
-/** The servers of release 0.3.0, the peer of that name. Undefined unless a built checkout of it is named. */
-export const releasedServers = RELEASE === undefined ? undefined : join(RELEASE, 'dist/image');
 
 export const startTideline = async (
   directory: string,
@@ -38,7 +35,7 @@ export const startTideline = async (
     readonly split?: boolean;
     readonly topics?: string;
     readonly readMode?: 'barrier' | 'lease';
-    /** The servers of a release that run instead of this checkout's. */
+    /** See `BenchmarkSettings.release`. */
     readonly release?: string | undefined;
     /** Further options of every node. */
     readonly given?: Readonly<Record<string, string>>;
@@ -58,7 +55,8 @@ export const startTideline = async (
       ...options.given,
     },
   });
-  for (const process of launcher.processes) process.dist = options.release ?? process.dist;
+  if (options.release !== undefined)
+    for (const process of launcher.processes) process.dist = serversIn(options.release);
   try {
     await launcher.start(START_TIMEOUT_MS);
   } catch (error) {
@@ -80,7 +78,7 @@ export const startTideline = async (
   const pids = (): number[] => launcher.processes.map((process) => process.pid);
   return {
     launcher,
-    description: `${describeTideline(nodes)}${options.release === undefined ? '' : ', 0.3.0'}`,
+    description: describeTideline(nodes),
     addresses: launcher.gateways.map((process) => process.nativeAddress),
     leaderIndex,
     leaderHttpPort: async (topic) => launcher.gateways[await leaderIndex(topic)].basePort,

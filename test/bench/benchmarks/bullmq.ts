@@ -1,10 +1,11 @@
 import { Queue, Worker } from 'bullmq';
 import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
-import type { Benchmark, Contender, Sample } from '../bench.js';
+import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.js';
 import { measuringCpu } from '../processes.js';
-import { releasedServers, startTideline } from '../tideline-cluster.js';
+import { startTideline } from '../tideline-cluster.js';
 import { startSyncedRedis } from './redis.js';
+import { RELEASE } from '../release.js';
 
 const RESP_PORT = 3;
 const WORKERS = 8;
@@ -74,7 +75,7 @@ const contender = (
   };
 };
 
-const startNodes = async (directory: string, release?: string): Promise<Contender> => {
+const startNodes = async ({ directory, release }: BenchmarkSettings): Promise<Contender> => {
   const cluster = await startTideline(directory, { release });
   const port = (await cluster.leaderHttpPort('default')) + RESP_PORT;
   await untilScriptsRun(port);
@@ -92,10 +93,9 @@ export const bullMq: Benchmark = {
   higherIsBetter: true,
   summary: `jobs of one BullMQ queue with ${WORKERS} workers, at the leader's Redis port; a Redis has one copy, and syncs each write too`,
   cases: [`${WORKERS} workers`],
-  peers: ['redis', '0.3.0'],
-  ours: ({ directory }) => startNodes(directory),
-  peer: async ({ directory }, _case, peer) => {
-    if (peer === '0.3.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
+  peers: ['redis', RELEASE.version],
+  ours: startNodes,
+  peer: async ({ directory }) => {
     const redis = await startSyncedRedis(directory);
     if (redis === null) return null;
     return contender(redis.port, 'Redis ×1, synced', (work) => measuringCpu([redis.pid], work), redis.stop);

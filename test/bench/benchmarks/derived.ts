@@ -1,8 +1,9 @@
 import { fork } from 'node:child_process';
+import { join } from 'node:path';
 import { TidelineClient } from '#client';
 import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/cluster-launcher.js';
 import { copyViewsFile } from '../../support/views-file.js';
-import { FULL_SIZE_SECONDS, type Benchmark, type Contender, type Sample } from '../bench.js';
+import { FULL_SIZE_SECONDS, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 import {
   AIRPORTS,
   PARTITIONS,
@@ -15,6 +16,7 @@ import {
 import { runInFlight } from '../in-flight.js';
 import { startFlightViews } from '../peers/kafka-streams.js';
 import { startTideline } from '../tideline-cluster.js';
+import { RELEASE } from '../release.js';
 
 const ROWS = 200_000;
 const REBUILT_ROWS = 1_000_000;
@@ -26,10 +28,14 @@ const CASES = ['aggregate', 'join', 'events', 'projection'];
 
 const rowsFor = (seconds: number, rows: number): number => (seconds >= FULL_SIZE_SECONDS ? rows : ROWS_OF_A_SHORT_RUN);
 
-const start = async (directory: string, nodes: number, given: Readonly<Record<string, string>> = {}) => {
+const start = async (
+  { directory, release }: BenchmarkSettings,
+  nodes: number,
+  given: Readonly<Record<string, string>> = {},
+) => {
   const topics = `airports,${[...CASES, 'plain'].map((name) => `${name}:${PARTITIONS}`).join()}`;
   const views = copyViewsFile(new URL('../derived-views.js', import.meta.url), directory);
-  const cluster = await startTideline(directory, { nodes, topics, given: { views, ...given } });
+  const cluster = await startTideline(directory, { nodes, topics, release, given: { views, ...given } });
   const client = await TidelineClient.connect({ addresses: [...cluster.addresses], ...WAIT });
   await client.append('airports', airportRows());
   const stop = async (): Promise<void> => {
@@ -70,9 +76,9 @@ export const derived: Benchmark = {
   higherIsBetter: false,
   summary: 'CPU time of all servers per change of a view’s source; p50 and p99 are from a write to a read that has it',
   cases: CASES,
-  peers: ['kafka'],
-  ours: async ({ directory, seconds }, which) => {
-    const { cluster, client, stop } = await start(directory, 1, { durability: 'os' });
+  peers: ['kafka', RELEASE.version],
+  ours: async (settings, which) => {
+    const { cluster, client, stop } = await start(settings, 1, { durability: 'os' });
     const underLoad = (topic: string, view: string): ViewUnderLoad => ({
       pids: cluster.launcher.processes.map(({ pid }) => pid),
       append: (rows) => client.append(topic, rows),
@@ -82,7 +88,12 @@ export const derived: Benchmark = {
       },
     });
     const views = { view: underLoad(which, `${which}-view`), plain: underLoad('plain', 'plain') };
-    return contender(views, { description: 'Tideline ×1, not synced', which, rows: rowsFor(seconds, ROWS), stop });
+    return contender(views, {
+      description: 'Tideline ×1, not synced',
+      which,
+      rows: rowsFor(settings.seconds, ROWS),
+      stop,
+    });
   },
   peer: async ({ directory, seconds }, which) => {
     const view = which === 'projection' ? null : await startFlightViews(directory, which);
@@ -99,8 +110,8 @@ export const derivedReads: Benchmark = {
   summary: `default gets of a derived view of ${PARTITIONS} partitions, ${READS_IN_FLIGHT} in flight, beside those of its source`,
   cases: [''],
   peers: [],
-  ours: async ({ directory }) => {
-    const { cluster, client, stop } = await start(directory, 3);
+  ours: async (settings) => {
+    const { cluster, client, stop } = await start(settings, 3);
     await client.append(
       'aggregate',
       Array.from({ length: AIRPORTS }, (_, n) => flightRow(n, 1)),
@@ -116,10 +127,15 @@ export const derivedReads: Benchmark = {
   },
 };
 
-const probe = (rows: number): Promise<Record<string, number>> =>
+const probe = (rows: number, release?: string): Promise<Record<string, number>> =>
   new Promise((resolve, reject) => {
     const options = { execArgv: ['--expose-gc', ...SERVER_NODE_FLAGS] };
-    const child = fork(new URL('../derived-probe.js', import.meta.url), [String(rows)], options);
+    const own = new URL('../derived-probe.js', import.meta.url);
+    const child = fork(
+      release === undefined ? own : join(release, 'dist/test/bench/derived-probe.js'),
+      [String(rows)],
+      options,
+    );
     child.once('message', (message) => resolve(message as Record<string, number>));
     child.once('error', reject);
     child.once('exit', (code) => reject(new Error(`the probe ended with ${code}`)));
@@ -132,13 +148,13 @@ export const derivedRebuild: Benchmark = {
   summary:
     'the build of a grouping of a million rows, its heap, and the longest turn while one row changes a large join',
   cases: [''],
-  peers: [],
-  ours: () =>
+  peers: [RELEASE.version],
+  ours: ({ release }) =>
     Promise.resolve({
       description: 'a host in a process of its own',
       warmUp: () => Promise.resolve(),
       run: async (runSeconds): Promise<Sample> => {
-        const { seconds, ...also } = await probe(rowsFor(runSeconds, REBUILT_ROWS));
+        const { seconds, ...also } = await probe(rowsFor(runSeconds, REBUILT_ROWS), release);
         return { value: seconds, also };
       },
       stop: () => Promise.resolve(),

@@ -8,6 +8,7 @@ import { startNats } from '../peers/nats.js';
 import { measuringCpu } from '../processes.js';
 import { startTideline } from '../tideline-cluster.js';
 import { VALUE, fillEntries, fillOneByOne, keyOf } from '../workload.js';
+import { RELEASE } from '../release.js';
 
 /** The entries are few, so that etcd and NATS, which take them one by one, are filled within a second or two. */
 const ENTRIES = 5000;
@@ -66,10 +67,10 @@ export const getNative: Benchmark = {
     '256 in flight, by lease',
     '1 in flight, by lease',
   ],
-  peers: ['etcd', 'nats'],
-  ours: async ({ directory }, which) => {
+  peers: ['etcd', 'nats', RELEASE.version],
+  ours: async ({ directory, release }, which) => {
     const byLease = which.endsWith('by lease');
-    const cluster = await startTideline(directory, { readMode: byLease ? 'lease' : 'barrier' });
+    const cluster = await startTideline(directory, { release, readMode: byLease ? 'lease' : 'barrier' });
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
     await fillEntries(client, ENTRIES);
     const consistency = isStale(which) ? 'stale' : 'linearizable';

@@ -8,6 +8,7 @@ import { startTideline } from '../tideline-cluster.js';
 import { VALUE, fillOneByOne } from '../workload.js';
 import { runWrk } from '../wrk.js';
 import { DISTINCT, etcdGets, requestKey, tidelineGets } from '../wrk-requests.js';
+import { RELEASE } from '../release.js';
 
 const LEVELS = ['linearizable', 'session', 'stale'] as const;
 
@@ -42,9 +43,9 @@ export const getRest: Benchmark = {
     '63 connections over all nodes, linearizable',
     '63 connections over all nodes, stale',
   ],
-  peers: ['etcd'],
-  ours: async ({ directory }, which) => {
-    const cluster = await startTideline(directory, { readMode: isByLease(which) ? 'lease' : 'barrier' });
+  peers: ['etcd', RELEASE.version],
+  ours: async ({ directory, release }, which) => {
+    const cluster = await startTideline(directory, { release, readMode: isByLease(which) ? 'lease' : 'barrier' });
     const url = `http://127.0.0.1:${await cluster.leaderHttpPort('default')}`;
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
     let newest = 0;

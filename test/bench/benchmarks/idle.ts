@@ -1,7 +1,8 @@
 import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.js';
 import { leadingNumber } from '../looping.js';
 import { cpuSeconds, residentBytes, toggleProfile } from '../processes.js';
-import { releasedServers, startTideline } from '../tideline-cluster.js';
+import { startTideline } from '../tideline-cluster.js';
+import { RELEASE } from '../release.js';
 
 /** Time for the cluster to become idle. Each idle partition is still a Raft group with heartbeats, a log and a view. */
 const SETTLE_MS = 5000;
@@ -9,7 +10,7 @@ const POLL_MS = 10;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-const idleCluster = async ({ directory }: BenchmarkSettings, which: string, release?: string): Promise<Contender> => {
+const idleCluster = async ({ directory, release }: BenchmarkSettings, which: string): Promise<Contender> => {
   const nodes = Number(/on (\d+) node/.exec(which)?.[1] ?? 3);
   const cluster = await startTideline(directory, { nodes, topics: `idle:${leadingNumber(which)}`, release });
   const { processes } = cluster.launcher;
@@ -53,8 +54,6 @@ export const idle: Benchmark = {
     '64 partitions on 5 nodes',
     '1000 partitions on 1 node',
   ],
-  peers: ['0.3.0'],
+  peers: [RELEASE.version],
   ours: idleCluster,
-  peer: async (settings, which) =>
-    releasedServers === undefined ? null : idleCluster(settings, which, releasedServers),
 };

@@ -1,5 +1,6 @@
 import type { Benchmark, Contender } from '../bench.js';
 import { ourPuts, peerPuts } from './put-native.js';
+import { RELEASE } from '../release.js';
 
 const ONE = '1 in flight';
 
@@ -18,7 +19,7 @@ export const latency: Benchmark = {
   higherIsBetter: false,
   summary: 'one put at a time: median time to an acknowledged, replicated and synced write',
   cases: [ONE],
-  peers: ['etcd', 'nats', 'bare'],
+  peers: ['etcd', 'nats', 'bare', RELEASE.version],
   ours: async (settings) => asLatency(await ourPuts(settings, ONE)),
   peer: async (settings, _which, peer) => {
     const contender = await peerPuts(settings, ONE, peer);

@@ -1,6 +1,7 @@
 import { TidelineClient } from '#client';
 import { FULL_SIZE_SECONDS, median, type Benchmark, type BenchmarkSettings, type Contender } from '../bench.js';
 import { startTideline, TIDELINE_DESCRIPTION, type TidelineCluster } from '../tideline-cluster.js';
+import { RELEASE } from '../release.js';
 
 /**
  * The leader is killed with SIGKILL under writes, several times a run. The figure is the time without an acknowledged write.
@@ -104,8 +105,8 @@ const restPut =
     }
   };
 
-const contender = async ({ directory }: BenchmarkSettings, which: string): Promise<Contender> => {
-  const cluster = await startTideline(directory);
+const contender = async ({ directory, release }: BenchmarkSettings, which: string): Promise<Contender> => {
+  const cluster = await startTideline(directory, { release });
   const client = which === SDK ? await TidelineClient.connect({ addresses: cluster.addresses }) : null;
   const gateways = cluster.launcher.gateways.map(({ httpAddress }) => httpAddress);
   const put: Put = client ? (n) => client.set('default', `bench-${n}`, VALUE) : restPut(gateways, String(process.pid));
@@ -146,6 +147,6 @@ export const leaderKill: Benchmark = {
   higherIsBetter: false,
   summary: 'the leader killed under load: the median gap in acknowledged writes',
   cases: [SDK, REST],
-  peers: [],
+  peers: [RELEASE.version],
   ours: contender,
 };

@@ -2,10 +2,11 @@ import type { Benchmark, BenchmarkSettings, Contender } from '../bench.js';
 import { KafkaLoad, onKafkaServers } from '../kafka-load.js';
 import { leadingNumber } from '../looping.js';
 import { cpuSeconds, residentBytes } from '../processes.js';
-import { START_TIMEOUT_MS, releasedServers, startTideline } from '../tideline-cluster.js';
+import { START_TIMEOUT_MS, startTideline } from '../tideline-cluster.js';
 import { untilTrue } from '../../support/until-true.js';
+import { RELEASE } from '../release.js';
 
-const restarted = async ({ directory }: BenchmarkSettings, which: string, release?: string): Promise<Contender> => {
+const restarted = async ({ directory, release }: BenchmarkSettings, which: string): Promise<Contender> => {
   const topics = `many:${leadingNumber(which)}`;
   const { launcher, description, stop } = await startTideline(directory, { nodes: 1, topics, release });
   const [node] = launcher.processes;
@@ -39,9 +40,8 @@ export const start: Benchmark = {
   higherIsBetter: false,
   summary: 'a restart of one node with empty partitions, until all of them are read',
   cases: ['1000 partitions', '500 partitions', '1 partition'],
-  peers: ['0.3.0'],
+  peers: [RELEASE.version],
   ours: restarted,
-  peer: async (settings, which) => (releasedServers === undefined ? null : restarted(settings, which, releasedServers)),
 };
 
 export const kafkaCreate: Benchmark = {

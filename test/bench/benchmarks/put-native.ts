@@ -9,9 +9,10 @@ import { measuringCpu } from '../processes.js';
 import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 import { JsonClient } from '../json-client.js';
 import { VALUE, keyOf } from '../workload.js';
+import { RELEASE } from '../release.js';
 
-export const ourPuts = async ({ directory }: BenchmarkSettings, which: string): Promise<Contender> => {
-  const cluster = await startTideline(directory);
+export const ourPuts = async ({ directory, release }: BenchmarkSettings, which: string): Promise<Contender> => {
+  const cluster = await startTideline(directory, { release });
   const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
   return looping({
     description: TIDELINE_DESCRIPTION,
@@ -83,7 +84,7 @@ export const putNative: Benchmark = {
   higherIsBetter: true,
   summary: 'puts by one native client with many in flight, replicated and synced',
   cases: ['256 in flight', '64 in flight', '1024 in flight', '1 in flight'],
-  peers: ['etcd', 'nats', 'bare'],
+  peers: ['etcd', 'nats', 'bare', RELEASE.version],
   ours: ourPuts,
   peer: peerPuts,
 };

@@ -5,6 +5,7 @@ import { measuringCpu } from '../processes.js';
 import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 import { runWrk } from '../wrk.js';
 import { etcdPuts, tidelinePuts } from '../wrk-requests.js';
+import { RELEASE } from '../release.js';
 
 export const putRest: Benchmark = {
   name: 'put-rest',
@@ -12,9 +13,9 @@ export const putRest: Benchmark = {
   higherIsBetter: true,
   summary: 'PUT of 100-byte values over HTTP at the leader, replicated and synced; etcd through its JSON gateway',
   cases: ['64 connections', '256 connections'],
-  peers: ['etcd'],
-  ours: async ({ directory }, which) => {
-    const cluster = await startTideline(directory);
+  peers: ['etcd', RELEASE.version],
+  ours: async ({ directory, release }, which) => {
+    const cluster = await startTideline(directory, { release });
     const url = `http://127.0.0.1:${await cluster.leaderHttpPort('default')}`;
     const load = { url, connections: leadingNumber(which), script: tidelinePuts(), directory };
     return {

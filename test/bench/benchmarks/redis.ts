@@ -6,6 +6,7 @@ import type { Benchmark, Contender, Sample } from '../bench.js';
 import { findOnPath, measuringCpu, stopAll } from '../processes.js';
 import { runRedisBenchmark, type RedisLoad } from '../redis-benchmark.js';
 import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
+import { RELEASE } from '../release.js';
 
 const RESP_PORT = 3;
 
@@ -91,9 +92,9 @@ export const redis: Benchmark = {
   summary:
     "commands of Redis's own benchmark at the leader's Redis port; a Redis has one copy, and syncs each write too",
   cases: Object.keys(CASES),
-  peers: ['redis'],
-  ours: async ({ directory }, which) => {
-    const cluster = await startTideline(directory);
+  peers: ['redis', RELEASE.version],
+  ours: async ({ directory, release }, which) => {
+    const cluster = await startTideline(directory, { release });
     const port = (await cluster.leaderHttpPort('default')) + RESP_PORT;
     return contender(
       { ...CASES[which], port },
