@@ -436,10 +436,10 @@ export class Machine {
     log.node.onOpened((group) => this.logs.opened(group));
     const { local } = log;
     const askBarrier = local.barrier.bind(local);
-    local.barrier = (group, isUntimed) => {
+    local.barrier = (group, options) => {
       const { commitMax } = world.record(group);
       const question = world.expiry.asked(group, world.queue.now);
-      return askBarrier(group, isUntimed).then((answer) => {
+      return askBarrier(group, options).then((answer) => {
         world.readIndex.check(group, commitMax, answer);
         if (answer.unloggedTime === undefined)
           world.expiry.barrier(group, question, { barrier: answer, atMs: world.queue.now });

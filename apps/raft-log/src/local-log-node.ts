@@ -37,6 +37,7 @@ import {
   type NodeAppendOptions,
   type NodeAppendResult,
   type NodeBarrier,
+  type NodeBarrierOptions,
   type NodeDescription,
   type PartitionLeader,
   type TailChunk,
@@ -217,8 +218,8 @@ export class LocalLogNode implements LogNode, LocalNode {
     throw new TidelineError('not-ready', `node ${this.id} has not committed the split of group ${group}`, { details });
   }
 
-  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier> {
-    return toPromise((done) => this.group(group).reads.barrier(done, isUntimed));
+  barrier(group: GroupId, options?: NodeBarrierOptions): Promise<NodeBarrier> {
+    return toPromise((done) => this.group(group).reads.barrier(done, options));
   }
 
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {

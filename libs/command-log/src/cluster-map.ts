@@ -390,7 +390,7 @@ export class ClusterMap {
   /** Returns the target with the id of the topic that has the name now. */
   identified(target: Target): Target {
     const id = target.id ?? this.topicIfKnown(target.topic)?.id;
-    return id === undefined ? target : { ...target, id };
+    return id === undefined ? target : { topic: target.topic, partition: target.partition, id };
   }
 
   /** @throws TidelineError `unknown-topic` · `unknown-partition` · `not-ready` before the first description. */

@@ -76,7 +76,7 @@ export interface TailOptions {
 export interface AppendOptions {
   readonly timeoutMs?: number;
   /** The count of partitions by which the batch was made. If the topic has more, the batch is only answered as a repeat of an earlier one. */
-  readonly partitions?: number;
+  readonly partitions?: number | undefined;
   /** True if the writer has chosen the partition by a rule of its own. The keys are then checked only if a view needs that. */
   readonly keepsPartition?: boolean;
   /** True if the batch is worth storing compressed. Readers get it back as it was given. */

@@ -32,11 +32,8 @@ export class LeaderAppends {
     private readonly parts: { readonly map: ClusterMap; readonly calls: LeaderCalls; readonly clock: Clock },
   ) {}
 
-  async append(
-    target: Target,
-    batch: Buffer,
-    { packs, timeoutMs, usesReserve = false, ...placing }: AppendOptions & { readonly timeoutMs: number },
-  ): Promise<AppendResult> {
+  async append(target: Target, batch: Buffer, options: AppendOptions, timeoutMs: number): Promise<AppendResult> {
+    const { packs, usesReserve = false } = options;
     const { map, clock } = this.parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const stored = packs && map.current.level >= LEVEL_OF.packedBatches ? packBatch(batch) : batch;
@@ -45,7 +42,7 @@ export class LeaderAppends {
       const stated =
         topic?.splits === undefined || batchIsMarker(batch)
           ? 0
-          : this.countFor(batch, topic, target.partition, placing);
+          : this.countFor(batch, topic, target.partition, options);
       try {
         return await this.send(target, sent, { partitions: stated, usesReserve }, leftMs);
       } catch (error) {

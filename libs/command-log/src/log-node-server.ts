@@ -38,7 +38,7 @@ export const serveLogNode = (
       appendPieces: async ({ group, id, partitions }) =>
         node.append(group, pieces.take(id), { notifyFollowers: true, partitions }),
       fetch: ({ group, from, ...options }) => node.fetch(group, from, options),
-      barrier: ({ group, isUntimed }) => node.barrier(group, isUntimed),
+      barrier: ({ group, isUntimed }) => node.barrier(group, { isUntimed, notifyFollowers: true }),
       extent: ({ group }) => node.extent(group),
       base: ({ group }) => node.base(group),
       openSession: ({ group }) => node.openSession(group),

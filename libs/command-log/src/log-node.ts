@@ -13,8 +13,13 @@ import type { AppendResult, Barrier, FetchResult, LogExtent, ReadOptions, TailCh
 export type NodeAppendResult = AppendResult & PartitionLeader;
 export type NodeBarrier = Barrier & PartitionLeader;
 
+export interface NodeBarrierOptions extends Pick<NodeAppendOptions, 'notifyFollowers'> {
+  /** See `BarrierOptions`. */
+  readonly isUntimed?: boolean | undefined;
+}
+
 export interface NodeAppendOptions {
-  /** True if the caller is on another node and may read its write there. Followers are then notified of the commit at once. */
+  /** True if the caller is on another node and may read there. All followers then get the records and their commit at once. */
   readonly notifyFollowers?: boolean;
   /** The count of partitions that the batch's keys were checked against; 0 or absent if the topic was never split. */
   readonly partitions?: number;
@@ -36,7 +41,7 @@ export interface LogNode {
     options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
   ): Promise<FetchResult>;
   tail(group: GroupId, from: Offset, options: { readonly creditBytes: number } & ReadOptions): Observable<TailChunk>;
-  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier>;
+  barrier(group: GroupId, options?: NodeBarrierOptions): Promise<NodeBarrier>;
   /** Opens a session; resolves with its id when that is committed. */
   openSession(group: GroupId): Promise<number>;
   /** The writer's bookmark as of the batches that are committed on this node. Rejects with `not-ready` if they lack the fence of this count. */

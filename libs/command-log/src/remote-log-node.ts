@@ -25,7 +25,7 @@ import {
 import { Observable, defer, map, switchMap } from 'rxjs';
 import type { ClusterDescription } from './cluster-admin.js';
 import type { FetchResult, LogExtent, TailChunk } from './command-log.js';
-import type { LogNode, NodeAppendOptions, NodeAppendResult, NodeBarrier } from './log-node.js';
+import type { LogNode, NodeAppendOptions, NodeAppendResult, NodeBarrier, NodeBarrierOptions } from './log-node.js';
 
 export const CONNECT_TIMEOUT_MS = 2_000;
 /** Time after which an abandoned request is dropped. Callers have shorter timeouts of their own. */
@@ -95,7 +95,7 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.fetch, { group, from, ...options }, options.maxWaitMs);
   }
 
-  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier> {
+  barrier(group: GroupId, { isUntimed }: NodeBarrierOptions = {}): Promise<NodeBarrier> {
     return this.call(logServiceV1.barrier, { group, isUntimed });
   }
 

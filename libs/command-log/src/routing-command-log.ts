@@ -308,7 +308,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   }
 
   append(target: Target, batch: Buffer, options: AppendOptions = {}): Promise<AppendResult> {
-    return this.appends.append(target, batch, { ...options, timeoutMs: options.timeoutMs ?? this.timeoutMs });
+    return this.appends.append(target, batch, options, options.timeoutMs ?? this.timeoutMs);
   }
 
   untilPartitions(topic: string, partitions: number, timeoutMs = this.timeoutMs): Promise<void> {
@@ -412,7 +412,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       deadlines: this.deadlines,
       ask: () =>
         this.calls.attempt(target, this.attemptTimeoutMs, async (node, group) => {
-          const barrier = await node.barrier(group, isUntimed);
+          const barrier = await node.barrier(group, { isUntimed });
           this.map.learnLeader(group, barrier);
           return barrier;
         }),

@@ -144,6 +144,8 @@ export const handleVoteRequest = (state: CoreState, request: VoteRequest): void 
     }
     state.resetElectionTimer();
   }
+  // A spare follower lacks the last entries. If it campaigns first after the leader's loss, the others move up by its turn.
+  if (preVote && !isUpToDate && state.leader === NO_NODE) state.elapsed += LOST_LEADER_STAGGER_TICKS;
   const response: VoteResponse = {
     type: 'vote-response',
     from: state.id,

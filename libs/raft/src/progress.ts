@@ -45,6 +45,10 @@ export class Progress {
   probeSentAt = 0;
   /** Replicate: tick of the last append response, or of the last check for a missing one. */
   answeredAt = 0;
+  /** Whether the last commit was reached without this member. */
+  isSpare = false;
+  /** Replicate: whether entries for this spare member wait for the next announcement. */
+  isHeldBack = false;
   /** An empty append is due, to learn whether what was sent has arrived. */
   checkDue = false;
   /** Whether the last log read returned nothing. The next read then waits for a heartbeat response. */

@@ -25,7 +25,7 @@ import {
   handlePeerLost,
   handleSnapshotReady,
   handleSnapshotResponse,
-  hasUnannouncedCommit,
+  hasUnannounced,
   replicate,
   retrySnapshots,
 } from './replication.js';
@@ -152,7 +152,7 @@ export class RaftCore {
 
   /** Whether this node leads and could send some follower a higher commit offset than it has sent so far. */
   get unannounced(): boolean {
-    return this.state.role === 'leader' && hasUnannouncedCommit(this.state);
+    return this.state.role === 'leader' && hasUnannounced(this.state);
   }
 
   step(event: RaftEvent): void {

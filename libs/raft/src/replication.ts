@@ -15,9 +15,15 @@ import type {
   SnapshotResponse,
 } from './types.js';
 
+/** Entries of this size are not held back, since their bytes cost more than their round. */
+export const HELD_BYTES_MAX = 64 * 1024;
+
 /**
  * The leader's side of replication. Steps only note what became due; `replicate` runs once per ready, so that everything proposed in a turn
  * leaves in as few messages as their size allows.
+ *
+ * With `announcesOnRequest`, small entries go at once only to the followers that made the last commit. A *spare* follower gets them with
+ * the next announcement, and so writes those of several rounds together. If it then answers first, the slower follower becomes spare.
  */
 export const replicate = (state: CoreState): void => {
   state.replicationDue = false;
@@ -29,21 +35,24 @@ export const replicate = (state: CoreState): void => {
 const sendableCommit = ({ commit }: CoreState, peer: Progress): Offset =>
   commit < peer.next ? commit : asOffset(peer.next - 1);
 
-export const hasUnannouncedCommit = (state: CoreState): boolean => {
+/** Whether some follower lacks a commit offset or entries that wait for an announcement. */
+export const hasUnannounced = (state: CoreState): boolean => {
   for (const peer of state.peers) {
-    if (peer.state === 'replicate' && sendableCommit(state, peer) > peer.commitSent) return true;
+    if (peer.state === 'replicate' && (peer.isHeldBack || sendableCommit(state, peer) > peer.commitSent)) return true;
   }
   return false;
 };
 
 export const announceCommit = (state: CoreState): void => {
-  if (state.role !== 'leader' || !hasUnannouncedCommit(state)) return;
+  if (state.role !== 'leader' || !hasUnannounced(state)) return;
   state.announcementDue = true;
   state.replicationDue = true;
 };
 
 const replicateTo = (state: CoreState, peer: Progress): void => {
   const { log, options } = state;
+  const announces = state.announcementDue || options.announcesOnRequest !== true;
+  peer.isHeldBack = false;
   if (peer.state === 'probe' && peer.probeSent) return;
   for (;;) {
     if (peer.next <= log.baseOffset) {
@@ -57,6 +66,8 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
       break;
     }
     const entries = log.slice(peer.next, options.messageBytesMax);
+    peer.isHeldBack = !announces && mayWait(state, peer, entries);
+    if (peer.isHeldBack) break;
     sendEntries(state, peer, entries, log.sliceBytes);
     if (peer.state === 'probe') return;
   }
@@ -69,11 +80,18 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
     }
     return;
   }
-  const announces = state.announcementDue || state.options.announcesOnRequest !== true;
   if (peer.checkDue || (announces && sendableCommit(state, peer) > peer.commitSent)) {
     sendAppend(state, peer, asOffset(peer.next - 1), NO_ENTRIES);
   }
 };
+
+/** Whether the entries, which were just sliced from the log, may wait for the next announcement. */
+const mayWait = ({ log, transferTo }: CoreState, peer: Progress, entries: readonly Entry[]): boolean =>
+  peer.isSpare &&
+  peer.state === 'replicate' &&
+  peer.id !== transferTo &&
+  log.sliceBytes < HELD_BYTES_MAX &&
+  entries[entries.length - 1].lastOffset === log.lastOffset;
 
 const isWindowFull = ({ options, configuration }: CoreState, peer: Progress): boolean =>
   !peer.canPipeline(options.inflightBytesMax) ||
@@ -189,6 +207,7 @@ export const commitByCounting = (state: CoreState): void => {
   if (offset <= state.commit) return;
   if (offset < state.termFirstOffset) return;
   assert(state.log.termAt(offset) === state.term, 'an entry of this term is committed by counting');
+  for (const peer of state.peers) peer.isSpare = peer.match < offset;
   state.commitUpTo(offset);
   continueChange(state);
 };

@@ -84,7 +84,8 @@ export interface RaftOptions {
   readonly cacheBytesMax: number;
   /**
    * If set, a new commit offset travels with the next entries or heartbeat, and in its own message only after `announce-commit`, which the
-   * driver steps soon (see `unannounced`). Otherwise every commit is announced at once.
+   * driver steps soon (see `unannounced`). Small entries for spare followers wait for that step too (replication.ts). Otherwise every
+   * entry and commit is sent at once.
    */
   readonly announcesOnRequest?: boolean;
   /** If set, linearizable reads are answered at once while the leader holds a lease. Otherwise each read waits for a round. */
@@ -208,7 +209,7 @@ export type RaftEvent =
    */
   | { readonly type: 'peer-lost'; readonly peer: NodeId }
   | { readonly type: 'transfer-leadership'; readonly to: NodeId }
-  /** The leader sends the commit offset to the followers that lack it. */
+  /** The leader sends the commit offset, and the entries that it has held back, to the followers that lack them. */
   | { readonly type: 'announce-commit' }
   /** Campaign now (tests, first start of a single node). */
   | { readonly type: 'campaign' }

@@ -14,6 +14,7 @@ import {
 import type { PartitionLog } from '#storage';
 import { decodeCheckpoint } from './log-state/checkpoint-v1.js';
 import { storageFull } from './group/group-errors.js';
+import type { Announcements } from './group/announcements.js';
 import { GroupTicks } from './group/group-ticks.js';
 import { ReaderTurns } from './group/reader-turns.js';
 import { LearnerWindow } from './group/learner-window.js';
@@ -33,8 +34,8 @@ export const ELECTION_TIMEOUT_MS = 1000;
 export const HEARTBEAT_MS = 100;
 export const TICK_MS = 50;
 /**
- * Followers learn of a commit with the next entries. If none follow, the leader announces it after this delay. The delay bounds the lag of
- * a tail on a follower, and saves one message and one wake-up per follower and batch.
+ * Followers learn of a commit with the next entries. If none follow, the leader announces it after this delay, and also sends spare
+ * followers their entries (announcements.ts). A write waits up to twice as long when the follower that it needs has stalled.
  */
 export const ANNOUNCE_AFTER_MS = 2;
 /** Groups of one node. */
@@ -161,7 +162,7 @@ export class ReplicaNode {
   private readonly groupTicks: GroupTicks;
   private awake: Group[] = [];
   private sending: Peer[] = [];
-  private announcing: Group[] = [];
+  private announcing: Announcements[] = [];
   private cancelAnnouncing: (() => void) | null = null;
   private flushScheduled = false;
   /** True while `endTurn` runs. */
@@ -413,10 +414,9 @@ export class ReplicaNode {
     this.scheduleFlush();
   }
 
-  /** Calls the group's `announceCommit()` soon. That sends nothing if other messages have carried the commit offset by then. */
-  announceSoon(group: Group): void {
-    group.announcing = true;
-    this.announcing.push(group);
+  /** All groups share one timer, so that their announcements share frames. */
+  announceSoon(announcements: Announcements): void {
+    this.announcing.push(announcements);
     this.cancelAnnouncing ??= this.options.scheduler.after(ANNOUNCE_AFTER_MS, this.announce);
   }
 
@@ -424,10 +424,7 @@ export class ReplicaNode {
     this.cancelAnnouncing = null;
     const { announcing } = this;
     this.announcing = [];
-    for (const group of announcing) {
-      group.announcing = false;
-      group.announceCommit();
-    }
+    for (const announcements of announcing) announcements.announce();
   };
 
   private scheduleFlush(): void {

@@ -47,7 +47,7 @@ const BIRTH_OFFSETS_MAX = 2 ** 30;
 export interface AppendOptions {
   /** The count of partitions that the batch's keys were checked against; 0 or absent if the topic was never split. */
   readonly partitions?: number;
-  /** Whether followers get the new commit offset at once, because a caller waits to read the records on another node. */
+  /** Whether all followers get the records and their commit at once, because a caller waits to read the records on another node. */
   readonly notifyFollowers?: boolean;
   /** Whether full disks take the batch, as they take markers. */
   readonly usesReserve?: boolean;
@@ -58,7 +58,6 @@ export class Appends {
   private readonly waiters = new AppendWaiters();
   /** Appends whose leader has lost its term. They wait to learn whether their entries are committed or replaced. */
   private readonly appendsOfLostTerm = new AppendWaiters();
-  private announcementDue = false;
 
   constructor(private readonly group: Group) {}
 
@@ -81,8 +80,8 @@ export class Appends {
     if (batchIsContinued(batches.at(-1)!))
       error ??= new TidelineError('bad-request', 'the rest of a transaction is missing');
     if (error !== null) this.reject(error, done);
-    else if (isMarker) this.propose(batches, this.announcingAfter(done));
-    else this.propose(batches, notifyFollowers === true ? this.announcingAfter(done) : done, partitions);
+    else if (isMarker) this.propose(batches, this.group.announcements.around(done));
+    else this.propose(batches, notifyFollowers === true ? this.group.announcements.around(done) : done, partitions);
   }
 
   /** Opens a session. Its id is the offset that the callback receives. */
@@ -102,7 +101,7 @@ export class Appends {
     if (error !== null) this.reject(error, done);
     else {
       const batch = group.controlBatch(ControlKind.DeleteBefore, new ByteWriter(8).u64(offset).finish());
-      this.propose([batch], this.announcingAfter(done));
+      this.propose([batch], this.group.announcements.around(done));
     }
   }
 
@@ -121,7 +120,7 @@ export class Appends {
         : this.birthAfter(step.after, step);
     this.propose(
       batches,
-      this.announcingAfter((failure, appended) =>
+      group.announcements.around((failure, appended) =>
         done(failure, appended && { offset: appended.lastOffset, logTime: appended.logTime }),
       ),
     );
@@ -144,20 +143,6 @@ export class Appends {
     const count = state.split?.partitions ?? 0;
     if (uncommitted.changesCount || stated > count) return beingSplit();
     return stated < count ? repartitioned(count) : null;
-  }
-
-  private announcingAfter(done: AppendCallback): AppendCallback {
-    return (error, appended) => {
-      if (error === null) this.announcementDue = true;
-      done(error, appended);
-    };
-  }
-
-  /** Whether an append with `notifyFollowers` has succeeded since the last call. */
-  takeAnnouncementDue(): boolean {
-    const isDue = this.announcementDue;
-    this.announcementDue = false;
-    return isDue;
   }
 
   private rejectionOf(batch: Buffer): TidelineError | null {

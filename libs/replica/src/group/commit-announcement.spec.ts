@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { ANNOUNCE_AFTER_MS } from '../replica-node.js';
 import { ReplicaCluster, textBatch, type ClusterMachine } from '../testing/replica-cluster.js';
+import { SKIPPED_MAX } from './announcements.js';
 
 /** A cluster with an idle log whose next heartbeat is far off. */
 const idleCluster = (): { cluster: ReplicaCluster; leader: ClusterMachine; followers: ClusterMachine[] } => {
@@ -27,9 +28,9 @@ describe('followers learn of a commit', () => {
     expect(countBehind(followers, leader)).toBe(2);
     const posted = cluster.network.framesPosted;
     const second = cluster.append(leader, textBatch('two'));
-    cluster.time.runUntil(() => countBehind(followers, leader) === 0);
-    // The frames are one append to each follower and at most their two responses.
-    expect(cluster.network.framesPosted - posted).toBeLessThanOrEqual(4);
+    cluster.time.runUntil(() => countBehind(followers, leader) < 2);
+    // The frames are an append to the follower that is not spare, and at most its response.
+    expect(cluster.network.framesPosted - posted).toBeLessThanOrEqual(2);
     cluster.finish(second);
   });
 
@@ -76,5 +77,43 @@ describe('followers learn of a commit', () => {
         expect(machine.group(group).readableOffset).toBe(leader.group(group).readableOffset);
       }
     }
+  });
+});
+
+describe('a spare follower', () => {
+  const persistsOf = (machines: readonly ClusterMachine[]): number =>
+    machines.reduce((sum, machine) => sum + machine.group().counters.persists, 0);
+
+  test('of a busy group writes the entries of several rounds together, and lags by a bounded time', () => {
+    const { cluster, leader, followers } = idleCluster();
+    const before = persistsOf(followers);
+    const written: { atMs: number; offset: number }[] = [];
+    for (let i = 0; i < 200; i++) {
+      const { lastOffset: offset } = cluster.finish(cluster.append(leader, textBatch(String(i))));
+      const atMs = cluster.time.monotonicMs();
+      written.push({ atMs, offset });
+      const due = written.findLast((each) => each.atMs < atMs - (SKIPPED_MAX + 1) * ANNOUNCE_AFTER_MS - 3);
+      for (const follower of followers)
+        expect(follower.group().readableOffset).toBeGreaterThanOrEqual(due?.offset ?? 0);
+    }
+    expect(persistsOf(followers) - before).toBeLessThan(1.4 * written.length);
+  });
+
+  test.each([0, 1])('takes over within two delays when the other is cut off (follower %d)', (index) => {
+    const { cluster, leader, followers } = idleCluster();
+    for (let i = 0; i < 20; i++) cluster.finish(cluster.append(leader, textBatch(String(i))));
+    cluster.network.filter = (_from, to) => to !== followers[index].id;
+    const beganMs = cluster.time.monotonicMs();
+    cluster.finish(cluster.append(leader, textBatch('after')));
+    expect(cluster.time.monotonicMs() - beganMs).toBeLessThan(2 * ANNOUNCE_AFTER_MS + 3);
+  });
+
+  test('gets what a barrier waits for at once, when the barrier is for another node', () => {
+    const { cluster, leader, followers } = idleCluster();
+    for (let i = 0; i < 20; i++) cluster.finish(cluster.append(leader, textBatch(String(i))));
+    leader.group().reads.barrier(() => undefined, { isUntimed: true, notifyFollowers: true });
+    cluster.time.pass(0);
+    expect(leader.group().core.unannounced).toBe(false);
+    cluster.time.runUntil(() => countBehind(followers, leader) === 0);
   });
 });

@@ -32,6 +32,7 @@ import { LogClock } from '../log-state/log-time.js';
 import type { UncommittedBatches } from '../log-state/uncommitted-batches.js';
 import type { PeerMessage } from '../peers/raft-messages-v1.js';
 import type { ReplicaNode } from '../replica-node.js';
+import { Announcements } from './announcements.js';
 import type { AppendCallback } from './append-waiters.js';
 import { Appends, type AppendOptions } from './appends.js';
 import { Checkpoints } from './checkpoints.js';
@@ -83,8 +84,6 @@ export class Group extends GroupListeners {
   readonly counters = new GroupCounters();
   /** True while the group is on the node's list for the end of this turn. */
   awake = false;
-  /** True while the group is on the node's list of groups that soon send their commit offset to their followers. */
-  announcing = false;
 
   /** Why the group has stopped; null while it works. */
   failure: TidelineError | null = null;
@@ -97,6 +96,7 @@ export class Group extends GroupListeners {
   readonly queue: PersistQueue;
   readonly checkpoints: Checkpoints;
   private readonly repair = new PeerRepair(this);
+  readonly announcements = new Announcements(this);
   readonly appends = new Appends(this);
   readonly reads = new Reads(this);
   private readonly members = new Members(this);
@@ -420,18 +420,8 @@ export class Group extends GroupListeners {
   finishTurn(): void {
     if (this.failure !== null) return;
     this.answerAll();
-    if (this.appends.takeAnnouncementDue()) {
-      this.core.step({ type: 'announce-commit' });
-      this.drain();
-    }
-    if (this.core.unannounced && !this.announcing) this.host.announceSoon(this);
+    if (this.announcements.finishTurn()) this.drain();
     if (this.savesCommits) this.queue.saveCommit();
-  }
-
-  announceCommit(): void {
-    if (this.failure !== null) return;
-    this.core.step({ type: 'announce-commit' });
-    if (this.core.hasReady()) this.wake();
   }
 
   /**

@@ -18,6 +18,12 @@ export interface ReadRequest {
   readonly reader?: { readonly closed: boolean };
 }
 
+export interface BarrierRequest {
+  readonly isUntimed?: boolean | undefined;
+  /** Whether all followers get what the barrier waits for at once, because its caller reads on another node. */
+  readonly notifyFollowers?: boolean;
+}
+
 type ReadCallback = (error: TidelineError | null, result: FetchResult | null) => void;
 
 /** Reads of a group's log for clients and lagging followers, and the barriers that linearizable reads wait for. */
@@ -38,7 +44,7 @@ export class Reads {
    * record. For a caller that `isUntimed`, it is held back instead, and the answer has both. Errors: `not-leader`, `overloaded`,
    * `shutting-down`.
    */
-  barrier(done: BarrierCallback, isUntimed = false): void {
+  barrier(done: BarrierCallback, { isUntimed = false, notifyFollowers = false }: BarrierRequest = {}): void {
     const { failure, core, id, host, counters } = this.group;
     if (failure !== null) done(failure, null);
     else if (core.role !== 'leader') done(notLeader(id, core.leader), null);
@@ -47,7 +53,7 @@ export class Reads {
     else {
       counters.barriers++;
       this.isTimeNeeded ||= !isUntimed;
-      this.barriers.ask(done);
+      this.barriers.ask(notifyFollowers ? this.group.announcements.around(done) : done);
       this.group.wake();
     }
   }

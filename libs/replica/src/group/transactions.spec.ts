@@ -136,7 +136,12 @@ test.each([1, 2, 3, 4, 5, 6])(
       void records.push({ value, offset, writer, fate });
     const check = (machine: ClusterMachine): void => {
       const { start, stableOffset } = machine.group().reads;
-      const values = served(cluster, machine);
+      let values: string[] = [];
+      // A follower that was down may install a snapshot while it is read.
+      if (codeOf(() => (values = served(cluster, machine))) !== 'none') {
+        expect(machine.group().reads.start.logStartOffset).toBeGreaterThan(start.logStartOffset);
+        return check(machine);
+      }
       const kept = records.filter(({ offset, fate }) => offset >= start.logStartOffset && fate === 'commit');
       expect(values).toEqual(kept.slice(0, values.length).map(({ value }) => value));
       expect(values.length).toBeGreaterThanOrEqual(kept.filter(({ offset }) => offset <= stableOffset).length);
