@@ -99,7 +99,7 @@ export class GatewayModule {
             const services = new GatewayServices({
               ...ports,
               log: new MeasuredLog(ports.log, metrics),
-              readSeconds: metrics.histogram('tideline_gateway_read_seconds'),
+              readSeconds: metrics.histogram('tideline_gateway_read_seconds').labels({}),
               history,
               warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
               misplacedKeys: new MisplacedKeys(views, warnOfTopic),

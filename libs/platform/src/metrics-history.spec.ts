@@ -49,7 +49,7 @@ describe('the metrics history', () => {
   });
 
   test('percentiles cover one step each, and are null for a step without observations', async () => {
-    const reads = metrics.histogram('tideline_gateway_read_seconds');
+    const reads = metrics.histogram('tideline_gateway_read_seconds').labels({});
     for (let i = 0; i < 1000; i++) reads.observe(2);
     await step();
     for (let i = 0; i < 98; i++) reads.observe(0.002);

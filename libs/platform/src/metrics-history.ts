@@ -1,5 +1,6 @@
 import type { Clock, Scheduler } from '#kernel';
-import type { MetricName, Metrics, Sample } from './metrics.js';
+import type { Sample } from './histogram.js';
+import type { MetricName, Metrics } from './metrics.js';
 
 /** Time between two values of a series. */
 export const HISTORY_STEP_MS = 10_000;

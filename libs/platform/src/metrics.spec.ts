@@ -31,7 +31,7 @@ describe('metrics', () => {
 
   test('two registries share nothing', async () => {
     const one = new Metrics();
-    one.histogram('tideline_gateway_request_seconds').observe({ route: 'r', outcome: 'ok' }, 0.002);
+    one.histogram('tideline_gateway_request_seconds').labels({ route: 'r', outcome: 'ok' }).observe(0.002);
     expect(await one.render()).toContain('le="0.0025",route="r",outcome="ok"} 1');
     expect(await new Metrics().render()).not.toContain('gateway');
   });

@@ -5,7 +5,8 @@
  *   const expired = metrics.counter('tideline_view_expired_total').labels({ view, partition });
  *   expired.inc(batch.count);
  */
-import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
+import { Histogram, type Sample } from './histogram.js';
 
 const PARTITION = ['topic', 'partition'] as const;
 const VIEW = ['view', 'partition'] as const;
@@ -164,13 +165,6 @@ export interface Series<Label extends string> {
   set(labels: Readonly<Record<Label, string>>, value: number): void;
 }
 
-/** One sample from prom-client. A histogram's samples have a `metricName`: `NAME_bucket`, `NAME_sum` or `NAME_count`. */
-export interface Sample {
-  readonly value: number;
-  readonly labels: Readonly<Record<string, string | number | undefined>>;
-  readonly metricName?: string;
-}
-
 export interface MetricsOptions {
   /** Adds the process's own figures: memory, CPU, event loop delay, garbage collection. Not wanted in tests. */
   readonly process?: boolean;
@@ -205,16 +199,18 @@ export class Metrics {
   }
 
   histogram<N extends HistogramName>(name: N): Histogram<LabelsOf<N>> {
-    return this.#made(Histogram<LabelsOf<N>>, name);
+    const { help, labels, buckets } = METRICS[name];
+    if (!this.registry.getSingleMetric(name))
+      this.registry.registerMetric(new Histogram<string>(name, help, labels, buckets) as never);
+    return this.registry.getSingleMetric(name) as never;
   }
 
   #made<M>(Kind: new (configuration: never) => M, name: MetricName): M {
     const made = this.registry.getSingleMetric(name);
     if (made) return made as M;
-    const { help, labels, buckets } = METRICS[name];
-    const registers = [this.registry];
-    const rest = buckets.length > 0 ? { buckets: [...buckets] } : { collect: this.#collectorsOf(name) };
-    return new Kind({ name, help, labelNames: [...labels], registers, ...rest } as never);
+    const { help, labels } = METRICS[name];
+    const collect = this.#collectorsOf(name);
+    return new Kind({ name, help, labelNames: [...labels], registers: [this.registry], collect } as never);
   }
 
   /** Returns the function that prom-client calls before it reads a metric. */

@@ -24,11 +24,11 @@ export const valueOf = ({ headers, body }: FastifyRequest): Taken['value'] => {
 };
 
 /** Returns the condition of a write. One that no record can carry is checked here, and replaced by "the entry is unchanged". */
-export const conditionOf = async (
+export const conditionOf = (
   { headers, user }: FastifyRequest,
   { reads }: GatewayServices,
   asked: Readonly<Record<string, unknown>>,
-): Promise<EntryCondition | null> => {
+): EntryCondition | null | Promise<EntryCondition> => {
   const condition = headerCondition(headers);
   if (typeof condition !== 'function') return condition;
   if (headers['idempotency-key'] !== undefined)
@@ -36,22 +36,20 @@ export const conditionOf = async (
       'Idempotency-Key',
       'goes with If-Match: "OFFSET" or *, and with If-None-Match: *: a retry would find its own write',
     );
-  const { entry } = await reads.get(user, asked['view'] as string, asked['key'] as Buffer, LINEARIZABLE);
-  checkCondition(condition, entry);
-  return entry === null ? { kind: 'absent' } : { kind: 'offset', offset: entry.offset };
+  return reads.get(user, asked['view'] as string, asked['key'] as Buffer, LINEARIZABLE).then(({ entry }) => {
+    checkCondition(condition, entry);
+    return entry === null ? { kind: 'absent' } : { kind: 'offset', offset: entry.offset };
+  });
 };
 
 /** Sends the value of the live or removed entry. @throws TidelineError `unknown-entry` */
-export const sendValue = (
-  { headers }: FastifyRequest,
-  reply: FastifyReply,
-  { entry: current, removed = null, position, time, ...leader }: EntryRead,
-): FastifyReply => {
+export const sendValue = ({ headers }: FastifyRequest, reply: FastifyReply, read: EntryRead): FastifyReply => {
+  const { entry: current, removed = null, position, time } = read;
   const entry = current ?? removed;
   const { 'if-match': ifMatch, 'if-unmodified-since': since, 'if-none-match': ifNoneMatch } = headers;
   if (ifMatch !== undefined || since !== undefined)
     checkCondition(headerCondition({ ...headers, 'if-none-match': undefined }), current);
-  void reply.header('tideline-offset', position.offset).headers(leaderHeaders(leader));
+  void reply.header('tideline-offset', position.offset).headers(leaderHeaders(read));
   void reply.header('tideline-log-time', isoTime(time));
   if (entry === null) throw new TidelineError('unknown-entry', 'the view has no entry under that key');
   const { offset, logTime, expiresAt, contentType, value } = entry;

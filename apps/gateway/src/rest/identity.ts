@@ -12,9 +12,9 @@ declare module 'fastify' {
 
 export const LOGIN_COOKIE = 'tideline-login';
 
-const cookieOf = ({ headers: { cookie = '' } }: FastifyRequest): string | undefined =>
+const cookieOf = ({ headers: { cookie } }: FastifyRequest): string | undefined =>
   cookie
-    .split('; ')
+    ?.split('; ')
     .find((pair) => pair.startsWith(`${LOGIN_COOKIE}=`))
     ?.slice(LOGIN_COOKIE.length + 1);
 

@@ -89,9 +89,9 @@ const CONDITIONS = [...Object.keys(WRITE_CONDITIONS), 'Content-Range'];
 /** Rejects a write with a conditional header that its route does not evaluate, since the write would ignore the condition. */
 const conditionCheck = ({ schema }: RouteOptions): onRequestHookHandler => {
   const known = (schema?.headers as { readonly properties?: object } | undefined)?.properties ?? {};
-  const unknown = CONDITIONS.filter((name) => !(name in known));
+  const unknown = CONDITIONS.filter((name) => !(name in known)).map((name) => ({ name, key: name.toLowerCase() }));
   return ({ headers: given }, _reply, done) => {
-    const name = unknown.find((each) => given[each.toLowerCase()] !== undefined);
+    const name = unknown.find(({ key }) => given[key] !== undefined)?.name;
     if (name === undefined) return done();
     const instead =
       name === 'Content-Range'
@@ -104,7 +104,9 @@ const conditionCheck = ({ schema }: RouteOptions): onRequestHookHandler => {
 };
 
 /** The leader's headers are omitted while no leader is known, and if the log is not a Tideline cluster. */
-export const leaderHeaders = ({ term, node, consistency }: PartitionLeader): Record<string, string> => ({
-  ...(node !== NO_NODE && { 'tideline-term': String(term), 'tideline-node': String(node) }),
-  ...(consistency && { 'tideline-consistency': consistency }),
-});
+export const leaderHeaders = ({ term, node, consistency }: PartitionLeader): Record<string, string> => {
+  const given: Record<string, string> =
+    node === NO_NODE ? {} : { 'tideline-term': String(term), 'tideline-node': String(node) };
+  if (consistency) given['tideline-consistency'] = consistency;
+  return given;
+};

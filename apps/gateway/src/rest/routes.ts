@@ -24,7 +24,8 @@ const IDEMPOTENCY_KEY = {
 
 /** The header is a quoted string (draft-ietf-httpapi-idempotency-key-header); without quotes it is the same key. @throws TidelineError `bad-request` */
 const idempotencyKeyOf = ({ 'idempotency-key': given }: IncomingHttpHeaders): string | null => {
-  const [, quoted] = /^"((?:[^"\\]|\\["\\])*)"$/.exec(String(given ?? '')) ?? [];
+  if (given === undefined) return null;
+  const [, quoted] = /^"((?:[^"\\]|\\["\\])*)"$/.exec(String(given)) ?? [];
   return checkIdempotencyKey(quoted?.replace(/\\(.)/g, '$1') ?? given, 'Idempotency-Key');
 };
 
@@ -48,10 +49,11 @@ const BODIES: Readonly<Partial<Record<keyof Taken, Json>>> = {
 export const parseBodies = (fastify: FastifyInstance, kind: BodyKind, { limits }: GatewayServices): void => {
   if (kind === 'members') return;
   fastify.removeAllContentTypeParsers();
+  if (kind === 'value')
+    return fastify.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   const parse = (types: string | string[], parsed: (body: Buffer) => unknown): void => {
     fastify.addContentTypeParser(types, { parseAs: 'buffer' }, async (_request: unknown, body: Buffer) => parsed(body));
   };
-  if (kind === 'value') return parse('*', (body) => body);
   const recordsOf = (read: (body: Buffer) => Promise<RecordInput[]>) => (body: Buffer) =>
     body.length === 0 ? null : read(body);
   parse(
@@ -102,9 +104,12 @@ export const registerOperation = (
         asked[name] = input instanceof Promise ? await input : input;
       }
       const answer = await reserving(services.memory, (reserve) => operation.run(asked, { user, reserve }));
-      const bytes = typeof answer.json === 'string' ? answer.json.length : answer.entry?.entry?.value.length;
-      limitReadingTime(reply, bytes ?? 0, services);
-      if (answer.entry !== undefined) return sendValue(request, reply, answer.entry);
+      // The `json` of an entry is computed when it is read, and REST does not send it.
+      if (answer.entry !== undefined) {
+        limitReadingTime(reply, (answer.entry.entry ?? answer.entry.removed)?.value.length ?? 0, services);
+        return sendValue(request, reply, answer.entry);
+      }
+      if (typeof answer.json === 'string') limitReadingTime(reply, answer.json.length, services);
       return sendJson(reply.code(answer.status ?? success), answer);
     },
   });

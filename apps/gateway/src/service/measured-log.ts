@@ -34,7 +34,7 @@ export class MeasuredLog implements CommandLog {
   ) {
     for (const label of ['topic', 'view'] as const)
       metrics.keepWhileExisting(label, () => log.topics.map(({ name }) => name));
-    this.writeSeconds = metrics.histogram('tideline_gateway_write_seconds');
+    this.writeSeconds = metrics.histogram('tideline_gateway_write_seconds').labels({});
     this.written = metrics.counter('tideline_gateway_records_written_total');
     this.read = metrics.counter('tideline_gateway_records_read_total');
   }
@@ -56,9 +56,9 @@ export class MeasuredLog implements CommandLog {
   }
 
   async append(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult> {
-    const ended = this.writeSeconds.startTimer();
+    const beganMs = performance.now();
     const appended = await this.log.append(target, batch, options);
-    ended();
+    this.writeSeconds.observe((performance.now() - beganMs) / 1000);
     if (!appended.duplicate) this.written.inc({ topic: target.topic }, recordsIn(batch));
     return appended;
   }

@@ -98,6 +98,8 @@ export function createHttpEdge(
     forceCloseConnections: true,
     // Fastify's own answer while closing is no problem document; `drain` takes its place.
     return503OnClosing: false,
+    // No route has Nest's middleware, and its hook would cost every request.
+    skipMiddie: true,
     schemaController: { compilersFactory: NO_COMPILERS },
     routerOptions: { maxParamLength: options.keyBytesMax * URL_CHARS_PER_BYTE, ignoreTrailingSlash: true },
     frameworkErrors: (error: unknown, request: unknown, reply: unknown) =>

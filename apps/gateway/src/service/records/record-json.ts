@@ -278,5 +278,17 @@ export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): s
 /** The largest time that a Date can hold. Later times are clamped to it. */
 const DATE_MS_MAX = 8.64e15;
 
-export const isoTime = (ms: number): string => new Date(Math.min(ms, DATE_MS_MAX)).toISOString();
-export const httpDate = (ms: number): string => new Date(Math.min(ms, DATE_MS_MAX)).toUTCString();
+/** Returns a formatter that keeps its last text, because the reads that share a barrier have the same time. */
+const timeFormat = (unitMs: number, format: (date: Date) => string): ((ms: number) => string) => {
+  let lastUnits = NaN;
+  let text = '';
+  return (ms) => {
+    const units = Math.floor(Math.min(ms, DATE_MS_MAX) / unitMs);
+    if (units !== lastUnits) text = format(new Date(units * unitMs));
+    lastUnits = units;
+    return text;
+  };
+};
+
+export const isoTime = timeFormat(1, (date) => date.toISOString());
+export const httpDate = timeFormat(1000, (date) => date.toUTCString());

@@ -105,6 +105,8 @@ export interface AppendedTogether extends ProducedRecords {
   readonly results: readonly ApplyResult[] | TidelineError;
 }
 
+type AppendedBatch = AppendResult & PartitionLeader & { readonly results: readonly ApplyResult[] };
+
 /** The outcome for the records of one request in one partition. */
 export type PartitionAppend = ProducedRecords & PartitionLeader;
 
@@ -373,7 +375,7 @@ export class WritePath {
     target: Target,
     batch: Buffer,
     options: { readonly acks: WriteAcks; readonly timeoutMs: number; readonly partitions?: number },
-  ): Promise<AppendResult & PartitionLeader & { readonly results: readonly ApplyResult[] }> {
+  ): Promise<AppendedBatch> {
     const { limits, log, topics, level } = this.parts;
     user.allowSome('write', target.topic);
     checkRecords(batch, limits, user, target.topic);
@@ -391,19 +393,24 @@ export class WritePath {
     else this.parts.misplacedKeys.checkBatch(topic, target.partition, batch);
     this.parts.growth.allowBatch(target, batch);
     const deadlineMs = this.deadlineMs(options.timeoutMs);
-    const stated = options.partitions ? { partitions: options.partitions } : {};
+    const partitions = options.partitions || undefined;
     const append = (): Promise<AppendResult> =>
       appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
-        log.append(target, sent, { timeoutMs: this.remainingMs(deadlineMs), ...stated }),
+        log.append(target, sent, { timeoutMs: this.remainingMs(deadlineMs), partitions }),
       );
-    if (!applied) return { ...(await append()), ...topics.leaderOf(target), results: [] };
+    const answerOf = (appended: AppendResult, results: readonly ApplyResult[]): AppendedBatch => {
+      const { firstOffset, lastOffset, logTime, duplicate } = appended;
+      const { term, node } = topics.leaderOf(target);
+      return { firstOffset, lastOffset, logTime, duplicate, term, node, results };
+    };
+    if (!applied) return answerOf(await append(), []);
     const place = { ...target, records: decodeRecords(batch) };
     return this.awaited.withRoom(
       [place],
       async () => {
         const appended = await append();
         const results = await this.results(topic.name, { partition: target.partition, ...appended }, deadlineMs);
-        return { ...appended, ...topics.leaderOf(target), results };
+        return answerOf(appended, results);
       },
       REQUEST_BYTES_MAX,
     );
