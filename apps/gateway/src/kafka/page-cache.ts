@@ -15,7 +15,11 @@ const SWEEP_MS = 1_000;
 
 interface CachedPage {
   readonly partition: string;
-  readonly page: FetchedPage;
+  /**
+   * Null once the page is removed. V8's sets keep their former tables, with their items, until a full garbage collection. Pages that stayed
+   * reachable in that way would cause several such collections a second.
+   */
+  page: FetchedPage | null;
   readonly bytes: number;
   readonly expiresAtMs: number;
 }
@@ -37,9 +41,10 @@ export class PageCache {
   bytes = 0;
   private unreadBytes = 0;
   private readonly partitions = new Map<string, CachedPage[]>();
-  /** The pages that no consumer has read to their end, and those that one has. Both maps have their oldest page first. */
-  private readonly unread = new Map<FetchedPage, CachedPage>();
-  private readonly read = new Map<FetchedPage, CachedPage>();
+  /** The pages that no consumer has read to their end, and those that one has. Both sets have their oldest page first. */
+  private readonly unread = new Set<CachedPage>();
+  private readonly read = new Set<CachedPage>();
+  private readonly entries = new WeakMap<FetchedPage, CachedPage>();
   private cancelSweep: (() => void) | null = null;
   private isClosed = false;
 
@@ -51,8 +56,8 @@ export class PageCache {
   }
 
   find(partition: string, offset: number): FetchedPage | undefined {
-    const cached = this.partitions.get(partition)?.findLast(({ page }) => beginsAt(page, offset));
-    return cached !== undefined && cached.expiresAtMs > this.time.clock.monotonicMs() ? cached.page : undefined;
+    const cached = this.partitions.get(partition)?.findLast(({ page }) => beginsAt(page!, offset));
+    return cached !== undefined && cached.expiresAtMs > this.time.clock.monotonicMs() ? cached.page! : undefined;
   }
 
   add(partition: string, page: FetchedPage): void {
@@ -65,7 +70,8 @@ export class PageCache {
     const cached = { partition, page, bytes, expiresAtMs: this.time.clock.monotonicMs() + PAGE_AGE_MS_MAX };
     pages.push(cached);
     this.partitions.set(partition, pages);
-    this.unread.set(page, cached);
+    this.unread.add(cached);
+    this.entries.set(page, cached);
     this.bytes += bytes;
     this.unreadBytes += bytes;
     this.cancelSweep ??= this.time.scheduler.after(SWEEP_MS, () => this.sweep());
@@ -73,11 +79,10 @@ export class PageCache {
 
   /** Notes that a consumer has taken the last batch of a page. */
   markRead(page: FetchedPage): void {
-    const cached = this.unread.get(page);
-    if (cached === undefined) return;
-    this.unread.delete(page);
+    const cached = this.entries.get(page);
+    if (cached === undefined || !this.unread.delete(cached)) return;
     this.unreadBytes -= cached.bytes;
-    this.read.set(page, cached);
+    this.read.add(cached);
     while (this.bytes - this.unreadBytes > READ_BYTES_MAX && this.read.size > 1)
       this.remove(this.read.values().next().value!);
   }
@@ -91,8 +96,9 @@ export class PageCache {
     const pages = this.partitions.get(cached.partition)!;
     pages.splice(pages.indexOf(cached), 1);
     if (pages.length === 0) this.partitions.delete(cached.partition);
-    if (this.unread.delete(cached.page)) this.unreadBytes -= cached.bytes;
-    else this.read.delete(cached.page);
+    if (this.unread.delete(cached)) this.unreadBytes -= cached.bytes;
+    else this.read.delete(cached);
+    cached.page = null;
     this.bytes -= cached.bytes;
   }
 
