@@ -78,8 +78,8 @@ export const MUTANTS = {
   'join-keeps-old-key': [
     {
       file: 'libs/views/src/derived/join.js',
-      find: 'before?.foreignKey === after?.foreignKey',
-      replace: 'before !== undefined && after !== undefined',
+      find: 'left.foreignKey === foreignKey',
+      replace: 'left.foreignKey !== null && foreignKey !== null',
     },
   ],
   'plain-float-sum': [{ file: 'libs/views/src/derived/exact-sum.js', find: 'lost !== 0', replace: 'false' }],

@@ -74,7 +74,7 @@ export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js'
 export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';
 export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
-export { consumedValueOf } from './map/expiry-record.js';
+export { COLLECTION_TYPE_PREFIX, consumedValueOf } from './map/expiry-record.js';
 export { groupKey } from './derived/grouping.js';
 export { bytesOfKey, textOfKey } from './projection/key-text.js';
 export { type Work } from './derived/operator.js';
@@ -106,3 +106,5 @@ export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';
 export * from './topics/invalid-records.js';
 export { failedConditionText } from './types/conditions.js';
+export type { HashScanItems } from './map/hash-scan.js';
+export type { StoredEntry } from './memory/stored-entry.js';

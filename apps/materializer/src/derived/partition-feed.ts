@@ -1,11 +1,21 @@
 import { TidelineError, asLogTime, type TurnBudget } from '#kernel';
-import { blocksOf, consumedValueOf, isSelected, type Entry, type ViewChange } from '#views';
+import {
+  blocksOf,
+  consumedValueOf,
+  isSelected,
+  COLLECTION_TYPE_PREFIX,
+  type Entry,
+  type HashScanItems,
+  type StoredEntry,
+  type ViewChange,
+} from '#views';
 import type { FeedChange, FeedChunk, FeedRequest } from '#wire';
 import { Observable, type Subscriber } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 
 const CHUNK_CHANGES_MAX = 500;
 const CHUNK_BYTES_MAX = 256 * 1024;
+const SHORT_VALUE_BYTES_MAX = 512;
 /** Chunks on their way to a reader. */
 const CHUNKS_UNRELEASED_MAX = 2;
 /** The heap of a change beside its texts. */
@@ -59,16 +69,36 @@ const stateOf = (hosted: HostedPartition, key: Buffer, request: FeedRequest): Fe
 
 const bytesOf = ({ key, value }: FeedChange): number => CHANGE_BYTES + key.length + (value?.length ?? 0);
 
+/** Returns the change for a short, plain entry. Others are read when their turn comes: large ones, collections, and keys that may be reserved. */
+const changeOrKeyOf = (stored: StoredEntry, contentType: string | null): FeedChange | Buffer => {
+  const { chunk, keyStart, keyEnd, expiresAt, logTime } = stored;
+  const isCollection = stored.isInBlocks || contentType?.startsWith(COLLECTION_TYPE_PREFIX) === true;
+  if (isCollection || stored.valueLength > SHORT_VALUE_BYTES_MAX || chunk[keyStart] === 0)
+    return Buffer.from(stored.key);
+  return {
+    key: chunk.toString('latin1', keyStart, keyEnd),
+    value: stored.valueText,
+    expiresAt: expiresAt === Infinity ? null : asLogTime(expiresAt),
+    logTime: asLogTime(logTime),
+  };
+};
+
 /** Reads the entries in hash order, which needs no sorting and finds every key that exists throughout. */
 function* entriesOf(hosted: HostedPartition, request: FeedRequest): Generator<FeedChange> {
   const { view, content, origin } = hosted;
   for (let from: number | null = 0; from !== null;) {
-    const { keys, next } = view.scanHashes({ from, limit: 4 * CHUNK_CHANGES_MAX, time: view.logTime });
-    for (const { key } of keys) {
-      const entry = content.get(key, view.logTime);
-      if (entry !== null) yield changeOf(entry, request);
+    const page: HashScanItems<FeedChange | Buffer> = view.scanStored(
+      { from, limit: 4 * CHUNK_CHANGES_MAX, time: view.logTime },
+      changeOrKeyOf,
+    );
+    for (const item of page.items) {
+      if (!Buffer.isBuffer(item)) yield item;
+      else {
+        const entry = content.get(item, view.logTime);
+        if (entry !== null) yield changeOf(entry, request);
+      }
     }
-    from = next;
+    from = page.next;
   }
   for (const key of origin?.deletions.keys() ?? []) yield stateOf(hosted, Buffer.from(key, 'latin1'), request);
 }

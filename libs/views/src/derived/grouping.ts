@@ -119,7 +119,7 @@ export class Grouping {
   }
 
   protected checkKey(key: string, _fields: GroupFields): void {
-    if (this.window === null && FURTHER_KEY.test(key))
+    if (this.window === null && key.includes(FURTHER_MARK) && FURTHER_KEY.test(key))
       throw new RangeError(`the key of the group ends in ${FURTHER_MARK} and a number, which is reserved`);
   }
 

@@ -3,24 +3,35 @@ import { Operator, returned, type Sink, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, heapBytesOf, shown, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
-/** A row's wrapper and its entries in two maps. */
-const ROW_BYTES = 48 + 2 * MAP_ENTRY_BYTES;
-const SET_BYTES = 200;
+/** The heap of a row's wrapper and its entry in a map. */
+const RIGHT_BYTES = 40 + MAP_ENTRY_BYTES;
+const LEFT_BYTES = 88 + MAP_ENTRY_BYTES;
 
-interface StoredRow {
+interface RightRow {
   readonly row: unknown;
-  /** The key of its partner; null for a row that has none, and for the rows of the right side. */
-  readonly foreignKey: string | null;
   readonly bytes: number;
 }
 
-/** Joins two tables by a foreign key. It stores both sides, and an index from each foreign key to the left keys that have it. */
+/** A row of the left side. Those with one foreign key form a linked list, which a row joins or leaves without a search. */
+interface LeftRow {
+  readonly key: string;
+  /** Undefined from the row's removal until the next flush. */
+  row: unknown;
+  /** The key of its partner, or null if it has none. */
+  foreignKey: string | null;
+  bytes: number;
+  previous: LeftRow | null;
+  next: LeftRow | null;
+  isChanged: boolean;
+}
+
+/** Joins two tables by a foreign key. It stores both sides, and an index from each foreign key to the left rows that have it. */
 export class Join extends Operator {
-  private readonly leftRows = new Map<string, StoredRow>();
-  private readonly rightRows = new Map<string, StoredRow>();
-  /** A single key has no set of its own, since a join by key would else need one for every row. */
-  private readonly leftKeys = new Map<string, string | Set<string>>();
-  private readonly changedLeft = new Set<string>();
+  private readonly leftRows = new Map<string, LeftRow>();
+  private readonly rightRows = new Map<string, RightRow>();
+  /** The first left row of each foreign key. */
+  private readonly firstRows = new Map<string, LeftRow>();
+  private changedLeft: LeftRow[] = [];
   private readonly changedRight = new Set<string>();
 
   constructor(
@@ -31,92 +42,117 @@ export class Join extends Operator {
   }
 
   override get rows(): number {
-    return Math.max(this.leftRows.size, this.rightRows.size, this.changedLeft.size);
+    return Math.max(this.leftRows.size, this.rightRows.size);
   }
 
   override get isDirty(): boolean {
-    return this.changedLeft.size > 0 || this.changedRight.size > 0;
+    return this.changedLeft.length > 0 || this.changedRight.size > 0;
   }
 
   readonly left: Sink = {
     put: (key, row) => {
-      const before = this.leftRows.get(key);
-      const after = this.stored('left', key, row);
-      if (before === undefined && after === undefined) return;
-      this.replace(this.leftRows, key, before, after);
-      this.changedLeft.add(key);
-      if (before?.foreignKey === after?.foreignKey) return;
-      if (typeof before?.foreignKey === 'string') this.unindex(before.foreignKey, key);
-      if (typeof after?.foreignKey === 'string') this.index(after.foreignKey, key);
+      this.failures.left.clear(key);
+      let foreignKey: string | null = null;
+      let bytes = 0;
+      try {
+        if (row !== undefined) {
+          foreignKey = foreignKeyOf(this.step.on(row, key));
+          bytes = LEFT_BYTES + heapBytesOf(row) + textBytes(foreignKey ?? '');
+        }
+      } catch (thrown) {
+        this.failures.left.add(key, thrown, { row });
+        return this.setLeft(key, undefined, null, 0);
+      }
+      this.setLeft(key, row, foreignKey, bytes);
     },
   };
 
   readonly right: Sink = {
     put: (key, row) => {
+      this.failures.right.clear(key);
+      let after: RightRow | undefined;
+      try {
+        if (row !== undefined) after = { row, bytes: RIGHT_BYTES + heapBytesOf(row) };
+      } catch (thrown) {
+        this.failures.right.add(key, thrown, { row });
+      }
       const before = this.rightRows.get(key);
-      const after = this.stored('right', key, row);
       if (before === undefined && after === undefined) return;
-      this.replace(this.rightRows, key, before, after);
-      if (this.leftKeys.has(key)) this.changedRight.add(key);
+      if (after === undefined) this.rightRows.delete(key);
+      else this.rightRows.set(key, after);
+      this.bytes += (after?.bytes ?? 0) - (before?.bytes ?? 0);
+      if (this.firstRows.has(key)) this.changedRight.add(key);
     },
   };
 
-  private stored(side: 'left' | 'right', key: string, row: unknown): StoredRow | undefined {
-    this.failures[side].clear(key);
-    if (row === undefined) return undefined;
-    try {
-      const foreignKey = side === 'left' ? foreignKeyOf(this.step.on(row, key)) : null;
-      return { row, foreignKey, bytes: ROW_BYTES + heapBytesOf(row) + textBytes(foreignKey ?? '') };
-    } catch (thrown) {
-      this.failures[side].add(key, thrown, { row });
-      return undefined;
+  private setLeft(key: string, row: unknown, foreignKey: string | null, bytes: number): void {
+    let left = this.leftRows.get(key);
+    if (left === undefined) {
+      if (row === undefined) return;
+      left = { key, row, foreignKey: null, bytes: 0, previous: null, next: null, isChanged: false };
+      this.leftRows.set(key, left);
+    }
+    this.bytes += bytes - left.bytes;
+    left.row = row;
+    left.bytes = bytes;
+    if (!left.isChanged) this.changedLeft.push(left);
+    left.isChanged = true;
+    if (left.foreignKey === foreignKey) return;
+    this.unindex(left);
+    left.foreignKey = foreignKey;
+    this.index(left);
+  }
+
+  private index(left: LeftRow): void {
+    if (left.foreignKey === null) return;
+    const first = this.firstRows.get(left.foreignKey);
+    left.previous = first ?? null;
+    left.next = first?.next ?? null;
+    if (left.next !== null) left.next.previous = left;
+    if (first !== undefined) first.next = left;
+    else {
+      this.firstRows.set(left.foreignKey, left);
+      this.bytes += MAP_ENTRY_BYTES;
     }
   }
 
-  private replace(rows: Map<string, StoredRow>, key: string, before?: StoredRow, after?: StoredRow): void {
-    if (after === undefined) rows.delete(key);
-    else rows.set(key, after);
-    this.bytes += (after?.bytes ?? 0) - (before?.bytes ?? 0);
-  }
-
-  private index(foreignKey: string, key: string): void {
-    const keys = this.leftKeys.get(foreignKey);
-    if (typeof keys === 'object') keys.add(key);
-    else this.leftKeys.set(foreignKey, keys === undefined ? key : new Set([keys, key]));
-    if (typeof keys === 'string') this.bytes += SET_BYTES;
-  }
-
-  private unindex(foreignKey: string, key: string): void {
-    const keys = this.leftKeys.get(foreignKey)!;
-    if (typeof keys === 'object' && keys.size > 1) keys.delete(key);
+  private unindex(left: LeftRow): void {
+    const { foreignKey, previous, next } = left;
+    if (foreignKey === null) return;
+    left.previous = left.next = null;
+    if (next !== null) next.previous = previous;
+    if (previous !== null) previous.next = next;
+    else if (next !== null) this.firstRows.set(foreignKey, next);
     else {
-      this.leftKeys.delete(foreignKey);
-      if (typeof keys === 'object') this.bytes -= SET_BYTES;
+      this.firstRows.delete(foreignKey);
+      this.bytes -= MAP_ENTRY_BYTES;
     }
   }
 
   override *flush(): Work {
-    const { changedLeft, changedRight } = this;
-    for (const key of changedLeft) yield this.combine(key);
-    for (const foreignKey of changedRight) {
-      const keys = this.leftKeys.get(foreignKey) ?? [];
-      for (const key of typeof keys === 'string' ? [keys] : keys) if (!changedLeft.has(key)) yield this.combine(key);
+    for (const foreignKey of this.changedRight) {
+      for (let left = this.firstRows.get(foreignKey) ?? null; left !== null; left = left.next)
+        yield left.isChanged ? undefined : this.combine(left);
     }
-    changedLeft.clear();
-    changedRight.clear();
+    for (const left of this.changedLeft) {
+      left.isChanged = false;
+      if (left.row === undefined) this.leftRows.delete(left.key);
+      yield this.combine(left);
+    }
+    this.changedLeft = [];
+    this.changedRight.clear();
   }
 
-  private combine(key: string): void {
+  private combine({ key, row: left, foreignKey }: LeftRow): void {
     const { kind, combine } = this.step;
-    const left = this.leftRows.get(key);
-    const right = typeof left?.foreignKey === 'string' ? this.rightRows.get(left.foreignKey) : undefined;
+    const right = foreignKey === null ? undefined : this.rightRows.get(foreignKey);
     let row: unknown;
     this.failures.combine.clear(key);
     try {
       if (left !== undefined && (right !== undefined || kind === 'leftJoin'))
-        row = returned(combine(left.row, right?.row ?? null, key), kind);
+        row = returned(combine(left, right?.row ?? null, key), kind);
     } catch (thrown) {
-      this.failures.combine.add(key, thrown, { row: left!.row });
+      this.failures.combine.add(key, thrown, { row: left });
     }
     this.emit(key, row);
   }

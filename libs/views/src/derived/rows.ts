@@ -1,5 +1,5 @@
 import { JSON_DEPTH_MAX } from '#kernel';
-import { encodeState, type JsonLimit } from '../projection/definition.js';
+import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
 import { depthOfText } from '../types/json/json-text.js';
 
 /** The conversions between rows and their JSON texts, and estimates of the heap that rows take. */
@@ -55,8 +55,6 @@ export const parseRow = (text: string): unknown => {
   }
 };
 
-const NULL = Buffer.from('null');
-
 const rejectNonFinite = (_name: string, value: unknown): unknown => {
   if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError(`the row has the number ${value}`);
   return value;
@@ -64,9 +62,10 @@ const rejectNonFinite = (_name: string, value: unknown): unknown => {
 
 /** Returns the row's JSON text. @throws TypeError or RangeError for a row that cannot be stored */
 export const encodeRow = (row: unknown, limit?: JsonLimit): Buffer => {
-  const value = encodeState(row, limit);
+  const text = textOfState(row, limit);
+  const value = bytesOfState(text, limit);
   // JSON.stringify writes NaN and the infinities as null.
-  if (value.includes(NULL)) JSON.stringify(row, rejectNonFinite);
+  if (text.includes('null')) JSON.stringify(row, rejectNonFinite);
   return value;
 };
 
@@ -88,8 +87,8 @@ export const heapBytesOf = (value: unknown, depth = JSON_DEPTH_MAX): number => {
   if (depth === 0) throw new RangeError(`the row is nested deeper than ${JSON_DEPTH_MAX}`);
   if (ArrayBuffer.isView(value)) return OBJECT_BYTES + value.byteLength;
   let bytes = OBJECT_BYTES;
-  for (const member of Array.isArray(value) ? value : Object.values(value))
-    bytes += WORD_BYTES + heapBytesOf(member, depth - 1);
+  if (Array.isArray(value)) for (const item of value) bytes += WORD_BYTES + heapBytesOf(item, depth - 1);
+  else for (const name in value) bytes += WORD_BYTES + heapBytesOf((value as Record<string, unknown>)[name], depth - 1);
   return bytes;
 };
 

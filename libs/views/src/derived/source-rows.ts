@@ -17,6 +17,15 @@ const CANDIDATE_BYTES = 300;
 /** Returns the key of a row, from the key in a feed, which has one character per byte. */
 const keyOf = (bytes: string): string => (NOT_ASCII.test(bytes) ? textOfKey(Buffer.from(bytes, 'latin1')) : bytes);
 
+const shortKey = new Uint8Array(64);
+
+/** Returns the partition of a key in a feed. A buffer for each key would cost more than its hash. */
+const partitionOfFed = (bytes: string, partitions: number): number => {
+  if (bytes.length > shortKey.length) return partitionOf(Buffer.from(bytes, 'latin1'), partitions);
+  for (let i = 0; i < bytes.length; i++) shortKey[i] = bytes.charCodeAt(i);
+  return partitionOf(shortKey, partitions, 0, bytes.length);
+};
+
 export interface SourceLayout {
   readonly partitions: number;
   /** Whether a key may have entries in several partitions, since producers choose partitions in other ways. */
@@ -79,7 +88,7 @@ export class SourceRows extends Operator implements FeedSource {
   private takeEntry(partition: number, key: string, change: FeedChange | null): void {
     const { partitions, isScattered } = this.layout;
     if (isScattered) return this.emitEntry(key, this.latestOf(partition, key, change)?.value ?? null);
-    const usual = partitions === 1 ? 0 : partitionOf(Buffer.from(key, 'latin1'), partitions);
+    const usual = partitions === 1 ? 0 : partitionOfFed(key, partitions);
     if (partition === usual) this.emitEntry(key, change?.value ?? null);
     else if (this.partitions.length === partitions) this.isLayoutOutdated = true;
     else if (change === null) this.failures.misplaced.clear(keyOf(key));
@@ -102,7 +111,7 @@ export class SourceRows extends Operator implements FeedSource {
     if (entries.size === 0) this.candidates.delete(key);
     else this.candidates.set(key, entries);
     if (entries.size <= 1) return entries.values().next().value ?? null;
-    const usual = partitionOf(Buffer.from(key, 'latin1'), this.layout.partitions);
+    const usual = partitionOfFed(key, this.layout.partitions);
     const rank = (each: number): number => (each === usual ? -1 : each);
     const [latest] = [...entries].sort(([one, a], [other, b]) => b.logTime - a.logTime || rank(one) - rank(other));
     return latest[1];

@@ -40,6 +40,8 @@ export class EntryWriter {
   expiredCount = 0;
   /** Null if the view has no size limit. */
   private readonly limit: SizeLimit | null = null;
+  /** The entries of a projection all have one content type, which is encoded once. */
+  private lastContentType = { name: '', bytes: Buffer.alloc(0) };
 
   constructor(
     private readonly state: ViewState,
@@ -241,7 +243,9 @@ export class EntryWriter {
 
   /** Returns the number of a content type, or −1 for the empty name. */
   numberOfContentType(name: string): number {
-    const bytes = Buffer.from(name);
-    return bytes.length === 0 ? -1 : this.state.contentTypes.intern(bytes, 0, bytes.length);
+    if (name === '') return -1;
+    if (name !== this.lastContentType.name) this.lastContentType = { name, bytes: Buffer.from(name) };
+    const { bytes } = this.lastContentType;
+    return this.state.contentTypes.intern(bytes, 0, bytes.length);
   }
 }

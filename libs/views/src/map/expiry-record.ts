@@ -3,7 +3,7 @@ import { jsonOfCollection } from '../types/collection-commands.js';
 
 /** A longer value is left out, since a log would refuse it forever. With the default of `--record-bytes-max`, only collections grow this large. */
 const VALUE_BYTES_MAX = 8 * 1024 * 1024;
-const COLLECTION_TYPE_PREFIX = 'application/vnd.tideline.';
+export const COLLECTION_TYPE_PREFIX = 'application/vnd.tideline.';
 
 const header = (name: string, value: string | number): RecordHeader => ({ name, value: Buffer.from(String(value)) });
 

@@ -1,8 +1,6 @@
 import type { LogTime } from '#kernel';
 import type { Slot } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
-import { redisTypeOf } from '../types/any-entry.js';
-import type { HashScanPage } from '../state/view-query.js';
 
 /** Cursor positions in one slot. */
 const SLOT_PLACES = 2 ** 24;
@@ -15,20 +13,24 @@ export interface HashScanRequest {
   readonly time: LogTime;
 }
 
+export interface HashScanItems<Item> {
+  readonly items: Item[];
+  /** The cursor of the next page, or null after the last. */
+  readonly next: number | null;
+}
+
 /**
- * Returns keys in cursor order: the slot in the highest 8 bits, the rest of the hash in the 24 below. A key has the same position at all
- * times and on every host, so a scan finds every key that exists throughout, as Redis's SCAN does.
+ * Returns an item for each live entry, in cursor order: the slot in the highest 8 bits, the rest of the hash in the 24 below. A key has the
+ * same position at all times and on every host, so a scan finds every key that exists throughout, as Redis's SCAN does.
  */
-export const scanHashes = (
+export const scanHashes = <Item>(
   slots: readonly (Slot | null)[],
-  names: readonly string[],
   { from, limit, time }: HashScanRequest,
-): HashScanPage => {
-  const keys: HashScanPage['keys'][number][] = [];
+  itemOf: (entry: StoredEntry) => Item,
+): HashScanItems<Item> => {
+  const items: Item[] = [];
   const add = (entry: StoredEntry): void => {
-    if (entry.expiresAt <= time || entry.isHidden) return;
-    const dataType = entry.dataType < 0 ? '' : names[entry.dataType];
-    keys.push({ key: Buffer.from(entry.key), type: redisTypeOf(dataType) });
+    if (entry.expiresAt > time && !entry.isHidden) items.push(itemOf(entry));
   };
   let start = from % SLOT_PLACES;
   for (let number = Math.floor(from / SLOT_PLACES); number < slots.length; number++, start = 0) {
@@ -37,11 +39,9 @@ export const scanHashes = (
     // Hashes are evenly spread, so a step of this width holds about `limit` keys.
     const step = Math.ceil((SLOT_PLACES / (slot.count - slot.hidden)) * limit);
     for (; start < SLOT_PLACES; start += step) {
-      if (keys.length >= limit) return { keys, next: number * SLOT_PLACES + start };
-      const end = start + step;
-      const hashes = slot.hashes().filter((hash) => hash >>> 8 >= start && hash >>> 8 < end);
-      for (const hash of new Set(hashes)) slot.forEachOf(hash, add);
+      if (items.length >= limit) return { items, next: number * SLOT_PLACES + start };
+      slot.forEachBetween(start, start + step, add);
     }
   }
-  return { keys, next: null };
+  return { items, next: null };
 };

@@ -44,7 +44,8 @@ import type { CommandState } from '../types/data-type.js';
 import type { ViewChangeListener } from './change-listeners.js';
 import type { CompactedLog } from './compacted-log.js';
 import { EntryWriter, type EntryWriterOptions } from './entry-writer.js';
-import { scanHashes, type HashScanRequest } from './hash-scan.js';
+import { redisTypeOf } from '../types/any-entry.js';
+import { scanHashes, type HashScanItems, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
 import { ViewRetention } from './view-retention.js';
@@ -445,7 +446,21 @@ export class MapView {
 
   /** Returns the keys of entries that are live at `time`, in hash order. */
   scanHashes(request: HashScanRequest): HashScanPage {
-    return scanHashes(this.state.slots, this.state.dataTypes.names, request);
+    const { names } = this.state.dataTypes;
+    const { items: keys, next } = this.scanStored(request, ({ key, dataType }) => ({
+      key: Buffer.from(key),
+      type: redisTypeOf(dataType < 0 ? '' : names[dataType]),
+    }));
+    return { keys, next };
+  }
+
+  /** Scans like `scanHashes`. `itemOf` must keep no part of its entry, and must not use the view. */
+  scanStored<Item>(
+    request: HashScanRequest,
+    itemOf: (entry: StoredEntry, contentType: string | null) => Item,
+  ): HashScanItems<Item> {
+    const { state } = this;
+    return scanHashes(state.slots, request, (entry) => itemOf(entry, state.contentTypeOf(entry)));
   }
 
   /**

@@ -204,6 +204,15 @@ export class SlotIndex {
     }
   }
 
+  /** Visits the entries whose hashes, without the slot's bits, are at least `start` and below `end`. The slot must not change meanwhile. */
+  forEachBetween(start: number, end: number, visit: (entry: StoredEntry) => void): void {
+    const { index, indexStart } = this;
+    for (let bucket = 0; bucket < this.buckets; bucket++) {
+      const place = index[indexStart + 2 * bucket] >>> 8;
+      if (index[indexStart + 2 * bucket + 1] !== 0 && place >= start && place < end) visit(this.load(bucket));
+    }
+  }
+
   /** Makes room for this many entries at once, so that loading does not double the index again and again. */
   reserve(entries: number): void {
     let buckets = this.buckets;

@@ -416,10 +416,16 @@ export interface JsonLimit {
 const OF_STATE: JsonLimit = { what: 'state', bytesMax: STATE_BYTES_MAX };
 
 /** Returns the JSON text of a state. @throws TypeError or RangeError for a state that cannot be stored */
-export const encodeState = (state: unknown, { what, bytesMax } = OF_STATE): Buffer => {
+export const encodeState = (state: unknown, limit = OF_STATE): Buffer => bytesOfState(textOfState(state, limit), limit);
+
+export const textOfState = (state: unknown, { what } = OF_STATE): string => {
   if (typeof (state as { then?: unknown } | null)?.then === 'function') throw new TypeError(`a promise is no ${what}`);
   const text = JSON.stringify(state) as string | undefined;
   if (text === undefined || state === null) throw new TypeError(`the ${what} is nothing that JSON can say`);
+  return text;
+};
+
+export const bytesOfState = (text: string, { what, bytesMax } = OF_STATE): Buffer => {
   const value = Buffer.from(text);
   if (value.length > bytesMax)
     throw new RangeError(`the ${what} would have ${value.length} bytes, the limit is ${bytesMax}`);

@@ -15,8 +15,20 @@ export const textOfKey = (key: Uint8Array): string => {
   return bytes.toString('latin1').replace(HIGH_BYTES, (byte) => String.fromCharCode(ESCAPE_BASE + byte.charCodeAt(0)));
 };
 
+/** Up to this length, a loop is faster than `Buffer.from`. */
+const LOOP_CHARS_MAX = 48;
+
+/** Returns null if the text is not ASCII. */
+const asciiBytesOf = (text: string): Buffer | null => {
+  const bytes = Buffer.allocUnsafe(text.length);
+  for (let i = 0; i < text.length; i++) if ((bytes[i] = text.charCodeAt(i)) >= 0x80) return null;
+  return bytes;
+};
+
 /** Returns the bytes that a key of a derived view stands for. */
 export const bytesOfKey = (key: string): Buffer => {
+  const ascii = key.length <= LOOP_CHARS_MAX ? asciiBytesOf(key) : null;
+  if (ascii !== null) return ascii;
   if (!ESCAPED_BYTE.test(key)) return Buffer.from(key);
   const parts = key.split(ESCAPED_BYTE);
   return Buffer.concat(
