@@ -37,6 +37,17 @@ export const MUTANTS = {
       replace: 'if (state.log.termAt(offset) !== state.term) return;',
     },
   ],
+  /** The leader counts a spare follower as having the entries that it holds back. */
+  'held-entries-count': [
+    {
+      file: 'libs/raft/src/replication.js',
+      find: 'if (peer.isHeldBack) break;',
+      replace: 'if (peer.isHeldBack) { peer.match = log.lastOffset; break; }',
+    },
+  ],
+  'held-entries-are-never-sent': [
+    { file: 'libs/raft/src/replication.js', find: '!announces && mayWait(', replace: 'mayWait(' },
+  ],
   /** The vote follows with the next write, which no answer waits for. */
   'term-and-vote-apart': [
     {
