@@ -59,6 +59,10 @@ describe('the benchmark program', () => {
     expect(wrongCase.code).toBe(2);
     expect(wrongCase.stderr).toContain('256 in flight');
     expect((await bench('put-native', '--vs', 'paper')).code).toBe(2);
+    expect(await bench('guard', '--runs', '1')).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('no options'),
+    });
   });
 
   test('compares three nodes with the bare peer and reports the CPU time of each process', async () => {

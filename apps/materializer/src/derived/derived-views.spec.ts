@@ -172,6 +172,24 @@ test('of a key in two partitions the latest entry counts, whenever the view is b
   expect(await get()).toEqual({ total: 330 });
 });
 
+test('a view that is added later gets short, long and expiring rows, and a hash as an object', async () => {
+  const { host, log, time, put, get, wait } = open([]);
+  await put('short', { n: 1 });
+  await put('long', { n: 10, text: 'é'.repeat(1000) });
+  await put('k'.repeat(100), { n: 100 });
+  await put('expiring', { n: 1000 }, { ttlMs: 5000 });
+  const [key, op] = [Buffer.from('hash'), encodeOp('hset', [Buffer.from('n'), Buffer.from('10000')])];
+  await time.until(
+    log.append({ topic: 'numbers', partition: partitionOf(key, 2) }, encodeBatch([{ key, op }], { createTime: 1 })),
+  );
+  await wait(100);
+  const total = table<{ n: number | string }>('numbers').aggregate({ total: sum(({ n }) => Number(n)) });
+  host.changeProjections([viewDefinitionOf(total.view({ name: 'total', version: 1 }))]);
+  expect(await get()).toEqual({ total: 11_111 });
+  await wait(8000);
+  expect(await get()).toEqual({ total: 10_111 });
+});
+
 test('a table has a Redis hash as an object', async () => {
   const { append, time, get } = open([table('numbers').view({ name: 'copy', version: 1 })]);
   const op = encodeOp('hset', [Buffer.from('cents'), Buffer.from('5')]);
