@@ -8,7 +8,7 @@ import { redis } from './benchmarks/redis.js';
 import { cpuGrowthOf } from './cpu-growth.js';
 import { findOnPath } from './processes.js';
 import { RELEASE, builtRelease } from './release.js';
-import { runCase } from './run-case.js';
+import { runCase, type CaseOptions } from './run-case.js';
 
 export const GUARD_SUMMARY = `the main loads on this build and on ${RELEASE.version} in turn; fails where CPU time per operation has grown`;
 
@@ -17,20 +17,27 @@ interface Load {
   readonly which: string;
   /** The program that makes the load, if Node does not. */
   readonly tool?: string;
+  /** Set if a run cannot be shorter than a second. */
+  readonly needsSecond?: true;
 }
 
 const LOADS: readonly Load[] = [
   { benchmark: putNative, which: '1 in flight' },
   { benchmark: putNative, which: '256 in flight' },
   { benchmark: getNative, which: '256 in flight' },
-  { benchmark: putRest, which: '64 connections', tool: 'wrk' },
-  { benchmark: getRest, which: '64 connections, linearizable', tool: 'wrk' },
+  { benchmark: putRest, which: '64 connections', tool: 'wrk', needsSecond: true },
+  { benchmark: getRest, which: '64 connections, linearizable', tool: 'wrk', needsSecond: true },
   { benchmark: redis, which: 'SET, 50 connections', tool: 'redis-benchmark' },
-  { benchmark: bullMq, which: '8 workers' },
+  { benchmark: bullMq, which: '8 workers', needsSecond: true },
 ];
 
 /** Short runs in many pairs cancel more of the machine's drift than a few long ones. All loads together must end within five minutes. */
-const RUNS = { vs: RELEASE.version, warmUpSeconds: 5, seconds: 1, runs: 7, profileTo: null };
+const runsOf = ({ needsSecond }: Load): CaseOptions => ({
+  vs: RELEASE.version,
+  warmUpSeconds: 7,
+  ...(needsSecond ? { seconds: 1, runs: 7 } : { seconds: 0.4, runs: 17 }),
+  profileTo: null,
+});
 
 const row = (load: string, ...cells: readonly string[]): string =>
   `${load.padEnd(40)}${cells.map((cell) => cell.padStart(12)).join('')}`;
@@ -44,13 +51,14 @@ export const runGuard = async (): Promise<number> => {
   builtRelease();
   console.log(row("the servers' CPU µs per operation", 'this build', RELEASE.version, 'ratio', 'noise'));
   const grown: string[] = [];
-  for (const { benchmark, which, tool } of LOADS) {
+  for (const load of LOADS) {
+    const { benchmark, which, tool } = load;
     const name = `${benchmark.name} ${which}`;
     if (tool !== undefined && findOnPath(tool) === null) {
       console.log(`${row(name)}skipped: ${tool} is not installed`);
       continue;
     }
-    const { runs, details } = await runCase(benchmark, which, RUNS);
+    const { runs, details } = await runCase(benchmark, which, runsOf(load));
     const { ratio, noise, hasGrown } = cpuGrowthOf(
       runs.map(({ ours, peer }) => ({ ours: ours.cpuUs!['servers'], released: peer!.cpuUs!['servers'] })),
     );
