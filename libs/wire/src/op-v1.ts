@@ -99,6 +99,9 @@ export const decodeOp = (bytes: Uint8Array): Op => {
   return op;
 };
 
+/** Reads only the name of an op. @throws TidelineError `malformed-frame` */
+export const nameOfOp = (bytes: Uint8Array): string => readName(new ByteReader(bytes, 1));
+
 const withFlags = (op: Uint8Array, flags: Buffer): Buffer => {
   const flagged = Buffer.allocUnsafe(op.length + flags.length);
   copyBytes(flagged, copyBytes(flagged, 0, op), flags);

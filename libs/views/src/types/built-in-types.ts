@@ -1,5 +1,5 @@
-import { ByteReader, FIRST_PROGRAM, LEVEL_OF, SMALL_RECORD_BYTES_MAX, type TidelineError } from '#kernel';
-import { ALSO, decodeOp, flaggedOp, limitedOp } from '#wire';
+import { FIRST_PROGRAM, LEVEL_OF, SMALL_RECORD_BYTES_MAX, type TidelineError } from '#kernel';
+import { ALSO, decodeOp, flaggedOp, limitedOp, nameOfOp } from '#wire';
 import { CommandTable } from './command-table.js';
 import { isCollection, isRead, type Command, type CommandInput, type DataType } from './data-type.js';
 import { bitmapType } from './bitmap/bitmap.js';
@@ -49,12 +49,6 @@ export const isLargeCommand = ({
   readonly value?: Uint8Array | null;
 }): boolean => op !== undefined && op.length + (value?.length ?? 0) > SMALL_RECORD_BYTES_MAX;
 
-const nameOf = (op: Uint8Array): string => {
-  const reader = new ByteReader(op);
-  reader.u8();
-  return reader.string();
-};
-
 /**
  * Returns the op with the flags of the cluster's level. Only a command that may compute a long value also gets the sender's limit, so
  * that the records of all others are the same from every gateway, and a retry through another gateway is recognised.
@@ -62,7 +56,7 @@ const nameOf = (op: Uint8Array): string => {
 export const flaggedCommand = (op: Uint8Array, level: number, recordBytesMax: number): Uint8Array => {
   const flagged = flaggedOp(op, level);
   if (level < LEVEL_OF.largeValues) return flagged;
-  const found = BUILT_IN_COMMANDS.find(nameOf(op));
+  const found = BUILT_IN_COMMANDS.find(nameOfOp(op));
   // An op of the view itself, such as a guard, stores nothing.
   if (found === undefined) return flagged;
   const { type, command } = found;
@@ -78,7 +72,7 @@ export const isReadCommand = (name: string): boolean => {
 
 /** Tells whether the result of a record may be as long as an entry, so that only a few of them can be kept. */
 export const hasLongResult = (op: Uint8Array): boolean => {
-  const command = commandOf(nameOf(op));
+  const command = commandOf(nameOfOp(op));
   if (command === undefined || isRead(command)) return command !== undefined;
   const { takesContent = false } = command;
   return typeof takesContent === 'boolean' ? takesContent : takesContent(decodeOp(op).args);

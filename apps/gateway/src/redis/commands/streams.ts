@@ -35,7 +35,7 @@ const optionsOfAdd = (args: readonly Buffer[]): readonly Buffer[] => {
     const word = wordAt(at);
     const isTrimming = word === 'MAXLEN' || word === 'MINID';
     const name = isTrimming ? 'trimming' : word === 'NOMKSTREAM' ? 'noStream' : word === 'LIMIT' ? 'limit' : null;
-    if (name === null || options[name].length > 0) return Object.values(options).flat();
+    if (name === null || options[name].length > 0) return [...options.noStream, ...options.trimming, ...options.limit];
     const length = name === 'noStream' ? 1 : isTrimming && ['~', '='].includes(wordAt(at + 1)) ? 3 : 2;
     options[name] = args.slice(at, (at += length));
   }

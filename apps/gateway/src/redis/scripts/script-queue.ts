@@ -184,6 +184,7 @@ export class ScriptQueue {
     const { scheduler } = this.server.services.time;
     // Sockets are read between two turns of the event loop.
     await new Promise<void>((resolve) => scheduler.defer(() => scheduler.defer(resolve)));
+    this.server.scripts.turns.beginIfIdle();
     return this.firstGroup();
   }
 

@@ -8,6 +8,8 @@ export class ScriptTurns {
   private readonly waiting: (() => void)[] = [];
   /** The monotonic time at which the present turn ends. */
   private turnEndsMs = 0;
+  /** Whether the event loop has not moved on since the present turn began. */
+  private isSamePass = false;
 
   constructor(private readonly time: GatewayTime) {}
 
@@ -24,14 +26,23 @@ export class ScriptTurns {
 
   private grantLater(): void {
     this.time.scheduler.after(0, () => {
-      this.turnEndsMs = this.time.clock.monotonicMs() + TURN_MS;
+      this.begin();
       this.waiting.shift()!();
       if (this.waiting.length > 0) this.grantLater();
     });
   }
 
-  /** Begins a turn for a group of scripts that has just waited for I/O, unless other scripts wait for theirs. */
+  /**
+   * Begins a turn for scripts that have just waited for I/O, unless other scripts wait for theirs. Groups that run in one pass of the event
+   * loop share a turn. The rest of an earlier pass's turn would make a busy queue wait for a timer every TURN_MS.
+   */
   beginIfIdle(): void {
-    if (this.waiting.length === 0 && this.isOver) this.turnEndsMs = this.time.clock.monotonicMs() + TURN_MS;
+    if (this.waiting.length === 0 && (this.isOver || !this.isSamePass)) this.begin();
+  }
+
+  private begin(): void {
+    this.turnEndsMs = this.time.clock.monotonicMs() + TURN_MS;
+    this.isSamePass = true;
+    this.time.scheduler.defer(() => (this.isSamePass = false));
   }
 }
