@@ -31,21 +31,19 @@ export const writeU32 = (buffer: Uint8Array, at: number, value: number): void =>
 export const WORD_COPY_BYTES_MAX = 512;
 
 /**
- * Copies up to WORD_COPY_BYTES_MAX bytes, four at a time. It allocates nothing, whereas the runtime allocates an object for every partial
+ * Copies up to WORD_COPY_BYTES_MAX bytes, eight at a time. It allocates nothing, whereas the runtime allocates an object for every partial
  * copy of a buffer. Returns the position after the last byte written.
  */
 export const copyWords = (to: DataView, at: number, from: DataView, start: number, end: number): number => {
   let source = start;
   let target = at;
   for (const last = end - 8; source <= last; source += 8, target += 8) {
-    to.setInt32(target, from.getInt32(source, true), true);
-    to.setInt32(target + 4, from.getInt32(source + 4, true), true);
+    const word = from.getFloat64(source, true);
+    // Every double keeps its bits, except NaN.
+    if (Number.isNaN(word)) break;
+    to.setFloat64(target, word, true);
   }
-  if (source <= end - 4) {
-    to.setInt32(target, from.getInt32(source, true), true);
-    source += 4;
-    target += 4;
-  }
+  for (; source <= end - 4; source += 4, target += 4) to.setInt32(target, from.getInt32(source, true), true);
   for (; source < end; source++, target++) to.setUint8(target, from.getUint8(source));
   return target;
 };

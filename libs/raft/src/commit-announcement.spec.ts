@@ -40,13 +40,13 @@ describe('a leader that announces commits on request', () => {
     expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([3, 2, 1]);
   });
 
-  test('sends the commit offset with a heartbeat, as far as the follower has the entries', () => {
+  test('sends the commit offset with a heartbeat', () => {
     const cluster = idleCluster();
     cluster.node(1).propose('x');
     cluster.settle();
     cluster.node(1).step({ type: 'tick' });
     cluster.settle();
-    expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([2, 2, 1]);
+    expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([2, 2, 2]);
   });
 
   test('ignores announce-commit when there is nothing to announce, as a follower does', () => {

@@ -22,8 +22,9 @@ export const HELD_BYTES_MAX = 64 * 1024;
  * The leader's side of replication. Steps only note what became due; `replicate` runs once per ready, so that everything proposed in a turn
  * leaves in as few messages as their size allows.
  *
- * With `announcesOnRequest`, small entries go at once only to the followers that made the last commit. A *spare* follower gets them with
- * the next announcement, and so writes those of several rounds together. If it then answers first, the slower follower becomes spare.
+ * With `announcesOnRequest`, small entries that follow a commit before its announcement go at once only to the followers that made that
+ * commit. A *spare* follower gets them with the announcement, and so writes those of several rounds together. If it then answers first,
+ * the slower follower becomes spare. After a pause, entries go to all followers at once.
  */
 export const replicate = (state: CoreState): void => {
   state.replicationDue = false;
@@ -85,9 +86,10 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
   }
 };
 
-/** Whether the entries, which were just sliced from the log, may wait for the next announcement. */
-const mayWait = ({ log, transferTo }: CoreState, peer: Progress, entries: readonly Entry[]): boolean =>
+/** Whether the entries, which were just sliced from the log, may wait for the announcement that is due anyway. */
+const mayWait = ({ log, commit, transferTo }: CoreState, peer: Progress, entries: readonly Entry[]): boolean =>
   peer.isSpare &&
+  peer.commitSent < commit &&
   peer.state === 'replicate' &&
   peer.id !== transferTo &&
   log.sliceBytes < HELD_BYTES_MAX &&

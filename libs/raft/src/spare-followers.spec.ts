@@ -3,16 +3,15 @@ import { asNodeId } from '#kernel';
 import { HELD_BYTES_MAX } from './replication.js';
 import { RaftCluster } from './testing/index.js';
 
-/** Node 1 leads, and all have its noop. The commit was reached with the followers of the lowest ids, unless `slow` names others. */
+/** Node 1 leads, and has not announced its last commit. That was reached with the followers of the lowest ids, unless `slow` names others. */
 const clusterOf = ({ voters = [1, 2, 3], slow = [] as number[], seed = 1 } = {}): RaftCluster => {
   const cluster = new RaftCluster({ voters, seed, core: { announcesOnRequest: true } });
   cluster.elect(1);
   announce(cluster);
   cluster.isHeld = (id) => slow.includes(id);
   write(cluster, 'first');
-  announce(cluster);
   cluster.isHeld = () => false;
-  announce(cluster);
+  cluster.settle();
   return cluster;
 };
 
@@ -43,6 +42,13 @@ describe('a follower that the last commit did not need', () => {
     cluster.settle();
     expect([holdersOf(cluster, 'c'), cluster.node(3).core.commit]).toEqual([[1, 2, 3], 5]);
     expect(cluster.node(1).core.unannounced).toBe(false);
+  });
+
+  test('gets entries at once after a pause, in which the last commit was announced', () => {
+    const cluster = clusterOf();
+    announce(cluster);
+    write(cluster, 'a');
+    expect(holdersOf(cluster, 'a')).toEqual([1, 2, 3]);
   });
 
   test('is one of two among five voters', () => {

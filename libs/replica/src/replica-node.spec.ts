@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import { asGroupId, asNodeId } from '#kernel';
 import { valuesAt } from './testing/log-contents.js';
 import { ReplicaCluster, textBatch } from './testing/replica-cluster.js';
-import { ANNOUNCE_AFTER_MS } from './replica-node.js';
 
 const GROUPS = Array.from({ length: 50 }, (_, i) => i + 1);
 
@@ -42,11 +41,7 @@ describe('a node with many groups', () => {
       return true;
     };
     const pending = GROUPS.map((group) => cluster.append(machine, textBatch('x'.repeat(100)), { group }));
-    cluster.time.pass(0);
-    expect(large.splice(0).sort()).toEqual([2, 3]);
     for (const each of pending) cluster.finish(each);
-    // The entries for the spare followers of all groups share frames as well.
-    cluster.time.pass(ANNOUNCE_AFTER_MS + 2);
     expect(large.sort()).toEqual([2, 3]);
   });
 });
@@ -82,10 +77,11 @@ test('a stopping node hands over its leaderships, except where it is the only vo
 });
 
 describe('a turn', () => {
-  test('sends its entries to the follower that is not spare before it writes them locally', () => {
+  test('sends its entries to the followers before it writes them locally', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.write('before');
+    cluster.time.pass(10);
     const order: string[] = [];
     const counted = leader.disk.operations;
     cluster.network.filter = (from, to, frame) => {
@@ -95,7 +91,7 @@ describe('a turn', () => {
     };
     const pending = cluster.append(leader, textBatch('z'.repeat(1000)));
     cluster.time.pass(0);
-    expect(order).toEqual([expect.stringMatching(/, 0 operations$/)]);
+    expect(order.sort()).toEqual(cluster.others(leader).map(({ id }) => `to ${id}, 0 operations`));
     expect(leader.disk.operations).toBeGreaterThan(counted);
     cluster.finish(pending);
   });

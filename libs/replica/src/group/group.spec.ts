@@ -158,7 +158,6 @@ describe('group commit', () => {
     };
     const pending = Array.from({ length: 20 }, (_, i) => cluster.append(leader, textBatch(`${i}`.padEnd(100, '.'))));
     for (const each of pending) cluster.finish(each);
-    cluster.converge();
     expect(frames).toHaveLength(2);
   });
 });
