@@ -7,6 +7,7 @@ const NAME = 'tideline_gateway_request_seconds';
 test("a histogram is exported as prom-client's own would be, also for values on and beyond its bounds", async () => {
   const { help, labels, buckets } = METRICS[NAME];
   const registry = new Registry();
+  registry.setDefaultLabels({ node: '2' });
   const expected = new LibraryHistogram({
     name: NAME,
     help,
@@ -14,7 +15,7 @@ test("a histogram is exported as prom-client's own would be, also for values on 
     buckets: [...buckets],
     registers: [registry],
   });
-  const metrics = new Metrics();
+  const metrics = new Metrics({ labels: { node: '2' } });
   for (const [i, value] of [0, ...buckets, 0.0007, 0.3, 11, 0.0007].entries()) {
     const series = { route: 'GET /a"b\\c', outcome: i % 3 === 0 ? 'ok' : 'failed' };
     expected.observe(series, value);

@@ -7,6 +7,17 @@ export interface Sample {
   readonly metricName?: string;
 }
 
+interface PrintedSample extends Sample {
+  readonly sharedLabels: Labels;
+}
+
+interface Report<Value> {
+  readonly name: string;
+  readonly help: string;
+  readonly type: 'histogram';
+  readonly values: readonly Value[];
+}
+
 export interface HistogramSeries {
   observe(value: number): void;
 }
@@ -72,17 +83,26 @@ export class Histogram<Label extends string> {
     this.series.delete(key);
   }
 
-  /** Called by the registry. */
-  get(): Pick<this, 'name' | 'help' | 'type'> & { readonly values: Sample[] } {
+  get(): Report<Sample> {
+    const report = this.getForPromString();
+    const values = report.values.map(({ sharedLabels, ...each }) => ({
+      ...each,
+      labels: { ...each.labels, ...sharedLabels },
+    }));
+    return { ...report, values };
+  }
+
+  /** Called by the registry, which prints `sharedLabels` after its default labels. */
+  getForPromString(): Report<PrintedSample> {
     const { name, help, type } = this;
-    const values: Sample[] = [];
-    for (const { labels, counts, count, sum } of this.series.values()) {
+    const values: PrintedSample[] = [];
+    for (const { labels: sharedLabels, counts, count, sum } of this.series.values()) {
       if (count === 0 && this.labelNames.length > 0) continue;
       let value = 0;
       for (const [bucket, le] of [...this.bounds, '+Inf'].entries())
-        values.push({ metricName: `${name}_bucket`, labels: { le, ...labels }, value: (value += counts[bucket]) });
-      values.push({ metricName: `${name}_sum`, labels, value: sum });
-      values.push({ metricName: `${name}_count`, labels, value: count });
+        values.push({ metricName: `${name}_bucket`, labels: { le }, sharedLabels, value: (value += counts[bucket]) });
+      values.push({ metricName: `${name}_sum`, labels: {}, sharedLabels, value: sum });
+      values.push({ metricName: `${name}_count`, labels: {}, sharedLabels, value: count });
     }
     return { name, help, type, values };
   }
