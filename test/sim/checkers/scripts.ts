@@ -8,8 +8,8 @@ export const SCRIPTED_PREFIX = 's.';
 export const SHELVES = ['shelf a', 'shelf b'] as const;
 
 const FAILOVER = /^-(UNKNOWN|LOADING|CLUSTERDOWN)/;
-/** A region out of reach, a full, damaged or failed disk and lasting conflicts end a script at once, also one whose outcome is in doubt. */
-const NO_FAILOVER = /cannot be reached from here| full\b|damaged|cannot be written|changed by others/;
+/** A region out of reach, a full or damaged disk and lasting conflicts end a script at once, also one whose outcome is in doubt. */
+const NO_FAILOVER = /cannot be reached from here| full\b|damaged|changed by others/;
 
 /**
  * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number

@@ -44,3 +44,10 @@ export const changeRefused = (group: GroupId, { reason, leader }: Rejection): Ti
 };
 
 export const beingSplit = (): TidelineError => new TidelineError('not-ready', 'the partition is being split');
+
+/** The node ends after this error, so callers may treat it like a lost node. `details.failedLog` tells it from a defect. */
+export const logFailed = (group: GroupId, cause: Error): TidelineError =>
+  new TidelineError('internal', `the log of group ${group} cannot be written`, {
+    cause,
+    details: { failedLog: group },
+  });

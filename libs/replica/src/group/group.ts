@@ -45,6 +45,7 @@ import { PeerRepair } from './peer-repair.js';
 import { PersistQueue } from './persist-queue.js';
 import type { BarrierCallback } from './read-barriers.js';
 import { Reads } from './reads.js';
+import { logFailed } from './group-errors.js';
 
 /** The commit offset is saved this often while nothing is written, in election timeouts. */
 const COMMIT_SAVE_TIMEOUTS = 1;
@@ -380,7 +381,7 @@ export class Group extends GroupListeners {
   /** Stops the group because its log cannot be written any more. */
   fail(error: Error): void {
     if (this.failure !== null) return;
-    this.stop(new TidelineError('internal', `the log of group ${this.id} cannot be written`, { cause: error }));
+    this.stop(logFailed(this.id, error));
     this.host.options.onFatal(this.id, error);
   }
 
@@ -388,7 +389,8 @@ export class Group extends GroupListeners {
     this.failure = failure;
     this.queue.stop();
     this.repair.stop();
-    const unknown = new TidelineError(failure.code, failure.message, { cause: failure.cause, outcome: 'unknown' });
+    const { code, message, cause, details } = failure;
+    const unknown = new TidelineError(code, message, { cause, details, outcome: 'unknown' });
     this.appends.stop(unknown);
     this.reads.failBarriers();
     this.members.stop(unknown);

@@ -138,7 +138,9 @@ test.each([1, 2, 3, 4, 5, 6])(
       const { start, stableOffset } = machine.group().reads;
       let values: string[] = [];
       // A follower that was down may install a snapshot while it is read.
-      if (codeOf(() => (values = served(cluster, machine))) !== 'none') {
+      const code = codeOf(() => (values = served(cluster, machine)));
+      if (code !== 'none') {
+        expect(code).toBe('offset-out-of-range');
         expect(machine.group().reads.start.logStartOffset).toBeGreaterThan(start.logStartOffset);
         return check(machine);
       }

@@ -9,7 +9,8 @@ export const isOutage = (error: unknown): error is TidelineError =>
   (error.retriable || error.code === 'unknown-view') &&
   error.code !== 'storage-full' &&
   error.code !== 'transaction-open' &&
-  error.code !== 'internal' &&
+  // A node whose log cannot be written ends, and another takes over.
+  (error.code !== 'internal' || 'failedLog' in error.details) &&
   !isRegionUnreachable(error);
 
 export const withOutcome = (thrown: unknown, outcome: Outcome): TidelineError => {
