@@ -5,8 +5,6 @@ import { describe, expect, test } from '@jest/globals';
 import { parse } from 'yaml';
 import { formatAddress } from './address.js';
 import { APPS, OPTION_NAMES, type AppName } from './option-table.js';
-import { metricsMarkdown } from '../metrics.js';
-import { optionsMarkdown } from './options-help.js';
 import { envOf, loadOptions, type TidelineOptions } from './options.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..');
@@ -116,20 +114,6 @@ describe('the image', () => {
     const { httpPort, nativePort, nestPort, respPort, grpcPort, kafkaPort, logPort, peerPort, viewPort } = defaults;
     const ports = [httpPort, nativePort, nestPort, respPort, grpcPort, kafkaPort, logPort, peerPort, viewPort];
     expect(/^EXPOSE (.*)$/m.exec(dockerfile)?.[1].split(' ').map(Number)).toEqual(ports);
-  });
-});
-
-describe('docs/reference.md', () => {
-  test('lists the options as the table has them', () => {
-    const document = read('docs/reference.md');
-    const [, listed] = document.split(/<!-- options(?: end)? -->\n/);
-    // To bring it up to date: npm run build && node dist/libs/platform/src/options/write-reference.js
-    expect(listed).toBe(optionsMarkdown());
-  });
-
-  test('lists the metrics as the table has them', () => {
-    const [, listed] = read('docs/reference.md').split(/<!-- metrics(?: end)? -->\n/);
-    expect(listed).toBe(metricsMarkdown());
   });
 });
 

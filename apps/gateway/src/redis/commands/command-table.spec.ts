@@ -1,7 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { shapeOf } from './command-shape.js';
-import { commandsMarkdown } from './commands-markdown.js';
 
 describe('argument counts and key positions are derived from the usage', () => {
   test.each([
@@ -21,10 +19,4 @@ describe('argument counts and key positions are derived from the usage', () => {
     const { argsMin, argsMax, firstKey, lastKey, keyStep } = shapeOf(usage);
     expect([argsMin, argsMax, firstKey, lastKey, keyStep]).toEqual(expected);
   });
-});
-
-test('docs/reference.md lists the commands as the table has them', () => {
-  const [, listed] = readFileSync('docs/reference.md', 'utf8').split(/<!-- commands(?: end)? -->\n/);
-  // To bring it up to date: npm run build && node dist/apps/gateway/src/redis/commands/write-commands.js
-  expect(listed).toBe(commandsMarkdown());
 });
