@@ -2,6 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/global
 import { readFileSync, readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { gzipSync } from 'node:zlib';
+import { askTideline } from '../../support/command-line.js';
 import { expectAccessibleTree } from './accessible-tree.js';
 import {
   TEST_TIMEOUT_MS,
@@ -287,6 +288,16 @@ withBrowser('the console', () => {
     await page.setViewportSize({ width: 400, height: 800 });
     const value = page.getByRole('cell', { name: '{"item":"tea","qty":77}' });
     await expectSoon(async () => (await value.boundingBox())!.width > 340, true);
+  });
+
+  test('shows the record of the example in docs/console.md at its link', async () => {
+    const manual = readFileSync('docs/console.md', 'utf8');
+    const words = /^\$ tideline (.*)/m.exec(manual)![1].replaceAll("'", '').split(' ');
+    const address = `127.0.0.1:${Number(new URL(console.url).port) + 1}`;
+    await append('default', [{ key: 'order-0', value: { item: 'tea', qty: 1 } }]);
+    await askTideline(words, { TIDELINE_ADDRESS: address });
+    const page = await open(/<http:\/\/localhost:7400\/(.*)>/.exec(manual)![1]);
+    await expectSoon(() => page.getByRole('cell', { name: '"item":"tea"' }).allInnerTexts(), [words[2]]);
   });
 
   test('reports a write of unknown outcome, and retries it without a duplicate', async () => {
