@@ -66,6 +66,7 @@ export interface TestNode {
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>;
   /** Resolves when the streams, and the views with `publishTo`, have appended what follows from all writes so far. */
   drained(): Promise<void>;
+  /** Closes `client`, stops the node and deletes its data. */
   stop(): Promise<void>;
 }
 

@@ -79,6 +79,7 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
     super(client, topic.name, (entry) => parsedValue(topic, { key: entry.key, type: null }, entry.value));
   }
 
+  /** Validates the value, and sets the key's entry. Errors: as the client's `set` · `invalid-value` */
   override async set(key: string, value: InputOf<Topic['value']>, options?: SetOptions): Promise<Written> {
     return await this.client.set(this.name, key, encodeValue(this.topic, { key, type: null }, value).stored, options);
   }

@@ -47,10 +47,12 @@ export class TypedView<Value, Input = Value> {
     return found === null ? null : this.typed(found);
   }
 
+  /** Stores the value as JSON, like the client's `set`. */
   async set(key: string, value: Input, options?: SetOptions): Promise<Written> {
     return await this.client.set(this.name, key, json(value), options);
   }
 
+  /** Deletes an entry, like the client's `del`. */
   del(key: string, options?: DeleteOptions): Promise<Written> {
     return this.client.del(this.name, key, options);
   }
@@ -86,6 +88,7 @@ export class TypedView<Value, Input = Value> {
     }
   }
 
+  /** Streams the entries and then their changes, like the client's `watch`, with parsed values. */
   watch(options?: WatchOptions): ItemStream<TypedWatchEvent<Value>> {
     return this.client.watch(this.name, options).mapItems((event): TypedWatchEvent<Value> => {
       if (event.type === 'put') return { ...event, entry: this.typed(event.entry) };

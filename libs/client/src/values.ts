@@ -80,10 +80,12 @@ export class ViewEntry {
     this.expiresAt = entry.expiresAt;
   }
 
+  /** Returns the key as UTF-8 text. */
   keyText(): string {
     return this.key.toString();
   }
 
+  /** Returns the value as UTF-8 text. */
   text(): string {
     return this.value.toString();
   }

@@ -115,6 +115,7 @@ export const ERROR_CODES = {
   internal: unknown(500, 'a defect in the server'),
 } as const satisfies Record<string, CodeInfo>;
 
+/** The stable name of a kind of error, such as `condition-failed`. */
 export type ErrorCode = keyof typeof ERROR_CODES;
 
 export const isErrorCode = (value: unknown): value is ErrorCode =>
@@ -128,9 +129,12 @@ export interface ErrorOptions {
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
+/** An expected failure. Match it by its `code`, because messages may change. */
 export class TidelineError extends Error {
   readonly code: ErrorCode;
+  /** Whether a failed write may still take effect. */
   readonly outcome: Outcome;
+  /** Facts that a program can act on, such as a limit or an offset. */
   readonly details: Readonly<Record<string, unknown>>;
 
   constructor(code: ErrorCode, message: string, options: ErrorOptions = {}) {
@@ -141,11 +145,13 @@ export class TidelineError extends Error {
     this.details = options.details ?? {};
   }
 
+  /** Whether the same call may succeed later. See `outcome` before repeating a write. */
   get retriable(): boolean {
     return ERROR_CODES[this.code].retriable;
   }
 }
 
+/** Tells whether a caught value is a TidelineError, and has this code if one is given. */
 export const isTidelineError = <Code extends ErrorCode = ErrorCode>(
   error: unknown,
   code?: Code,

@@ -96,14 +96,23 @@ export interface ConfiguredTopicChanges extends TopicChanges {
 
 /** The settings as a user gives them. Any setting may be left out, including nested ones. */
 export interface GivenTopicSettings {
+  /** The number of partitions. It can later grow to a multiple. Default 1. */
   readonly partitions?: number;
+  /** Replicas of each partition: 1, 3 or 5. Default 3. A cluster with fewer nodes keeps one on each node until it has grown. */
   readonly copies?: number;
+  /** The records to keep: by age, by the size of the whole topic, or with `state` only those that views need. Default: all. */
   readonly retention?: 'state' | { readonly ms?: number | null; readonly bytes?: number | null };
+  /** The regions that hold replicas, with the voters in the first. Default: every region, with the voters in the home region. */
   readonly regions?: readonly string[];
+  /** True puts the voting replicas in three regions, so that the topic survives the loss of any one. Default false. */
   readonly spread?: boolean;
+  /** The consistency of reads that name none. Default `linearizable`. */
   readonly reads?: { readonly consistency: TopicReads['consistency']; readonly maxLagMs?: number | null };
+  /** The limits of the topic's own view, which has each key's latest value. With the kind `none`, the topic is only a log. */
   readonly view?: { readonly kind?: 'map' | 'none' } & Partial<ViewSettings>;
+  /** True gives readers every record within the retention (by default 1 hour), and before it the latest record of each live key. */
   readonly compact?: boolean;
+  /** The topic to which each entry is appended when it expires or is evicted. */
   readonly expiredTo?: string | null;
 }
 

@@ -92,10 +92,12 @@ export class ViewHandle<State = unknown> {
     this.scans = new ViewScans(views, this.points, this.places);
   }
 
+  /** Resolves with the state of a key, or null if it has none. */
   async get(key: string, options: ReadOptions = {}): Promise<State | null> {
     return (await this.entry(key, options))?.state ?? null;
   }
 
+  /** Resolves with the state, its offset and its expiry time, or null if the key has no state. */
   async entry(key: string, options: ReadOptions = {}): Promise<ViewStateEntry<State> | null> {
     const bytes = Buffer.from(key);
     const { entry } = await this.read(options, async (readable, consistency, deadlineMs) => {

@@ -49,10 +49,12 @@ export class TidelineModule implements OnApplicationShutdown {
     consumers.sources.push({ client, inheritAppConfig });
   }
 
+  /** Returns the module for options that are known when it is imported. */
   static forRoot({ isGlobal = true, inheritAppConfig = false, ...options }: TidelineModuleOptions): DynamicModule {
     return TidelineModule.forRootAsync({ isGlobal, inheritAppConfig, useFactory: () => options });
   }
 
+  /** Returns the module for options that a factory makes, for example from a `ConfigService`. */
   static forRootAsync(options: TidelineModuleAsyncOptions): DynamicModule {
     const { isGlobal = true, inheritAppConfig = false, imports = [], useFactory, inject = [] } = options;
     return {

@@ -25,6 +25,7 @@ export interface TransactionScope {
   get<Topic extends ValueTopic>(topic: Topic, key: string): Promise<OutputOf<Topic['value']> | null>;
   get(topic: string, key: KeyInput): Promise<TransactionEntry | null>;
 
+  /** Sets an entry at the commit. */
   set<Topic extends ValueTopic>(
     topic: Topic,
     key: string,
@@ -33,6 +34,7 @@ export interface TransactionScope {
   ): void;
   set(topic: string, key: KeyInput, value: ValueInput, options?: TransactionSetOptions): void;
 
+  /** Deletes an entry at the commit. */
   delete(topic: string | ValueTopic, key: KeyInput): void;
 
   /** Appends records, with or without keys, also to a topic without a view. */

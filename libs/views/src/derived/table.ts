@@ -62,6 +62,7 @@ export class Groups<Row, Context, Fields> {
     return new Groups({ ...this.parts, window: options as WindowOptions });
   }
 
+  /** One row for each group or window, with its fields and a column for each aggregate. */
   aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Fields & Results<Columns>>> {
     return new Table({ kind: 'aggregate', ...this.parts, aggregates: columns as Record<string, AggregateCall> });
   }
@@ -99,12 +100,14 @@ export type ForeignKey = string | number | null | undefined;
 
 /** Rows by key, which follow the changes of their sources. All functions must be pure, and must not change their arguments. */
 export class Table<Row> extends Rows<Row, string> {
+  /** Keeps the rows for which `keeps` returns a truthy value. */
   filter<Kept extends Row>(keeps: (row: Row, key: string) => row is Kept): Table<Kept>;
   filter(keeps: (row: Row, key: string) => unknown): Table<Row>;
   filter(keeps: (row: Row, key: string) => unknown): Table<Row> {
     return new Table(this.followedBy('filter', keeps));
   }
 
+  /** Replaces each row, under the same key. */
   map<Next>(change: (row: Row, key: string) => Next): Table<Next> {
     return new Table(this.followedBy('map', change));
   }
@@ -157,6 +160,7 @@ export class DerivedView<Row> extends Table<Row> implements AnyDerivedView {
 export const isDerivedView = (value: unknown): value is AnyDerivedView =>
   typeof value === 'object' && value !== null && DERIVED in value;
 
+/** The number of rows. */
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 
 /** The values that aggregates skip, as in SQL. */
@@ -172,6 +176,7 @@ interface NumericAggregate {
 /** The exact sum, rounded once. It does not depend on the order of the rows. */
 export const sum = ((of: RowFunction) => ({ kind: 'sum', of })) as NumericAggregate;
 
+/** The mean of the numbers, without null and undefined. */
 export const avg = ((of: RowFunction) => ({ kind: 'avg', of })) as NumericAggregate;
 
 /** The least number or text. Numbers come before texts. */
@@ -179,6 +184,7 @@ export const min = <Row, Value extends number | string | Absent, Context>(
   of: (row: Row, context: Context) => Value,
 ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'min', of });
 
+/** The greatest number or text, in the order that `min` uses. */
 export const max = <Row, Value extends number | string | Absent, Context>(
   of: (row: Row, context: Context) => Value,
 ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'max', of });

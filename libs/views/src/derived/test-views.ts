@@ -107,6 +107,7 @@ export class TestViews {
     this.append(topic, { key, value, ...options });
   }
 
+  /** Deletes an entry of a topic's map view, by appending a tombstone. */
   delete(topic: string | DeclaredTopic, key: string): void {
     this.append(topic, { key });
   }

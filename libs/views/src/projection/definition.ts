@@ -67,6 +67,7 @@ export class Expiring<State> {
   ) {}
 }
 
+/** Gives the state that a handler returns its own lifetime, in ms from the log time of the event; null: for ever. */
 export const expiring = <State>(state: State, ttlMs: number | null): Expiring<State> => new Expiring(state, ttlMs);
 
 export const isExpiring = (next: unknown): next is Expiring<unknown> =>

@@ -44,12 +44,14 @@ type Taking<Value, Input> = [Value] extends [Input | null] ? unknown : { readonl
 
 /** The values of a topic's records. They become a table by being aggregated, and a stream by `to`. All functions must be pure. */
 export class Events<Value> extends Rows<Value, ViewEvent> {
+  /** Keeps the events for which `keeps` returns a truthy value. */
   filter<Kept extends Value>(keeps: (value: Value, event: ViewEvent) => value is Kept): Events<Kept>;
   filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value>;
   filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value> {
     return new Events(this.followedBy('filter', keeps));
   }
 
+  /** Replaces the value of each event, under the same key. */
   map<Next>(change: (value: Value, event: ViewEvent) => Next): Events<Next> {
     return new Events(this.followedBy('map', change));
   }
