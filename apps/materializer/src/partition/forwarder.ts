@@ -1,4 +1,4 @@
-import { pause, retryDelayMs, toTidelineError } from '#kernel';
+import { retryDelayMs, toTidelineError } from '#kernel';
 import { comparePlaces, type RemovalPlace } from '#views';
 import { audit, startWith, type Subscription } from 'rxjs';
 import type { BookmarkedWriter, WriterIdentity } from './bookmarked-writer.js';
@@ -143,16 +143,17 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
 
   /** Repeats the attempt until it succeeds or the round is over. */
   private async retry(attempt: () => Promise<void>): Promise<void> {
-    const { events, scheduler } = this.host;
+    const { events } = this.host;
     const { view, partition } = this.partition.source;
-    for (let failures = 0; !this.isRoundOver; failures++) {
+    for (let failures = 0, isForReader = false; !this.isRoundOver; failures++) {
       try {
         return await attempt();
       } catch (thrown) {
         if (this.isRoundOver) return;
         const error = (this.partition.forwardError = toTidelineError(thrown));
-        events.next({ type: 'forward-failed', view, partition, topic: this.target.topic, error });
-        await pause(scheduler, retryDelayMs(failures, RETRY));
+        // The reader gets the error itself, and many readers would fill the log.
+        if (!isForReader) events.next({ type: 'forward-failed', view, partition, topic: this.target.topic, error });
+        isForReader = await this.partition.forwardPauses.afterFailure(retryDelayMs(failures, RETRY));
       }
     }
   }

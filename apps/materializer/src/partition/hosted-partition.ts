@@ -36,6 +36,7 @@ import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
 import { SharedOrigin } from './shared-origin.js';
 import { TransactionWatch } from './transaction-watch.js';
+import { RetryPauses } from './retry-pauses.js';
 
 /** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
@@ -115,6 +116,7 @@ export class HostedPartition implements LogReader {
   memoryError: TidelineError | null = null;
   /** Why records do not reach the topic of `expiredTo` or of a stream; null if the last ones have. */
   forwardError: TidelineError | null = null;
+  readonly forwardPauses: RetryPauses;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
   private isAskingTime = false;
@@ -145,6 +147,7 @@ export class HostedPartition implements LogReader {
     this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
     if (projection === null) this.followCompaction();
     this.backlog = new Backlog(this.content);
+    this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;

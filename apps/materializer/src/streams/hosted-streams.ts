@@ -121,11 +121,16 @@ export class HostedStreams implements LocalWriters {
     const untilMs = this.parts.clock.monotonicMs() + timeoutMs;
     const wait = (add: (leftMs: number, done: PositionCallback) => void): Promise<void> =>
       new Promise((resolve, reject) => {
-        const done: PositionCallback = (error) => (error === null ? resolve() : reject(reasonOf(hosted) ?? error));
-        const reason = reasonOf(hosted);
-        if (reason !== null && (hosted.haltedError !== null || hosted.forwardError?.retriable === false))
-          reject(reason);
-        else add(untilMs - this.parts.clock.monotonicMs(), done);
+        if (hosted.haltedError !== null) return reject(reasonOf(hosted));
+        // The cause of an earlier failure may be gone, as when the target was just created. So only a new failure refuses the read.
+        const earlier = hosted.forwardError;
+        const retry =
+          earlier?.retriable === false ? hosted.forwardPauses.retryNow(() => reject(reasonOf(hosted))) : undefined;
+        add(untilMs - this.parts.clock.monotonicMs(), (error) => {
+          retry?.unsubscribe();
+          if (error === null) resolve();
+          else reject(reasonOf(hosted, earlier) ?? error);
+        });
       });
     if (hosted.view.offset < offset) await wait((leftMs, done) => hosted.waiters.add(offset, leftMs, done));
     if (hosted.view.partitions > partitions) throw repartitioned(hosted.view.partitions);
@@ -154,18 +159,17 @@ export class HostedStreams implements LocalWriters {
   }
 }
 
-/** Returns why a stream does not go on, or null if it does. */
-const reasonOf = ({
-  stream,
-  source,
-  haltedError,
-  forwardError,
-  lastingStall,
-}: HostedPartition): TidelineError | null => {
+/** Returns why a stream does not go on, or null if it does. The failure `earlier` may be outdated, so it is no lasting refusal. */
+const reasonOf = (
+  { stream, source, haltedError, forwardError, lastingStall }: HostedPartition,
+  earlier: TidelineError | null = null,
+): TidelineError | null => {
   // Another host, or this one in a moment, has the later version.
   if (haltedError !== null)
     return stream!.hasGivenWay ? new TidelineError('not-ready', haltedError.message) : haltedError;
   if (forwardError === null) return null;
   const message = `view ${source.view}, partition ${source.partition}: ${lastingStall}`;
-  return forwardError.retriable ? new TidelineError('not-ready', message) : lastingRefusal(message);
+  return forwardError.retriable || forwardError === earlier
+    ? new TidelineError('not-ready', message)
+    : lastingRefusal(message);
 };

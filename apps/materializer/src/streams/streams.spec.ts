@@ -156,6 +156,28 @@ describe('a stream', () => {
     expect(await world.dead(host)).toMatchObject([{ error: 'topic latest is compacted, so every record needs a key' }]);
   });
 
+  test.each(['before it has begun', 'at its first record'])(
+    'lets a default read pass as soon as the topic exists that it has missed %s',
+    async (when) => {
+      const world = new Streams();
+      const totals = tagged(1).aggregate({ n: count() }).view({ name: 'totals', version: 1 });
+      const host = world.host([totals]);
+      if (when === 'at its first record') await world.time.advance(1000);
+      const topic = world.log.topic.bind(world.log);
+      const missing = jest.spyOn(world.log, 'topic').mockImplementation(async (name) => {
+        if (name === 'out') throw new TidelineError('unknown-topic', 'there is no topic out');
+        return topic(name);
+      });
+      await world.write(1);
+      await world.time.advance(5000);
+      const askedAtMs = world.time.monotonicMs();
+      expect((await errorOf(world.row(host, 'totals'))).message).toMatch(/it is paused.*there is no topic out/);
+      missing.mockRestore();
+      expect(await world.row(host, 'totals')).toEqual({ n: 1 });
+      expect(world.time.monotonicMs() - askedAtMs).toBeLessThan(300);
+    },
+  );
+
   test('waits until all nodes know streams', async () => {
     const world = new Streams();
     world.level = LEVEL_OF.streams - 1;

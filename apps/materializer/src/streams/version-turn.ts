@@ -48,12 +48,14 @@ export class VersionTurn {
   private async until(attempt: () => Promise<boolean>): Promise<void> {
     const { hosted, host } = this;
     for (let attempts = 0; !hosted.isClosed; attempts++) {
+      const delayMs = retryDelayMs(attempts, RETRY);
       try {
         if (await attempt()) return;
+        await pause(host.scheduler, delayMs);
       } catch (thrown) {
         hosted.forwardError = toTidelineError(thrown);
+        await hosted.forwardPauses.afterFailure(delayMs);
       }
-      await pause(host.scheduler, retryDelayMs(attempts, RETRY));
     }
   }
 
