@@ -120,14 +120,15 @@ describe('after a day of trade', () => {
 });
 
 test('no query grows with further bids of the same bidders, in the same auction and periods', async () => {
-  const BIDS = 400;
+  // A row that is overwritten may take a new chunk of 512 bytes. The bids must outweigh those of all rows that they change.
+  const BIDS = 2_000;
   const from = tomorrow + 36 * HOUR_MS;
   const lot = market.auction(from, from + HOUR_MS);
-  const bidsFrom = (start: number) => Array.from({ length: BIDS }, (_, n) => market.bid(start + 10 * n, lot.id, n % 2));
+  const bidsFrom = (start: number) => Array.from({ length: BIDS }, (_, n) => market.bid(start + 2 * n, lot.id, n % 2));
   await advanceTo(from);
   await write({ auctions: [lot], bids: bidsFrom(from) });
   const before = await gaugeOf('bytes');
-  await write({ bids: bidsFrom(from + 5) });
+  await write({ bids: bidsFrom(from + 1) });
   const after = await gaugeOf('bytes');
   expect(Object.keys(after).map((view) => view.replace('stream.', ''))).toEqual(expect.arrayContaining(NAMES));
   const grown = Object.keys(after).filter((view) => after[view] - before[view] >= BIDS * NUMBER_BYTES);
