@@ -10,15 +10,11 @@ const markdownOf = (help: string): string =>
     )
     .join('');
 
-const asSentence = (text: string): string =>
-  text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?(?=\n\n|$)/, '.');
-
 const pathOf = (command: Command): string =>
   command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
 
 /** All commands and subcommands, in the order of the help. */
-export const commandsOf = (parent: Command): Command[] =>
-  parent.commands.flatMap((each) => [each, ...commandsOf(each)]);
+const commandsOf = (parent: Command): Command[] => parent.commands.flatMap((each) => [each, ...commandsOf(each)]);
 
 const termOf = (argument: Argument): string => {
   const name = argument.name() + (argument.variadic ? '...' : '');
@@ -49,8 +45,9 @@ const summaryOf = (command: Command): string => markdownOf(command.summary() || 
 const sectionOf = (command: Command): string => {
   const path = pathOf(command);
   const heading = `${command.parent?.parent ? '###' : '##'} ${path}`;
-  const description = asSentence(markdownOf(command.description()));
-  const notes = markdownOf(afterHelpOf(command));
+  const [first, ...more] = markdownOf(command.description()).split('\n\n');
+  const description = `${first[0].toUpperCase()}${first.slice(1).replace(/\.$/, '')}.`;
+  const notes = blocks(...more, markdownOf(afterHelpOf(command)));
   if (command.commands.length > 0) return blocks(heading, description, notes, contentsOf(command));
   const usage = [
     `tideline ${path}`,
@@ -75,6 +72,7 @@ export const cliPage = (program: Command): string =>
     '`tideline COMMAND --help` prints the same texts. The options of `tideline start` are in [the reference of nodes](../reference.md#options).',
     contentsOf(program),
     '## All commands',
+    'Every command but `start` takes these options, before or after its name.',
     optionsOf(program),
     markdownOf(afterHelpOf(program)),
     ...commandsOf(program).map(sectionOf),

@@ -31,6 +31,7 @@ describe('exit codes', () => {
   test('an unknown command and an invalid argument are usage errors', async () => {
     expect(await exitCodeFor('bogus')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('get')).toBe(ExitCode.Usage);
+    expect(await exitCodeFor('--json', 'start')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('get', 'x', '--output', 'xml')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('scan', '--limit', 'many')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('scan', '--index', 'customer')).toBe(ExitCode.Usage);

@@ -21,6 +21,19 @@ import { registerVerifyCommand } from './commands/verify.js';
 import { isWriteFailure } from './session.js';
 import { terminalText } from './terminal-text.js';
 
+const NOTES = `
+On a cluster with users, set TIDELINE_USER and TIDELINE_PASSWORD, or
+TIDELINE_TOKEN. A duration is a number with ms, s, m, h or d. A size is in bytes,
+KiB, MiB or GiB. A time without a zone is local time.
+
+Exit codes:
+
+- 0: done
+- 1: failed
+- 2: wrong arguments, or a file that cannot be imported
+- 3: the outcome of a write is unknown: it may still take effect
+- 4: a backup lacks partitions`;
+
 /** The `tideline` command. */
 export const buildProgram = (): Command => {
   const program = new Command('tideline')
@@ -41,6 +54,7 @@ export const buildProgram = (): Command => {
     )
     .addOption(new Option('--tls', 'connect over TLS; for a private CA, set NODE_EXTRA_CA_CERTS').env('TIDELINE_TLS'))
     .option('--timeout <duration>', 'total time allowed for each request, e.g. 500ms or 10s', '10s')
+    .addHelpText('after', NOTES)
     .showHelpAfterError('(tideline --help lists the commands)')
     .exitOverride();
   registerStartCommand(program);

@@ -47,7 +47,7 @@ export const registerApplyCommand = (program: Command): void => {
   program
     .command('apply')
     .description('create the topics that a file declares, and give existing ones their declared settings')
-    .argument('<views>', 'a file or folder, as for --views')
+    .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
     .option('--dry-run', 'only show the changes')
     .option('-y, --yes', 'skip the confirmation of changes that cannot be undone')
     .action(async (path: string, { dryRun = false, yes = false }: ApplyOptions, command: Command) => {

@@ -37,7 +37,7 @@ const indexOption = (text: string): { readonly name: string; readonly value: str
 export const registerEntryCommands = (program: Command): void => {
   program
     .command('get')
-    .description('print the value of an entry as it was stored')
+    .description('print the value of an entry as it was stored; exits with 1 if there is none')
     .argument('<key>')
     .option('-v, --view <view>', 'the view', 'default')
     .option('--at <moment>', 'read the value as of this offset or time, e.g. 2026-03-01T09:00 or 10m ago')
@@ -106,10 +106,10 @@ export const registerEntryCommands = (program: Command): void => {
 
   program
     .command('command')
-    .description('run a data type command on an entry, e.g. command visits incrby 5')
+    .description('run a data type command on an entry, e.g. `tideline command visits incrby 5`')
     .argument('<key>')
     .argument('<name>', 'command name, such as incrby, hset, lpush or json.set')
-    .argument('[args...]')
+    .argument('[args...]', "the command's arguments, without the key")
     .option('-v, --view <view>', 'the view', 'default')
     .action(async (key: string, name: string, args: string[], options: { view: string }, command: Command) => {
       await withClient(command, async ({ client, format }) => {

@@ -12,6 +12,14 @@ import { withClient } from '../session.js';
 /** How long a fetch waits for a replica that lacks records which the leader has. */
 const LAGGING_REPLICA_MS = 30_000;
 
+const SUMMARY = "write a view's entries (from a fresh snapshot) or a topic's records to a file";
+
+const HELP = `${SUMMARY}
+
+A view's export has the live entries, each partition as of one offset, and checksums. Only \`tideline import --view\` reads it. For a projection, export its topic.
+
+A log's export has the accepted writes without their conditions, partition after partition, and \`tideline import\` appends them in this order. In CSV, cells that look like formulas get an apostrophe in front.`;
+
 interface ExportOptions {
   readonly log?: boolean;
   readonly format?: 'json' | 'csv';
@@ -21,9 +29,10 @@ interface ExportOptions {
 export const registerExportCommand = (program: Command): void => {
   program
     .command('export')
-    .description("write a view's entries (from a fresh snapshot) or a topic's records to a file")
+    .summary(SUMMARY)
+    .description(HELP)
     .argument('<view>', 'the view, or the topic with --log')
-    .argument('<file>')
+    .argument('<file>', 'the file to write; it gets this name only when it is complete')
     .option('--log', "export the topic's records as JSON lines, or as CSV if the file name ends in .csv")
     .addOption(
       new Option(

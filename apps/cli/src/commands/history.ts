@@ -94,7 +94,10 @@ const registerSearchCommand = (program: Command): void => {
     )
     .option('--to <time>', 'only records appended before this time')
     .option('-n, --limit <n>', 'maximum number of results', '100')
-    .option('--raw', 'also search guards and rejected writes, and print the outcome of each write under a condition')
+    .option(
+      '--raw',
+      'also search rejected writes and the records that hold the conditions of transactions, and print the outcome of each write under a condition',
+    )
     .action(async (topic: string, contains: string | undefined, options: SearchOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIMIT_MAX });
       const { key, prefix: keyPrefix, type, where } = options;

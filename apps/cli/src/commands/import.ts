@@ -5,6 +5,7 @@ import { ExitCode, UsageError } from '../exit-code.js';
 import { RecordSizes } from '../import/record-sizes.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
 import { FileTypes, columnOptions } from '../import/file-types.js';
+import { IMPORT_HELP, IMPORT_SUMMARY } from '../import/import-help.js';
 import { ImportSource } from '../import/import-source.js';
 import { invalidLines } from '../import/invalid-lines.js';
 import { entriesInFile, recordsInFile, type FileOptions, type FileRecord } from '../import/records-in-file.js';
@@ -42,17 +43,18 @@ const FORMATS = {
 export const registerImportCommand = (program: Command): void => {
   program
     .command('import')
-    .description('append each value of a JSON or CSV file as a record, or restore a view export with --view')
+    .summary(IMPORT_SUMMARY)
+    .description(IMPORT_HELP)
     .argument(
       '<file>',
       'JSON values, a JSON array, CSV, or the output of tideline tail or kcat -J; - reads standard input',
     )
-    .option('-t, --topic <topic>', 'the topic', 'default')
+    .option('-t, --topic <topic>', 'the topic to append to', 'default')
     .option(
       '-v, --view <view>',
       'restore a file from `tideline export` into this view; entries keep their remaining time to live',
     )
-    .option('-k, --key <member>', 'JSON field (id, user.id) or CSV column to use as the record key')
+    .option('-k, --key <member>', 'JSON field (id, user.id) or CSV column to use as the record key, in any letter case')
     .option('--header', 'the first row of a CSV file names the columns, even if it looks like data')
     .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
     .option(
@@ -61,12 +63,16 @@ export const registerImportCommand = (program: Command): void => {
       (text: string, earlier: readonly string[] = []) => [...earlier, text],
     )
     .option('--infer', "detect the types of CSV columns, store empty cells as null, and unwrap MongoDB's Extended JSON")
-    .option('--encoding <name>', 'such as windows-1250; by default UTF-8, UTF-16 or Windows-1252 is detected')
+    .option(
+      '--encoding <name>',
+      "the file's encoding, such as windows-1250; by default UTF-8 or UTF-16 is detected, or Windows-1252 is guessed and reported",
+    )
     .option('--type <type>', 'event type for records that have none')
     .addOption(
-      new Option('-f, --format <format>', 'file format; by default detected from the start of the file').choices(
-        Object.keys(FORMATS),
-      ),
+      new Option(
+        '-f, --format <format>',
+        'file format: `values` is plain JSON, `records` the output of `tideline tail`; by default detected from the start of the file',
+      ).choices(Object.keys(FORMATS)),
     )
     .option('-b, --batch <n>', 'maximum records per batch', '5000')
     .option('--resume <position>', 'resume an interrupted import from the position it printed')

@@ -32,8 +32,15 @@ export const registerRecordCommands = (program: Command): void => {
     .option('-k, --key <key>', 'record key')
     .option('-t, --type <type>', 'event type')
     .option('--ttl <duration>', "time to live of the record's entry in the view, e.g. 30s")
-    .option('-p, --partition <n>', "append to this partition; a view finds a key only in the key's own")
-    .option('--acks <acks>', `acknowledgement to wait for: ${ACKS.join(', ')}`, 'quorum')
+    .option(
+      '-p, --partition <n>',
+      'append to this partition; a view does not find a key outside the partition of its hash',
+    )
+    .option(
+      '--acks <acks>',
+      'quorum waits until a majority has the record on disk, and so does leader; none does not wait',
+      'quorum',
+    )
     .action(async (topic: string, value: string, options: AppendOptions, command: Command) => {
       const acks = ACKS.find((one) => one === options.acks);
       if (!acks) throw new UsageError(`--acks ${options.acks}: ${ACKS.join(', ')}`);
@@ -63,8 +70,11 @@ export const registerRecordCommands = (program: Command): void => {
     )
     .option('-p, --partition <n>', 'read only this partition')
     .option('-n, --limit <n>', 'stop after this many records')
-    .option('--effects', 'print the result of each command in place of the command')
-    .option('--raw', 'also print guards and rejected writes, and the outcome of each write under a condition')
+    .option('--effects', "print the result of each data type's command, such as incrby, in place of the command")
+    .option(
+      '--raw',
+      'also print rejected writes, the records that hold the conditions of transactions, and the outcome of each write under a condition',
+    )
     .action(async (topic: string, options: TailCommandOptions, command: Command) => {
       const from = fromOption(options.from);
       const partition = partitionOption(options.partition);

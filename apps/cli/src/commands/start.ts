@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { stopWhileStarting } from '#kernel';
+import { UsageError } from '../exit-code.js';
 
 /** `tideline start`: one complete node in this process. */
 export const runStart = async (args: readonly string[]): Promise<void> => {
@@ -12,5 +13,10 @@ export const runStart = async (args: readonly string[]): Promise<void> => {
 export const registerStartCommand = (program: Command): void => {
   program
     .command('start')
-    .description('run a standalone node: log, views and gateway (start --help lists its options)');
+    .description('run a standalone node: log, views and gateway. `tideline start --help` lists its options')
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .action(() => {
+      throw new UsageError('start takes only its own options, and they follow the word start');
+    });
 };
