@@ -53,7 +53,11 @@ describe('the OpenAPI document', () => {
     expect(JSON.parse(text)).toMatchObject({ openapi: '3.1.0', info: { title: 'Tideline' } });
     const page = await get('/docs').expect(200);
     expect(page.headers['content-type']).toContain('text/html');
-    expect(page.text).toContain('/v1/topics/{topic}/records');
+    const shown = [...page.text.matchAll(/<h3><b>(\w+)<\/b> <code>(.*?)<\/code>/g)].map(
+      ([, method, path]) => `${method} ${path.replaceAll(/\{(\w+)\}/g, ':$1')}`,
+    );
+    expect(shown.toSorted()).toEqual([...described.keys()].toSorted());
+    expect(page.text).toContain('<code>If-Modified-Since</code> is ignored');
     expect(page.text).toContain('<a href="#RecordInput">');
     expect(page.text).not.toMatch(/<script|src=|href="http/);
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");

@@ -35,7 +35,8 @@ const range = integers('partition', 'firstOffset', 'lastOffset');
 const writeOutcome =
   'For writes. rejected: the write did not and will not take effect; unknown: it may have or still may, so retry with the same Idempotency-Key';
 const inputValue =
-  'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json';
+  'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json. ' +
+  'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
 
 export const components = {
   Problem: object(
@@ -46,14 +47,16 @@ export const components = {
     {},
     {
       ...keyAndValue,
+      keyBase64: { ...string, description: 'A binary key, in place of key' },
       value: Type.Unknown({ description: inputValue }),
+      valueBase64: { ...string, description: 'Bytes, in place of value; they are returned as value if they are UTF-8' },
       headers: Type.Object(
         {},
         { additionalProperties: Type.Unknown({ description: 'A string, {"base64": string}, or an array of these' }) },
       ),
-      ttlMs: Type.Integer({ minimum: 1 }),
-      type: string,
-      op: object({ name: string }, { args: array(anything) }),
+      ttlMs: Type.Integer({ minimum: 1, description: 'Time to live of the entry, in milliseconds' }),
+      type: { ...string, description: 'Event type' },
+      op: { ...object({ name: string }, { args: array(anything) }), description: "A data type's command" },
     },
   ),
   Command: object({ name: string, args: array(Type.Unknown({ description: 'A string, or {"base64": string}' })) }),
@@ -334,7 +337,9 @@ export const progress = integers('searched', 'total');
 /** Every answer about data has these headers: the offset that it reflects, and the partition's leader. */
 export const dataHeaders = {
   'Tideline-Offset': Type.String({
-    description: 'The offset that the response reflects; partition:offset pairs for several partitions',
+    description:
+      'The offset that the response reflects; partition:offset pairs for several partitions. ' +
+      'For a derived view, the sum of the offsets of its sources, which measures only progress',
   }),
   'Tideline-Term': Type.Integer({
     minimum: 0,
@@ -348,9 +353,16 @@ export const dataHeaders = {
 
 const timeHeader = (description: string) => Type.String({ format: 'date-time', description });
 
-export const logTimeHeader = {
+/** The further headers of a read of entries. */
+export const readHeaders = {
+  'Tideline-Consistency': Type.Enum(['latest'], {
+    description:
+      'Present if a default read of a derived view with several source partitions is not linearizable: ' +
+      'it has every write acknowledged before it began, but of two writes during the read it may have only the later one',
+  }),
   'Tideline-Log-Time': timeHeader(
-    'Log time that the read used to decide which entries have expired; for several partitions, the latest',
+    'Log time that the read used to decide which entries have expired; for several partitions, the latest. ' +
+      'Compute the remaining time to live from it, not from your clock',
   ),
 };
 
@@ -365,8 +377,9 @@ export const valueAnswers = {
     content: { '*/*': { schema: {} } },
     headers: {
       ...dataHeaders,
-      ...logTimeHeader,
+      ...readHeaders,
       ...entityTagHeader,
+      'Last-Modified': Type.String({ description: 'Log time of the record that wrote the entry' }),
       'Tideline-Expires-At': timeHeader('When the entry expires, or when it expired or was evicted'),
       'Tideline-Removed': Type.Enum(['expired', 'evicted'], {
         description: 'With archived=true: why the entry is no longer in the view',

@@ -39,7 +39,7 @@ export const partition = wholeNumber('Only this partition', 0, PARTITION_MAX);
 export const acks = Type.Enum([...WRITE_ACKS], {
   default: 'quorum',
   description:
-    'When to respond. none: immediately; quorum or leader: once a majority has the write on disk; applied: once the view has also applied it',
+    'When to respond. none: immediately and without offsets, but like quorum with an Idempotency-Key; quorum or leader: once a majority has the write on disk; applied: once the view has also applied it',
 });
 
 export const keyEncoding = Type.Enum(['utf8', 'base64url'], {
@@ -57,7 +57,9 @@ export const consistencyParameters = {
       description: "Read consistency; defaults to the topic's setting, which is linearizable unless changed",
     }),
   ),
-  minOffset: text('Wait until the view has applied this offset, or these partition:offset pairs (0:12,1:7)'),
+  minOffset: text(
+    'Wait until the view has applied this offset, or these partition:offset pairs (0:12,1:7); works with every consistency',
+  ),
   maxLagMs: wholeNumber('With consistency=bounded: maximum staleness in milliseconds', 0, WAIT_MS_MAX),
   timeoutMs: wholeNumber(
     "How long to wait for the view, in milliseconds; defaults to and is capped by the node's request-timeout-ms",
@@ -97,7 +99,12 @@ export const timeOf = (given: string | undefined, name: string): LogTime | null 
   return asLogTime(parseRequestTimeMs(given) ?? reject(name, `is ${TIME_SYNTAX}, or milliseconds since 1970`));
 };
 
-const raw = flag('Also return guards and rejected writes, and give each write under a condition its outcome');
+const raw = flag(
+  "Also return rejected writes, and the guard records that hold a transaction's conditions. " +
+    'Each write under a condition then has an `outcome`, which is also its last header, `tideline-outcome`. ' +
+    '`applied` means that the conditions held, even if a command then failed by itself. ' +
+    'A writer that sets this header on a plain record mislabels it, but every reader still gets the record',
+);
 const effects = flag('In place of each command, return a plain record with its result, as Kafka consumers get it');
 
 export const fetchParameters = ({ fetchRecordsMax, fetchBytesMax, fetchWaitMsMax }: GatewayLimits) => ({
@@ -183,7 +190,7 @@ const recordParameters = {
   type: text('Only records of this event type'),
   contains: text('Only records that contain this text in the key, value, event type or headers'),
   where: text(
-    'Only records whose JSON value meets these conditions, e.g. qty>1 to.city="New York"; operators: = != < > <= >=',
+    'Only records whose JSON value meets all these conditions, e.g. qty>1 to.city="New York"; operators: = != < > <= >=',
   ),
   partition,
   raw,

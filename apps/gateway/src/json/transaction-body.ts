@@ -17,7 +17,7 @@ export const consumedSchema = Type.Optional(
     {
       ...CLOSED,
       description:
-        'A record that a consumer group has handled. The transaction commits the offset after it, and is skipped if the group is past it',
+        'A record that a consumer group has handled. The transaction commits the offset after it, and is skipped if the group is past it. An offset beyond the end of the log is refused',
     },
   ),
 );

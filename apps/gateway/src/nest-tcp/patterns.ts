@@ -41,10 +41,12 @@ const TAKEN: Readonly<Record<keyof Taken, TProperties>> = {
 
 /**
  * `{cmd: …}` for clients of Nest's own TCP transport: the operations that name a pattern, streams, and `login`. Payloads and answers are REST's, see
- * docs/protocols.md; topics and views are `default` unless named.
+ * docs/reference/rest.md; topics and views are `default` unless named.
  */
 export class Patterns {
   readonly handlers = new Map<string, PatternHandler>();
+  /** The members of each pattern's payload. */
+  readonly payloads = new Map<string, TProperties>();
   private readonly logger = new Logger('Patterns');
   /** Users by the connections on which they have logged in. */
   private readonly users = new WeakMap<object, User>();
@@ -69,6 +71,7 @@ export class Patterns {
     members: P,
     handle: (given: Given<P>, context: TcpContext) => unknown,
   ): void {
+    this.payloads.set(cmd, members);
     const check = requestCheck(parameters(members));
     const { jsonDepthMax } = this.services.limits;
     this.handlers.set(cmd, async (payload, context) => {

@@ -46,6 +46,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
       id: 'listDeadLetters',
       route: 'GET /v1/views/:view/dead-letters',
       summary: 'Lists the events that a projection failed to apply (dead letters), oldest first, paginated',
+      description: 'A row that a derived view has left out has `isRow`. It can be neither replayed nor discarded.',
       query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
       answers: { 200: json('A page', pageOf({ events: array(ref('DeadLetter')) })) },
       run: async ({ view, limit, cursor: given }, { user, reserve }) => {
@@ -61,6 +62,11 @@ export const deadLetterOperations = (services: GatewayServices) => {
       id: 'replayDeadLetters',
       route: 'POST /v1/views/:view/dead-letters/replay',
       summary: 'Retries all dead letters; those that fail again remain listed',
+      description:
+        'Each event is applied to the current state of its key. ' +
+        'Replays and discards need the right `admin`, and append a record without a key to the topic, of the type `tideline.replay` or `tideline.discard`. ' +
+        'So a topic of an external Kafka needs `--kafka-write`, and its other readers see that record. ' +
+        'A discard that a client appends itself is refused.',
       answers: { 200: answerForAll('replays', 'runs the retry') },
       run: async ({ view }, { user }) => {
         user.allowAll('admin', view);
@@ -99,6 +105,9 @@ export const deadLetterOperations = (services: GatewayServices) => {
       route: 'POST /v1/views/:view/dead-letters/discard',
       summary:
         'Discards all dead letters, and so ends a halt that they have caused; rows that a derived view leaves out remain listed',
+      description:
+        'After a halt, the events that fail between the halt and the discard are dropped too. ' +
+        'A discarded event stays in the log, so a later version that reads the log meets it again.',
       answers: { 200: answerForAll('discards', 'discards them') },
       run: async ({ view }, { user }) => {
         user.allowAll('admin', view);

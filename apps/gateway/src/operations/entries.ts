@@ -11,7 +11,7 @@ import {
   integers,
   integer,
   json,
-  logTimeHeader,
+  readHeaders,
   object,
   orNull,
   pageOf,
@@ -44,9 +44,12 @@ const ITEMS_MAX = 1000;
 /** The parameters that choose which state of an entry is read. */
 const entryParameters = {
   ...consistencyParameters,
-  at: text('Read the value as of this offset or ISO 8601 time; limited to the retained log'),
+  at: text(
+    'Read the value as of this offset, ISO 8601 time or age, such as 10m; before the retained log, `offset-out-of-range`',
+  ),
   archived: flag(
-    'If the key has no live entry, return its most recently expired or evicted one, even if not yet archived',
+    'If the key has no live entry, return its most recently expired or evicted one, even if not yet archived. ' +
+      'While the archive is unavailable, the answer is `not-ready`, never 404',
   ),
 };
 
@@ -94,6 +97,10 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'PUT /v1/views/:view/entries/:key',
       pattern: 'set',
       summary: 'Stores the request body unchanged as the value of the key, with its content type',
+      description:
+        'If a condition fails, the 412 has the current offset of the entry in `details.entryOffset`. ' +
+        'With an `Idempotency-Key`, the only conditions are a single `If-Match` value and `If-None-Match: *`. ' +
+        'A projection or derived view answers writes with 405.',
       query: parameters({ ttl: text('Time to live, such as 30s, 1500ms or 2h; a bare number is milliseconds'), acks }),
       takes: ['value', 'condition', 'idempotencyKey'],
       answers: { 200: json('Written', ref('Written'), { ...dataHeaders, ...entityTagHeader }), 202: sent },
@@ -108,6 +115,7 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'DELETE /v1/views/:view/entries/:key',
       pattern: 'del',
       summary: 'Deletes an entry; also succeeds if the key does not exist',
+      description: 'Conditions work as for PUT.',
       query: parameters({ acks }),
       takes: ['condition', 'idempotencyKey'],
       answers: { 200: json('Removed', ref('Written'), dataHeaders), 202: sent },
@@ -119,6 +127,11 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'GET /v1/views/:view/entries/:key',
       pattern: 'get',
       summary: 'Returns the value as stored, with its content type; HEAD returns only the headers',
+      description:
+        '`If-Modified-Since` is ignored, because `Last-Modified` cannot tell two writes of one second apart. ' +
+        'A hash, list, set, sorted set or stream comes as its encoded bytes.\n\n' +
+        "In a derived view, an entry's `offset` and `ETag` are a hash of its key and value: equal on all nodes, but not ordered. " +
+        'Its `Last-Modified` is the log time at which that node computed it, so a restart changes it.',
       query: parameters(entryParameters),
       answers: valueAnswers,
       run: async (asked, { user }) => new EntryAnswer(await readEntry(user, asked), services),
@@ -127,6 +140,7 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'getEntryItems',
       route: 'GET /v1/views/:view/entries/:key/items',
       summary: 'Lists the items of a hash, list, set, sorted set or stream in their stored order, paginated',
+      description: "Each page copies the whole entry, so programs should prefer the type's commands.",
       query: parameters({
         ...entryParameters,
         from: wholeNumberOr(0, 'Index of the first item', 0, Number.MAX_SAFE_INTEGER),
@@ -160,9 +174,15 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'GET /v1/views/:view/entries',
       pattern: 'scan',
       summary: 'Lists entries in key order or in the order of a sorted index, paginated',
+      description:
+        'Keys are in byte order across all partitions, and a cursor survives concurrent writes. ' +
+        'A derived view with `partitioned` is read one partition at a time, each at its own moment.\n\n' +
+        'A sorted index is also read across all partitions, and `from` and `to` mean the same in either order. ' +
+        'Numbers come before strings, strings sort by their UTF-8 bytes, and equal values by key. ' +
+        'An entry whose value changes between two pages may be missed or come twice.',
       query: parameters(scanParameters(limits)),
       answers: {
-        200: json('A page', pageOf({ entries: array(ref('Entry')) }), { ...dataHeaders, ...logTimeHeader }),
+        200: json('A page', pageOf({ entries: array(ref('Entry')) }), { ...dataHeaders, ...readHeaders }),
       },
       run: async ({ view, ...query }, { user }) => {
         const page = await reads.scan(user, view, scanOf(query, limits), consistencyAsked(query), query.timeoutMs);
@@ -187,7 +207,10 @@ export const entryOperations = (services: GatewayServices) => {
       pattern: 'command',
       summary: 'Runs a data type command, such as incrby, on an entry; consistency applies to read-only commands',
       query: parameters(consistencyParameters),
-      body: parameters({ op: Type.String(), args: Type.Optional(Type.Array(Type.Unknown())) }),
+      body: parameters({
+        op: Type.String({ description: 'Name of the command' }),
+        args: Type.Optional(Type.Array(Type.Unknown(), { description: 'Its arguments, without the key' })),
+      }),
       takes: ['idempotencyKey'],
       answers: {
         200: json('The result of the command', object({ result: {}, partition: integer, offset: integer }), {
@@ -213,6 +236,9 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'GET /v1/views/:view/entries/:key/history',
       summary:
         'Lists the versions of a key that are still in the log, newest first, including deleted and expired ones',
+      description:
+        'A version has its command and user. Evictions are not shown. ' +
+        'A rejected put or delete has the `change` `none`, and a rejected transaction has no version.',
       query: parameters({
         limit: wholeNumberOr(50, 'Maximum number of versions', 1, VERSIONS_MAX),
         cursor: text('The cursor from the previous page, or an offset to list only earlier versions'),

@@ -29,6 +29,9 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       route: 'GET /v1/groups/:group',
       pattern: 'group',
       summary: "Returns a consumer group's members, and its committed offset and lag in each partition",
+      description:
+        '`lag` counts offsets, which have gaps, so it can slightly exceed the number of records. ' +
+        'A group without members is deleted after 7 days.',
       answers: { 200: json('The group', ref('GroupProgress')) },
       run: async ({ group }, { user }) => ({ json: await groups.describe(user, group) }),
     }),

@@ -13,7 +13,7 @@ export const historyOperations = ({ administration }: GatewayServices) => [
     id: 'getHistory',
     route: 'GET /v1/history',
     summary:
-      "Returns a node's metrics for the last hour at ten-second intervals: throughput, latency, lag, memory and disk",
+      "Returns a node's metric samples for the last hour at ten-second intervals: throughput, latency, lag, memory and disk",
     query: parameters({
       node: wholeNumber('Node id; by default the node that handles the request'),
       of: text(

@@ -36,6 +36,7 @@ export const openTransactionOperations = ({ transactions }: GatewayServices) => 
     id: 'listTransactions',
     route: 'GET /v1/transactions',
     summary: "Lists Kafka's transactions that are open in partitions whose leaders answer, oldest first",
+    description: 'Needs the right `monitor`.',
     answers: { 200: json('The transactions', object({ transactions: array(listedTransaction) })) },
     run: async (_asked, { user }) => {
       user.allowEverywhere('monitor');
@@ -47,6 +48,7 @@ export const openTransactionOperations = ({ transactions }: GatewayServices) => 
     // The id is not in the path, where clients would drop one such as "..".
     route: 'POST /v1/transactions/abort',
     summary: 'Aborts the open transaction of a transactional id and fences its producer, as its timeout would',
+    description: 'Needs the right `write` on a topic named like the id.',
     body: parameters({ transactionalId: Type.String({ minLength: 1 }) }),
     answers: { 200: json('Whether a transaction was open', object({ aborted: boolean })) },
     run: async ({ transactionalId }, { user }) => {

@@ -71,6 +71,8 @@ export interface Operation<
   /** `{cmd: …}` of Nest TCP. */
   readonly pattern?: string;
   readonly summary: string;
+  /** Guarantees and limits, as paragraphs with `code`. They appear in /docs, /openapi.json and docs/reference/rest.md. */
+  readonly description?: string;
   readonly query?: Query;
   /** Members of a JSON body. */
   readonly body?: Body;

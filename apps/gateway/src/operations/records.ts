@@ -16,6 +16,10 @@ export const recordOperations = (services: GatewayServices) => {
       route: 'POST /v1/topics/:topic/records',
       pattern: 'append',
       summary: 'Appends records; one invalid record rejects the whole request',
+      description:
+        'Records are partitioned by key, and `partitions` in the answer lists the partitions if there are several. ' +
+        'A request holds up to 50,000 records, and `details` of an error identifies the invalid one. ' +
+        'With `acks=applied` the answer has `results`, one for each record.',
       query: parameters({ acks }),
       takes: ['records', 'idempotencyKey'],
       answers: { 200: json('The partitions and offsets of the records', ref('Appended'), dataHeaders), 202: sent },
@@ -32,6 +36,10 @@ export const recordOperations = (services: GatewayServices) => {
       route: 'GET /v1/topics/:topic/records',
       pattern: 'fetch',
       summary: 'Reads committed records from one partition',
+      description:
+        'Rejected writes are left out, and `nextOffset` moves past them. ' +
+        "To learn whether a write under a condition was accepted, the reader waits for the topic's view. " +
+        'While no host of the view answers, a page with such a write fails with `not-ready` or `timeout`, and a tail pauses.',
       query: parameters(fetchParameters(limits)),
       answers: {
         200: json(
@@ -56,6 +64,7 @@ export const recordOperations = (services: GatewayServices) => {
       id: 'searchTopic',
       route: 'GET /v1/topics/:topic/search',
       summary: 'Searches the records of all partitions by content, newest first, paginated',
+      description: 'It scans the retained log, and leaves rejected writes out.',
       query: parameters(searchParameters),
       answers: {
         200: json(

@@ -29,7 +29,16 @@ const changeable = {
   ),
   expiredTo: Type.Optional(
     Type.Union([Type.String(), Type.Null()], {
-      description: 'Topic to which every entry that expires or is evicted is appended exactly once; null: none',
+      description:
+        'Topic to which every entry that expires or is evicted is appended exactly once; null: none. ' +
+        'Setting it takes `admin` on this topic and `write` on the target, and applies to removals from then on (`expiredSince`). ' +
+        'The target is a topic of this cluster, and cannot be deleted meanwhile. Circles are refused.\n\n' +
+        "A record has the entry's key and last value, and the log time of the removal as its timestamp. " +
+        'Its type and its header `tideline-cause` are `expired` or `evicted`. ' +
+        'The headers `tideline-topic`, `tideline-offset` and `content-type` describe the entry, ' +
+        'and `tideline-omitted-bytes` has the size of a value above 8 MiB, which is left out. ' +
+        'A hash becomes a JSON object, a list or set an array, and a sorted set `[{"member", "score"}]`; ' +
+        'one with binary elements, and a stream, stay as stored',
     }),
   ),
   copies: Type.Optional(
@@ -92,7 +101,9 @@ const fixed = {
   view: Type.Optional(
     Type.Object(
       {
-        kind: Type.Optional(Type.Enum(['map', 'none'])),
+        kind: Type.Optional(
+          Type.Enum(['map', 'none'], { description: '`map` by default; `none` makes a topic that is only a log' }),
+        ),
         archive: Type.Optional(Type.Boolean({ description: 'Entries that expire or are evicted are archived' })),
         defaultTtlMs: orNone(
           defaultTtlMs.min,
@@ -102,17 +113,17 @@ const fixed = {
         maxIdleMs: orNone(
           maxIdleMs.min,
           maxIdleMs.max,
-          'Entries expire when not written or touched for this many milliseconds',
+          'Entries expire when not written or touched for this many milliseconds; reads do not count',
         ),
         maxEntries: orNone(
           maxEntries.min,
           maxEntries.max,
-          'Maximum number of entries; the least recently written are evicted',
+          'Maximum number of entries, divided evenly among the partitions; the least recently written or touched are evicted',
         ),
         maxBytes: orNone(
           maxBytes.min,
           maxBytes.max,
-          'Maximum total size of entries in bytes; the least recently written are evicted',
+          'Like maxEntries, for the total size in bytes; an entry counts as its key, its value and 48 bytes',
         ),
       },
       {
@@ -138,6 +149,7 @@ export const topicOperations = ({ topics, records, deletion }: GatewayServices) 
       route: 'POST /v1/topics',
       summary:
         'Creates a topic and responds once it accepts writes; also succeeds if it already exists with the same settings',
+      description: 'If the topic exists with other settings, the answer is `topic-exists`.',
       body: parameters({ name: Type.String(), ...fixed, ...changeable }),
       answers: described,
       run: async ({ name, ...settings }, { user }) => {
@@ -196,6 +208,10 @@ export const topicOperations = ({ topics, records, deletion }: GatewayServices) 
       id: 'trimTopic',
       route: 'POST /v1/topics/:topic/trim',
       summary: 'Deletes the oldest records of a topic; its views keep their entries',
+      description:
+        'On return, the records are gone for the readers of every replica that answered within 3 s. ' +
+        "They leave the disk by whole segments, once the views' snapshots cover them, and a new projection lacks them after that. " +
+        "A topic that promises its readers every key is refused: one with a view that retains all records, and a compacted one without a TTL or Kafka's policy `delete`.",
       body: parameters({
         before: Type.String({ description: 'An offset, a time, or latest for all records' }),
         partition: wholeNumber('Trim only this partition; by default all'),

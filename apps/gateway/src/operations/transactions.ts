@@ -14,6 +14,9 @@ export const transactionOperations = ({ writes, transactor, limits }: GatewaySer
     pattern: 'transact',
     summary:
       'Writes to any keys and topics atomically if all conditions hold; without commands it checks that they hold at one moment',
+    description:
+      'If a condition fails, nothing is written, and the 412 names its key. ' +
+      'A command that fails on its entry has `ok: false`, and the others still apply. A topic without a view takes no conditions.',
     body: parameters(transactionMembers),
     takes: ['idempotencyKey'],
     answers: {
@@ -39,6 +42,10 @@ export const transactionOperations = ({ writes, transactor, limits }: GatewaySer
     route: 'POST /v1/views/:view/transactions',
     pattern: 'transaction',
     summary: 'Runs several commands atomically if all conditions hold; all keys must be in the same partition',
+    description:
+      'Keys in several partitions give `cross-partition`. ' +
+      'As in Redis, a command that fails reports its error, and the others still apply. ' +
+      'A transaction holds up to 4,096 commands and 16 MiB, the limit of any request, since requests are held in memory several times.',
     body: parameters({
       conditions: conditionsSchema,
       commands: Type.Array(Type.Unknown(), {

@@ -73,6 +73,10 @@ export const viewOperations = (services: GatewayServices) => {
       id: 'getView',
       route: 'GET /v1/views/:view',
       summary: "Returns a view's state and statistics",
+      description:
+        "A topic's own view has the `kind` `map`, and every other view the `kind` `projection`. " +
+        'A derived view also has `derived`, which lists its sources, each with its `lag` in records and any `problem`. ' +
+        'A stream has `stream`.',
       answers: { 200: json('The view', described) },
       run: async ({ view: name }, { user }) => {
         user.know(name);
@@ -90,6 +94,9 @@ export const viewOperations = (services: GatewayServices) => {
       route: 'GET /v1/views/:view/archive',
       summary:
         'Lists archived entries in order of expiry, paginated; entries still waiting to be archived are not included',
+      description:
+        'The list lags by a few tenths of a second. Entries that were deleted or overwritten before their expiry are not archived. ' +
+        'While the archive is unavailable, the answer is `not-ready`.',
       query: parameters({
         key: text('Only entries with this key'),
         keyEncoding,

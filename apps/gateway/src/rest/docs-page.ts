@@ -11,6 +11,7 @@ import { checkText, componentOf, schemasOf } from './topic-schemas.js';
 interface Operation {
   readonly tags: readonly string[];
   readonly summary: string;
+  readonly description?: string;
   readonly parameters?: readonly {
     readonly name: string;
     readonly in: string;
@@ -23,6 +24,12 @@ interface Operation {
 
 const escape = (text: string): string =>
   text.replace(/[&<>"]/g, (char) => ({ '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' })[char]!);
+
+/** Descriptions have paragraphs and `code`, and no other Markdown. */
+const prose = (text: string): string =>
+  escape(text)
+    .replace(/`([^`]+)`/g, '<code>$1</code>')
+    .replaceAll('\n\n', '<br><br>');
 
 const typesOf = (content: object = {}): string => Object.keys(content).join(', ');
 
@@ -42,14 +49,15 @@ const operationSection = (path: string, method: string, operation: Operation): s
   const { summary, parameters = [], requestBody, responses } = operation;
   const rows = parameters.map(({ name, in: place, description = '', schema }) => {
     const values = schema.enum ? ` <i>${escape(schema.enum.join(' | '))}</i>` : '';
-    return `<tr><td><code>${escape(name)}</code></td><td>${place}</td><td>${escape(description)}${values}</td></tr>`;
+    return `<tr><td><code>${escape(name)}</code></td><td>${place}</td><td>${prose(description)}${values}</td></tr>`;
   });
   const answers = Object.entries(responses).map(([status, { description, content }]) => {
     const types = content ? ` (${typesOf(content)})` : '';
     return `<li><b>${status === 'default' ? 'else' : status}</b> ${escape(description + types)}</li>`;
   });
   return (
-    `<section><h3><b>${method.toUpperCase()}</b> <code>${escape(path)}</code></h3><p>${escape(summary)}</p>` +
+    `<section><h3><b>${method.toUpperCase()}</b> <code>${escape(path)}</code></h3><p>${prose(summary)}</p>` +
+    (operation.description ? `<p>${prose(operation.description)}</p>` : '') +
     `<table>${rows.join('')}</table>` +
     (requestBody ? bodyPart(requestBody) : '') +
     `<ul>${answers.join('')}</ul></section>`
@@ -89,7 +97,7 @@ const render = (
 code,pre{font:14px/1.4 ui-monospace,monospace;white-space:pre-wrap;overflow-wrap:anywhere}a{color:#0a6c8c}section{border:1px solid #d5dde5;border-radius:6px;padding:.2rem 1rem;margin:1rem 0}
 td{padding:.15rem .8rem .15rem 0;vertical-align:top}h3 b{color:#0a6c8c}i{color:#5a6875}
 @media(prefers-color-scheme:dark){body{color:#dbe4ec;background:#10171e}section{border-color:#2b3742}h3 b,a{color:#58c4e4}i{color:#9aa9b5}}</style>
-<h1>${escape(info.title)}</h1><p>${escape(info.description)} As JSON: <a href="/openapi.json">/openapi.json</a></p>
+<h1>${escape(info.title)}</h1><p>${prose(info.description)}</p><p>As JSON: <a href="/openapi.json">/openapi.json</a></p>
 ${sections.join('\n')}<h2>Schemas</h2>${details.join('\n')}</html>`;
 };
 
@@ -97,7 +105,12 @@ const info = {
   title: 'Tideline',
   version: '1',
   description:
-    'A replicated append log with materialized, expiring map views. Errors are problem details (RFC 9457) with a stable code.',
+    'A replicated append log with materialized, expiring map views. Errors are problem details (RFC 9457) with a stable code.\n\n' +
+    'Unknown parameters and fields are refused. JSON may nest 64 levels, and may not have members named `__proto__`, `constructor` or `prototype`. ' +
+    'JSON with more than 50,000 members gets 413, headers above 16 KiB get 431, and a body with a `Content-Encoding` gets 415. ' +
+    "Times without a zone are in the node's zone.\n\n" +
+    'A `Host` that `--allowed-hosts` does not cover gets 421, so proxies must forward that header. ' +
+    'Cross-origin requests get 403 unless `--cors-origins` lists their origin.',
   license: { name: 'Apache-2.0' },
 };
 
@@ -109,6 +122,9 @@ const securitySchemes = {
 const tags = [
   { name: 'topics', description: 'Manage topics, and append and read records' },
   { name: 'views', description: 'Read and write entries, and manage views' },
+  { name: 'transactions', description: "Write to several topics atomically, and manage Kafka's open transactions" },
+  { name: 'groups', description: 'Consumer groups and their offsets' },
+  { name: 'history', description: "A node's metric samples" },
   { name: 'cluster', description: 'Nodes, partition leaders and cluster maintenance' },
   { name: 'users', description: 'Users, tokens and access rules' },
   { name: 'login', description: 'Cookie login for browsers' },

@@ -47,7 +47,7 @@ export const useRouteSchemas = (scope: FastifyInstance): RestServer => {
 const IN_PATH = {
   topic: 'Name of a topic',
   partition: 'Number of the partition',
-  view: "Name of a view; a topic's map view has the same name as the topic",
+  view: "Name of a view; a topic's own view has the topic's name",
   key: 'Key of an entry, percent-encoded',
   position: 'partition:offset of the event',
   node: 'Id of a node',

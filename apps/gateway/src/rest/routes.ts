@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import { TidelineError } from '#kernel';
+import { TidelineError, IDEMPOTENCY_KEY_MS } from '#kernel';
 import { parseJson } from '#platform';
 import type { RecordInput } from '#wire';
 import { array, object, ref, type Json } from '../json/answer-schemas.js';
@@ -19,7 +19,11 @@ import { countBody, limitReadingTime } from './http-memory.js';
 import { READ_CONDITIONS, WRITE_CONDITIONS, headers, inPath, leaderHeaders } from './route-schema.js';
 
 const IDEMPOTENCY_KEY = {
-  'Idempotency-Key': 'Retries with the same idempotency key take effect once and get the same response',
+  'Idempotency-Key':
+    `Retries with the same key take effect once and get the same response, for ${IDEMPOTENCY_KEY_MS / 60_000} minutes. ` +
+    'A different request with that key fails with `idempotency-conflict`, if it goes to the same place: ' +
+    'each partition has its own keys, and transactions across partitions have theirs. ' +
+    'A partition that holds a million keys refuses new ones as `overloaded`',
 };
 
 /** The header is a quoted string (draft-ietf-httpapi-idempotency-key-header); without quotes it is the same key. @throws TidelineError `bad-request` */
@@ -71,7 +75,7 @@ export const registerOperation = (
   services: GatewayServices,
   operation: AnyOperation,
 ): void => {
-  const { id: operationId, summary, route, takes = [], query, body, answers } = operation;
+  const { id: operationId, summary, description, route, takes = [], query, body, answers } = operation;
   const [method, url] = route.split(' ');
   const names = namesIn(route);
   const hasKey = names.includes('key');
@@ -84,6 +88,7 @@ export const registerOperation = (
     schema: {
       operationId,
       summary,
+      description,
       params: inPath(...(names as 'key'[])),
       querystring: parameters({ ...query?.properties, ...(hasKey && { keyEncoding }) }),
       headers: headers({

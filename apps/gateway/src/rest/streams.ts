@@ -82,6 +82,10 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     schema: {
       operationId: 'tailTopic',
       summary: 'Streams records as they are committed, as Server-Sent Events or over a WebSocket',
+      description:
+        'To resume without loss, send the `id` of the last event as `Last-Event-ID`. Rejected writes are left out. ' +
+        'A reader that stalls for 30 s is dropped, and the event `end` gives the reason whenever the server closes a tail.\n\n' +
+        'A WebSocket gets messages `{"position", "record"}`, and finally `{"end": problem}`.',
       params: inPath('topic'),
       querystring: parameters(tailParameters),
       headers: headers({ 'Last-Event-ID': 'Resume after this position; overrides from' }),
@@ -105,6 +109,14 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     schema: {
       operationId: 'watchView',
       summary: 'Streams the current entries and then their changes, as Server-Sent Events',
+      description:
+        'To resume without loss, send the `id` of the last event as `Last-Event-ID`. ' +
+        'With `current=false`, a resumed watch sends each changed key once, with its current value. ' +
+        "A node remembers a partition's last 16,384 changes until 5 minutes after its last watch has ended. " +
+        'If it cannot resume, it sends `restart`: discard your entries then. ' +
+        'A watch of a derived view may skip intermediate values, and always gets `restart` when it resumes.\n\n' +
+        'Evictions come as `expire`. ' +
+        'A reader that stalls for 30 s is dropped, and a watch that is 65,536 changes behind ends with `too-slow`.',
       params: inPath('view'),
       querystring: parameters(watchParameters),
       headers: headers({ 'Last-Event-ID': 'Resume after this position' }),
