@@ -20,6 +20,13 @@ export const blocksOf = (page: string): Block[] =>
     ([, file, language, code]) => ({ file, language, code }),
   );
 
+/** Returns each `$ command` of a block, and the lines below it. Indented lines continue a command. */
+export const stepsOf = ({ code }: Block): { readonly command: string; readonly printed: string }[] =>
+  [...code.matchAll(/^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)/gm)].map(([, command, printed]) => ({
+    command,
+    printed: printed.trim(),
+  }));
+
 /** Does in a folder what a page tells its reader, with free ports in place of 7400 and 3000. */
 export class PageReader {
   readonly nodeUrl: string;
@@ -49,10 +56,10 @@ export class PageReader {
     return (await running.catch(({ message, stdout }) => Promise.reject(new Error(`${message}${stdout}`)))).stdout;
   }
 
-  /** Runs each `$ command` of the block, and expects it to print the lines below it. Indented lines continue a command. */
-  async type({ code }: Block): Promise<void> {
-    for (const [, command, printed] of code.matchAll(/^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)/gm))
-      expect([command, (await this.run(command)).trim()]).toEqual([command, printed.trim()]);
+  /** Runs each command of the block, and expects it to print the lines below it. */
+  async type(block: Block): Promise<void> {
+    for (const { command, printed } of stepsOf(block))
+      expect([command, (await this.run(command)).trim()]).toEqual([command, printed]);
   }
 
   startNode(command: string): Promise<void> {

@@ -63,8 +63,8 @@ export const ERROR_CODES = {
   forbidden: rejected(403, 'the credentials, or the site of a web page, do not allow this'),
   'foreign-host': rejected(421, 'the request names a host that this node is not known as'),
   // sessions
-  'session-expired': rejected(409, 'the session is not known any more; open a new one'),
-  'sequence-gap': retry(409, 'a batch of the session before this one has not arrived'),
+  'session-expired': rejected(409, 'the producer id is not known any more; get a new one'),
+  'sequence-gap': retry(409, 'an earlier batch of the producer has not arrived'),
   'sequence-reused': rejected(409, 'the sequence number was used for another batch, too long ago to know its answer'),
   'idempotency-conflict': rejected(409, 'the idempotency key was used for another request'),
   // consumer groups

@@ -24,7 +24,7 @@ export { type ViewChange, type ViewChangeListener } from './map/change-listeners
 export { READER_HOLD_MS } from './map/compacted-log.js';
 export * from './map/map-view.js';
 export { blocksOf, ViewState } from './state/view-state.js';
-export { RESULT_AWAITED_MS, RESULTS_MAX } from './state/result-ring.js';
+export { RESULT_AWAITED_MS, RESULTS_BYTES_MAX, RESULTS_MAX } from './state/result-ring.js';
 export {
   Apply,
   INDEX_VALUES_MAX,

@@ -1,29 +1,27 @@
 import { describe, expect, test } from '@jest/globals';
+import { transformSync } from 'esbuild';
+import { THIS_PROGRAM } from '#kernel';
 import { BUILT_IN_TYPES, MapView, type DataType, type Write } from '#views';
 import { result } from '#wire';
 import { TypedEntry } from '../../../libs/views/src/testing/index.js';
 import { dataTypeConformance } from '../../../libs/views/src/testing/data-type.conformance.js';
+import { blocksOf } from '../../packages/page-steps.js';
 
-/** The example of docs/data-types.md: keeps the largest number seen and the count of numbers. */
-const observe: Write = {
-  usage: 'key number',
-  validate: ([number]) => (/^\d{1,9}$/.test(number.toString('latin1')) ? null : 'a number has 1 to 9 digits'),
-  apply: (state, [number], record) => {
-    const old = state
-      ? { most: state.value.readUInt32LE(0), count: state.value.readUInt32LE(4) }
-      : { most: 0, count: 0 };
-    const value = Buffer.alloc(8);
-    value.writeUInt32LE(Math.max(old.most, Number(number.toString('latin1'))), 0);
-    value.writeUInt32LE(old.count + 1, 4);
-    const expiresAt = record.expiresAt ?? state?.expiresAt ?? null;
-    return { effect: 'put', value, expiresAt, result: result.integer(value.readUInt32LE(0)) };
-  },
+/** Runs the example of docs/new-data-type.md, with the row that the page tells its reader to add to LEVEL_OF. */
+const typeOfPage = (): DataType => {
+  const [example] = blocksOf('docs/new-data-type.md');
+  const libraries: Record<string, unknown> = {
+    '#kernel': { LEVEL_OF: { maximum: THIS_PROGRAM.level + 1 } },
+    '#wire': { result },
+  };
+  const { code } = transformSync(example.code, { loader: 'ts', format: 'cjs' });
+  const module = { exports: {} as { maximum: DataType } };
+  new Function('module', 'require', code)(module, (name: string) => libraries[name]);
+  return module.exports.maximum;
 };
-const maximum: DataType = {
-  name: 'maximum',
-  contentType: 'application/vnd.example.maximum',
-  commands: { 'max.observe': observe },
-};
+
+const maximum: DataType = { ...typeOfPage(), contentType: 'application/vnd.example.maximum' };
+const observe = maximum.commands['max.observe'];
 
 describe('a data type from outside the library', () => {
   dataTypeConformance(maximum, ['12', '999999999']);
@@ -40,6 +38,7 @@ describe('a data type from outside the library', () => {
       typedEntry.run('max.observe', 'x'),
       typedEntry.problem('incr'),
     ]).toEqual(['bad-request', 'bad-request', null]);
+    expect(typedEntry.run('max.get')).toBe(5);
     expect(typedEntry.entry?.contentType).toBe('application/vnd.example.maximum');
   });
 

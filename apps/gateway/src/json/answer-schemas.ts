@@ -357,8 +357,8 @@ const timeHeader = (description: string) => Type.String({ format: 'date-time', d
 export const readHeaders = {
   'Tideline-Consistency': Type.Enum(['latest'], {
     description:
-      'Present if a default read of a derived view with several source partitions is not linearizable: ' +
-      'it has every write acknowledged before it began, but of two writes during the read it may have only the later one',
+      "Present where a default read is not linearizable: on an external Kafka's topic, and on a derived view with several source partitions. " +
+      'Such a derived view has every write acknowledged before the read began, but of two writes during the read perhaps only the later one',
   }),
   'Tideline-Log-Time': timeHeader(
     'Log time that the read used to decide which entries have expired; for several partitions, the latest. ' +

@@ -54,7 +54,9 @@ export const keyOf = (key: string, encoding: Static<typeof keyEncoding>, limits:
 export const consistencyParameters = {
   consistency: Type.Optional(
     Type.Enum([...CONSISTENCIES], {
-      description: "Read consistency; defaults to the topic's setting, which is linearizable unless changed",
+      description:
+        "Read consistency; defaults to the topic's setting, which is linearizable unless changed. " +
+        'A stale read may return an entry that has just expired',
     }),
   ),
   minOffset: text(

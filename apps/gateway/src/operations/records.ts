@@ -18,7 +18,7 @@ export const recordOperations = (services: GatewayServices) => {
       summary: 'Appends records; one invalid record rejects the whole request',
       description:
         'Records are partitioned by key, and `partitions` in the answer lists the partitions if there are several. ' +
-        'A request holds up to 50,000 records, and `details` of an error identifies the invalid one. ' +
+        'A request holds up to 50,000 records as NDJSON, and `details` of an error identifies the invalid one. ' +
         'With `acks=applied` the answer has `results`, one for each record.',
       query: parameters({ acks }),
       takes: ['records', 'idempotencyKey'],

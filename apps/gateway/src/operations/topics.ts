@@ -33,6 +33,9 @@ const changeable = {
         'Topic to which every entry that expires or is evicted is appended exactly once; null: none. ' +
         'Setting it takes `admin` on this topic and `write` on the target, and applies to removals from then on (`expiredSince`). ' +
         'The target is a topic of this cluster, and cannot be deleted meanwhile. Circles are refused.\n\n' +
+        'Entries of one partition reach each partition of the target in the order of their removal. ' +
+        'One that is deleted, overwritten in time, or given an expiry that has already passed is not reported. ' +
+        'While the target takes no writes, entries wait in memory, and are archived only after they have arrived.\n\n' +
         "A record has the entry's key and last value, and the log time of the removal as its timestamp. " +
         'Its type and its header `tideline-cause` are `expired` or `evicted`. ' +
         'The headers `tideline-topic`, `tideline-offset` and `content-type` describe the entry, ' +
@@ -178,6 +181,10 @@ export const topicOperations = ({ topics, records, deletion }: GatewayServices) 
       route: 'PATCH /v1/topics/:topic',
       summary:
         "Changes a topic's partitions, retention, compaction, replica count, regions, default read consistency or expiredTo; omitted settings are unchanged",
+      description:
+        'Changing or removing `expiredTo` drops the entries that wait for the target. ' +
+        'A view that is being written is rebuilt for a change of `expiredTo`, which doubles its memory for a while. ' +
+        'If a node takes a snapshot before it has heard of the change, entries that expired in between may be missed.',
       body: parameters({
         ...fixed,
         ...changeable,

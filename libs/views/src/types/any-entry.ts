@@ -109,7 +109,11 @@ const ofExpiry = (measure: (expiresAt: number, time: number) => number): Read =>
     result.integer(state === null ? -2 : state.expiresAt === null ? -1 : measure(state.expiresAt, time)),
 });
 
-/** Commands on the existence, type and lifetime of any entry. All but `del` leave its value, type and offset (ETag) unchanged. */
+/**
+ * Commands on the existence, type and lifetime of an entry of any type. `touch`, `expire`, `pexpireat` and `persist` keep its value and ETag.
+ * `touch` restarts the idle time. `expire` counts milliseconds from the command's log time, and `pexpireat` from 1970. A time in the past
+ * expires the entry, or deletes it with `DEL`. `version` returns the offset of the last write or touch, or 0 if there is no entry.
+ */
 export const anyEntry: DataType = {
   name: '',
   readsInPlace: true,

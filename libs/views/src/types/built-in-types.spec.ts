@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { dataTypeConformance } from '../testing/data-type.conformance.js';
 import { TypedEntry } from '../testing/typed-entry.js';
@@ -45,15 +44,6 @@ test('every command added after 0.1.0 declares its feature level in `since`', ()
   const withoutSince = table.names.filter((name) => !first.has(name) && table.find(name)!.command.since === undefined);
   expect(withoutSince).toEqual([]);
   expect([...first].filter((name) => table.find(name) === undefined)).toEqual([]);
-});
-
-test('the documentation names every command', () => {
-  const text = readFileSync('docs/data-types.md', 'utf8');
-  const internal = new Set(['put-if', 'del-if', 'check-if', 'restore-entry', 'steps', 'copy-entry', 'scan-items']);
-  const isDocumented = (name: string): boolean => new RegExp(`\`${name.replace('.', '[.]')}[\` ]`).test(text);
-  expect(new CommandTable(BUILT_IN_TYPES).names.filter((name) => !internal.has(name) && !isDocumented(name))).toEqual(
-    [],
-  );
 });
 
 test('an unknown command or a wrong argument count is rejected before the append, naming the arity', () => {

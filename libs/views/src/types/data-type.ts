@@ -6,7 +6,7 @@ import type { Arity } from './usage.js';
 /**
  * A data type: commands that records carry as their op. Every command must be a pure function of its arguments, or replicas diverge: no
  * clock, no randomness, no state of its own, no undefined iteration order. An entry's state is the bytes of its last `put`.
- * docs/data-types.md shows how to write a data type.
+ * docs/new-data-type.md shows how to write a data type. The doc comment of a built-in type introduces it in docs/reference/commands.md.
  */
 export interface DataType {
   /** The name is stored with entries and in snapshots, so it must never change. With '', `entries` defaults to `any`. */

@@ -99,7 +99,7 @@ const bitpos: Read = {
   },
 };
 
-/** Bits of a plain entry. */
+/** A bitmap is the bits of a value that PUT writes and GET reads. Bit 0 is the highest bit of the first byte. */
 export const bitmapType: DataType = {
   name: 'bitmap',
   entries: 'plain',

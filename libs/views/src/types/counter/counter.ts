@@ -43,7 +43,10 @@ const incrbyfloat: Write = {
   },
 };
 
-/** The value is the number's decimal text, so a counter may be PUT, and a GET reads it. */
+/**
+ * The value is the number's decimal text, so a counter may be PUT, and a GET reads it. Integers go up to 2^53 − 1, and then fail with
+ * `overflow`. Other numbers are doubles, where Redis uses long doubles for `incrbyfloat`.
+ */
 export const counterType: DataType = {
   name: 'counter',
   entries: 'plain',

@@ -187,7 +187,7 @@ const hincrbyfloat: Write = {
   },
 };
 
-/** A hash is a row of alternating fields and values, ascending by the field's bytes. An empty hash is deleted. */
+/** A hash is stored as fields and values in turn, ascending by the field's bytes. An empty hash is deleted. */
 export const hashType: DataType = {
   name: 'hash',
   contentType: 'application/vnd.tideline.hash',

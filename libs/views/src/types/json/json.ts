@@ -284,7 +284,12 @@ const objkeys = read(
   },
 );
 
-/** The value is the document's JSON text, so a document can be written with PUT and read with GET. */
+/**
+ * The value is the document's JSON text, so a document can be written with PUT and read with GET. An update rewrites all of it.
+ *
+ * A `path` is a JSON Pointer (RFC 6901), and the empty path is the whole document. A `value` is JSON text, so a string needs its quotes:
+ * `"args": ["/name", "\"Ada\""]`. A `patch` is a JSON Merge Patch (RFC 7386).
+ */
 export const jsonType: DataType = {
   name: 'json',
   entries: 'plain',

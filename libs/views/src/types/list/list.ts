@@ -209,7 +209,7 @@ const lpos: Read = {
   },
 };
 
-/** A list is a row of elements, in order. An empty list is deleted. */
+/** A list is stored as its elements, in order. An empty list is deleted. */
 export const listType: DataType = {
   name: 'list',
   contentType: 'application/vnd.tideline.list',

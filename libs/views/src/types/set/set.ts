@@ -84,7 +84,7 @@ const srandmember: Read = {
   },
 };
 
-/** A set is a row of distinct elements, ascending by their bytes. An empty set is deleted. */
+/** A set is stored as its distinct members, ascending by their bytes. An empty set is deleted. */
 export const setType: DataType = {
   name: 'set',
   contentType: 'application/vnd.tideline.set',

@@ -7,7 +7,10 @@ import { firstPops } from './first-pop.js';
 import { scoreAlgebra } from './score-algebra.js';
 import { setAlgebra } from './set-algebra.js';
 
-/** Commands on entries under several keys of one partition. */
+/**
+ * Commands on entries under several keys, which must be in one partition. `numkeys` also counts the key in the path of the request, unless
+ * that is the `destination`.
+ */
 export const severalKeys: DataType = {
   name: '',
   readsInPlace: true,

@@ -277,7 +277,7 @@ const zrandmember: Read = {
   },
 };
 
-/** A sorted set is a row of members with their scores (scored-row.ts). An empty set is deleted. */
+/** A sorted set is stored as its members with their scores, ascending by score and then by bytes. An empty sorted set is deleted. */
 export const sortedSetType: DataType = {
   name: 'sorted-set',
   contentType: 'application/vnd.tideline.sorted-set',

@@ -97,7 +97,11 @@ const xinfo: Read = {
   },
 };
 
-/** A log in an entry. */
+/**
+ * Redis's stream: a log inside one entry, ascending by id. It stays when it is empty. Each part of an id has 64 bits, and `~` trims exactly as
+ * `=` does. `xread` returns the items after an id, about 2 MiB at most. `xinfo` returns the length, the last id, the number of items ever
+ * added, the first and the last item, and the highest deleted id.
+ */
 export const streamType: DataType = {
   name: 'stream',
   readsInPlace: true,

@@ -71,5 +71,5 @@ const setnx: Write = {
   apply: (state, [value]) => (state ? answer(result.integer(0)) : { effect: 'put', value, result: result.integer(1) }),
 };
 
-/** Commands that replace an entry of any type with a plain one, as a PUT does. */
+/** `set` and `setnx` replace an entry of any type with a string, as a PUT does. `PXAT` takes milliseconds since 1970. */
 export const assignment: DataType = { name: '', readsInPlace: true, commands: { set, setnx } };
