@@ -1,4 +1,4 @@
-# Three standalone nodes on one machine. For a split cluster, see ../docker-compose.yml.
+# Three standalone nodes on one machine. For a cluster of separate programs, see ../docker-compose.yml.
 #
 #   docker compose -f deploy/compose.yml up --build
 #   TOPICS=orders:4 VIEWS=/PATH/OF/A/FOLDER docker compose -f deploy/compose.yml up --build      with your views

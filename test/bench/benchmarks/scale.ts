@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { FULL_SIZE_SECONDS, type Benchmark, type Sample } from '../bench.js';
 import { HEARTBEATS_PER_SECOND, REPLICATION } from '../simulated-fleet.js';
 
-/** The simulation that checks the message counts and the memory that docs/performance.md assumes. */
+/** The simulation that checks the message counts and the memory that docs/sizing.md assumes. */
 const program = join(dirname(fileURLToPath(import.meta.url)), '..', 'scale-probe.js');
 
 interface Traffic {
@@ -49,7 +49,7 @@ export const scale: Benchmark = {
   unit: 'messages/s per idle node',
   higherIsBetter: false,
   summary:
-    'more nodes and partitions than fit here, simulated: messages, frames and memory that docs/performance.md assumes',
+    'more nodes and partitions than fit here, simulated: messages, frames and memory that docs/sizing.md assumes',
   cases: Object.keys(FLEETS),
   peers: [],
   ours: (_settings, which) =>

@@ -112,7 +112,7 @@ export class Operator {
     await this.tideline(`cluster may-stop ${id} --wait 1m`);
   }
 
-  /** Follows docs/operations.md#upgrades. */
+  /** Follows docs/upgrades.md. */
   async restartInTurn(): Promise<void> {
     for (const [node, id] of this.shuffled([...(await this.ids())])) {
       await this.untilMayStop(id);

@@ -48,11 +48,28 @@ export const registerBackupCommands = (program: Command): void => {
     .description(
       'back the running cluster up to a folder; a further run adds only what is new; requires admin. Exits with 4 if a partition could not be saved',
     )
+    .addHelpText(
+      'after',
+      `
+A partition without a leader, or a trimmed one without a host for its views, is left out after a minute, or
+after --timeout. A new partition of a split may hold its parent back with it. Without a leader of the metadata
+nothing is saved, and the exit code is 1. An interrupted run leaves only partial/, which the next one removes.
+A folder belongs to one cluster.`,
+    )
     .argument('<folder>')
     .action((folder: string, _options: unknown, command: Command) => backUp(command, resolve(folder)));
 
   withDirectory(program.command('restore'), 'the new data directory, which must be empty')
     .description('write a data directory from a backup, offline; it starts as the first node of a new cluster')
+    .addHelpText(
+      'after',
+      `
+Every file is checked before any is written. A damaged backup, one of a later version, and a directory that is
+in use or not empty are refused. tideline.yaml is not read. The command warns if the views may exceed
+TIDELINE_MEMORY_MAX or this machine's default; it cannot know the size of derived views, or of projections of
+whole logs. With --until, groups' offsets may go back two seconds further. Partitions that are not of the
+wanted time or may have torn transactions are named (deviations with --json), and the exit code is still 0.`,
+    )
     .argument('<folder>')
     .option('--until <time>', 'restore the state at this time, such as 2026-03-01T09:00Z or "2h ago"')
     .action((folder: string, options: DirectoryOptions & { until?: string }, command: Command) =>
@@ -61,6 +78,12 @@ export const registerBackupCommands = (program: Command): void => {
 
   withDirectory(program.command('salvage'), 'the data directory of a stopped node')
     .description("make one node's data directory a new cluster, offline, when most disks are lost for good")
+    .addHelpText(
+      'after',
+      `
+A partition whose log is missing or damaged keeps the entries of its last snapshot, or starts empty. A damaged
+log is moved to the folder unused of the data directory. tideline.yaml is not read.`,
+    )
     .option('-y, --yes', 'skip the confirmation prompt')
     .action((options: DirectoryOptions & { yes?: boolean }, command: Command) => salvage(command, options));
 };

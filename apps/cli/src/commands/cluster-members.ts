@@ -80,6 +80,12 @@ export const registerMemberCommands = (cluster: Command): void => {
   cluster
     .command('drain <node>')
     .description("move a node's replicas to other nodes; the node stays in the cluster")
+    .addHelpText(
+      'after',
+      `
+The moves go on after Ctrl-C, and after this command has exited with 1 because nothing has moved for 30
+seconds. --off cancels them.`,
+    )
     .option('--off', 'undo the drain: the node may hold replicas again')
     .action(async (text: string, { off = false }: { off?: boolean }, command: Command) => {
       const node = nodeOf(text);
@@ -98,6 +104,14 @@ export const registerMemberCommands = (cluster: Command): void => {
   cluster
     .command('remove <node>')
     .description("move a node's replicas to other nodes, then remove it from the cluster")
+    .addHelpText(
+      'after',
+      `
+The node fails /readyz from now on, and ends with 0 when it is removed. It gives up a partition only when the
+remaining hosts have its views and archives. The moves go on after Ctrl-C, and after this command has exited
+with 1 because nothing has moved for 30 seconds. It fails with node-away if
+the node does not answer, and with no-room if the others cannot take its replicas.`,
+    )
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
       await asWrite(restJson(command, 'DELETE', `/v1/cluster/members/${node}`));
@@ -108,6 +122,13 @@ export const registerMemberCommands = (cluster: Command): void => {
   cluster
     .command('replace <node>')
     .description('give up a node whose disk is lost, and rebuild its replicas on other nodes now')
+    .addHelpText(
+      'after',
+      `
+What only that node had is lost. A partition whose only replica it had keeps the node in the status, in case
+its disk is found. A node that still answers is refused with node-up, and a loss of most
+replicas of a partition with majority-lost.`,
+    )
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
       await asWrite(restJson(command, 'POST', `/v1/cluster/members/${node}/replace`));
@@ -133,6 +154,13 @@ export const registerMemberCommands = (cluster: Command): void => {
   cluster
     .command('recover')
     .description('continue without a region whose nodes and disks are permanently lost')
+    .addHelpText(
+      'after',
+      `
+Switch the region's nodes off first. They exit when they reach a surviving node. If the command is
+interrupted, run it again. If the region is back by then, either nothing has changed and all nodes follow it
+again within a minute, or its nodes exit.`,
+    )
     .requiredOption('--lost <region>', 'the lost region; the command fails if any of its nodes responds')
     .option('-y, --yes', 'skip the confirmation prompt')
     .action(async ({ lost, yes = false }: { lost: string; yes?: boolean }, command: Command) => {

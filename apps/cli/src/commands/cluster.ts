@@ -82,6 +82,12 @@ export const registerClusterCommands = (program: Command): void => {
   cluster
     .command('status')
     .description("show each node's state, leaderships and free space, and any problems with their fixes")
+    .addHelpText(
+      'after',
+      `
+A node that has been silent for ten seconds is away. The exit code is 0 in spite of problems, which --json
+lists under problems.`,
+    )
     .option(
       '--join-secret',
       'instead, print the commands that join a new machine, including the join secret; requires admin',

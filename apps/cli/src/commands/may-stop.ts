@@ -58,6 +58,13 @@ export const registerMayStopCommand = (cluster: Command): void => {
     .description(
       'exit with 0 if the cluster would go on without the node (default: the one that is asked), and with 1 and the reasons if not',
     )
+    .addHelpText(
+      'after',
+      `
+The answer is yes if every partition and the metadata keep a majority that is up to date, and every view
+another host on which it has not halted. What only this node has, such as a topic with one replica, is listed
+and forbids nothing. The answer reserves nothing, so stop one node at a time.`,
+    )
     .option('--wait <duration>', 'ask again until the answer is yes, for at most this long, such as 10m')
     .action(async (text: string | undefined, { wait = '0s' }: { wait?: string }, command: Command) => {
       const node = text === undefined ? null : nodeOf(text);

@@ -11,6 +11,12 @@ export const registerVerifyCommand = (program: Command): void => {
   program
     .command('verify')
     .description('check a data directory or a backup offline, and report any damage and how to repair it')
+    .addHelpText(
+      'after',
+      `
+For a backup it lists the times that can be restored and what each run lacks, and exits with 4 if the last run
+is incomplete.`,
+    )
     .argument('<directory>')
     .action(async (directory: string, _options: unknown, command: Command) => {
       const { nodeFileSystem, verifyDataDirectory } = await import('#storage');

@@ -132,7 +132,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.optionalPath,
     null,
-    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry; see docs/kafka.md',
+    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry; see docs/external-kafka.md',
     { fallbackText: 'none' },
   ),
   'kafka-write': shared(
@@ -279,7 +279,7 @@ export const OPTION_TABLE = {
     LOG,
     kind.topics,
     [{ name: 'default', partitions: 1, view: VIEW_DEFAULTS }],
-    'topics to create unless they exist or were deleted, at any start of a node that bootstrapped the cluster; `default` is added if missing',
+    'topics to create unless they exist or were deleted, at any start of a node that bootstrapped the cluster; `default` is added if missing. It may name a declared topic, but a setting that contradicts the declaration stops the start',
   ),
   'replace-after': cluster(
     LOG,
@@ -370,7 +370,7 @@ export const OPTION_TABLE = {
     VIEW,
     kind.durationMs({ min: 1000, max: 7 * DAY_MS }),
     5 * MINUTE_MS,
-    'interval between snapshots of a view partition, if it has changed; a large view that changes little waits longer, see docs/operations.md',
+    'interval between snapshots of a view partition, if it has changed; a large view that changes little waits longer, see docs/internals.md#snapshots',
   ),
   'snapshot-log-bytes': view(
     VIEW,
@@ -396,7 +396,7 @@ export const OPTION_TABLE = {
     ALL,
     kind.byteSize({ min: 1024, max: REQUEST_BYTES_MAX }),
     (basis) => Math.min(RECORD_BYTES_MAX, basis['request-bytes-max']),
-    'maximum size of a record (key, value and headers), and of a string or JSON document that commands build',
+    'maximum size of a record (key, value and headers), and of a string or JSON document that commands build. Set the same on every node: otherwise the node that receives a write decides, and a retried command may get idempotency-conflict from another',
     { fallbackText: '8MiB, at most request-bytes-max' },
   ),
   'key-bytes-max': limit(ALL, kind.byteSize({ min: 16, max: 64 * 1024 }), KEY_BYTES_MAX, 'maximum size of a key'),
