@@ -109,8 +109,8 @@ seconds. --off cancels them.`,
       `
 The node fails /readyz from now on, and ends with 0 when it is removed. It gives up a partition only when the
 remaining hosts have its views and archives. The moves go on after Ctrl-C, and after this command has exited
-with 1 because nothing has moved for 30 seconds. It fails with node-away if
-the node does not answer, and with no-room if the others cannot take its replicas.`,
+with 1 because nothing has moved for 30 seconds. It fails with node-away if the node does not answer, and
+with no-room if the others cannot take its replicas.`,
     )
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
@@ -126,8 +126,8 @@ the node does not answer, and with no-room if the others cannot take its replica
       'after',
       `
 What only that node had is lost. A partition whose only replica it had keeps the node in the status, in case
-its disk is found. A node that still answers is refused with node-up, and a loss of most
-replicas of a partition with majority-lost.`,
+its disk is found. A node that still answers is refused with node-up, and a loss of most replicas of a
+partition with majority-lost.`,
     )
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
