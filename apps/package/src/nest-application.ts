@@ -18,7 +18,14 @@ export interface NodeInApplication {
   listen(app: INestApplication): Promise<void>;
 }
 
-/** Embeds a complete node in a Nest application. */
+/**
+ * Embeds a complete node in a Nest application. Its providers read the node's views with `@InjectView`.
+ *
+ *     const node = StandaloneModule.forRoot(['--data-dir', './data'], { views: [totals] });
+ *     @Module({ imports: [node.module], providers: [OrderDesk] })
+ *     class ShopModule {}
+ *     await node.listen(await NestFactory.create(ShopModule, node.adapter, { logger: node.logger }));
+ */
 export class StandaloneModule {
   /**
    * `argv` holds options of `tideline start`, such as `['--data-dir', './data']`. The environment and tideline.yaml apply, too.

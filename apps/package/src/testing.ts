@@ -60,7 +60,11 @@ export interface TestNode {
   readonly grpcPort: number;
   /** The node's clock. Other clients take it as their option `clock`, so that their records' timestamps follow `advance`. */
   readonly clock: Clock;
-  /** Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have reached the topic of `expiredTo`, and when the timers of streams have sent their records. */
+  /**
+   * Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have
+   * reached the topic of `expiredTo`, and when the timers of streams have sent their records. The application's timers and `Date` do not
+   * move, nor does the time of an external Kafka.
+   */
   advance(duration: number | string): Promise<void>;
   /** Resolves when a consumer group has committed all records of its partitions. After `timeoutMs`, 30,000 by default, it rejects. */
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>;

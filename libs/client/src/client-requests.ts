@@ -36,8 +36,9 @@ export interface AppendOptions {
   /** Default `quorum`: durable on a majority. */
   readonly acks?: ProducerAcks;
   /**
-   * Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call.
-   * A view does not find a key in another partition than its own, and a declared topic refuses it.
+   * Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call. A view
+   * does not find a key in another partition than its own, and a declared topic refuses it. To place keys yourself, give the topic no view
+   * and no projection.
    */
   readonly partition?: number;
   /** A call that is repeated with the same key takes effect once and gets the same answer, also through REST. */
@@ -91,7 +92,7 @@ export interface ReadOptions {
   readonly timeoutMs?: number;
 }
 
-/** A part of a sorted index. */
+/** A part of a sorted index. Numbers come before texts, texts sort by their UTF-8 bytes, and equal values by their keys. */
 export interface SortedBounds {
   /** The least value, inclusive. */
   readonly from?: number | string;

@@ -11,7 +11,8 @@ import { toBuffer } from './record-inputs.js';
 /**
  * Runs a transaction exactly once for a consumed record, however often and to whichever consumer the record is delivered. The record's
  * offset is stored atomically with the effect, in an entry of the view that no reader sees. Resolves with null if the effect has been
- * applied already. A record may have one transaction for each partition of a view.
+ * applied already. A record may have one transaction for each partition of a view. The consumer needs the rights to the keys
+ * `consumed/GROUP/*` of that view, whose limits never remove those entries.
  */
 export type RecordTransaction = <View extends string | DeclaredTopic>(
   view: View,

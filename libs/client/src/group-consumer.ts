@@ -13,7 +13,7 @@ import { RecordAttempt, type ConsumingTransaction } from './transactions/record-
 import type { Transactions } from './transactions/transactions.js';
 
 export interface ConsumeOptions extends FailureOptions {
-  /** Consumers that name the same group share the partitions of the topic. */
+  /** Consumers that name the same group share the partitions of the topic. Kafka's clients with the assignor `range` can join it too. */
   readonly group: string;
   /** The start position in a partition for which the group has no committed offset. Default `earliest`. */
   readonly from?: 'earliest' | 'latest';
@@ -23,7 +23,7 @@ export interface ConsumeOptions extends FailureOptions {
   readonly signal?: AbortSignal;
   /** Time without a heartbeat after which the group reassigns this consumer's partitions, ms. Default 10,000. */
   readonly sessionTimeoutMs?: number;
-  /** Time that running handlers have to finish during a rebalance, ms. Default 60,000. */
+  /** Time that running handlers have to finish during a rebalance, ms. They keep their partitions meanwhile. Default 60,000. */
   readonly rebalanceTimeoutMs?: number;
 }
 

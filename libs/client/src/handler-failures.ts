@@ -7,13 +7,20 @@ import type { TidelineClient } from './tideline-client.js';
 
 /** The options for a consumer's handler that throws. Without `retries` and `deadLetterTopic`, the first error ends the consumer. */
 export interface FailureOptions {
-  /** Further attempts at a record; `Infinity` is allowed. Only the record's partition waits for them. Default 0. */
+  /**
+   * Further attempts at a record; `Infinity` is allowed. Only the record's partition waits for them. Default 0. A rebalance starts the
+   * count again.
+   */
   readonly retries?: number;
   /** The pause before the first retry, ms. It doubles with each retry. Default 1,000. */
   readonly backoffMs?: number;
   /** The longest pause, ms. Default 30,000. */
   readonly backoffMsMax?: number;
-  /** An existing topic that gets the record after its last attempt, with `dead-letter-…` headers. The consumer then goes on. */
+  /**
+   * An existing topic that gets the record after its last attempt; the consumer then goes on. A dead letter has the record's key, value,
+   * type, timestamp, command and headers, and no TTL. The headers `dead-letter-group`, `-topic`, `-partition`, `-offset`, `-attempts` and
+   * `-error` say where it failed and why. If it cannot be appended, the consumer ends, and the record is not skipped.
+   */
   readonly deadLetterTopic?: string;
   /** Gets a line for each failed attempt. Default: the console, or Nest's logger for `@OnRecord`. */
   readonly logger?: { error(message: string, stack?: string): void };

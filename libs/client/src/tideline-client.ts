@@ -294,6 +294,13 @@ export class TidelineClient {
   /**
    * Runs a function whose reads and writes, in any topics, take effect at one moment, and resolves with its result. The function runs again
    * if what it has read has changed. If it throws, nothing is written, and the call rejects with that error.
+   *
+   * A run may see entries of different moments, but its writes, result and error count only if all its reads held at one moment.
+   * Transactions of one client that compete for a key take turns. An unanswered commit is repeated, and takes effect once. A plain write
+   * that is sent during the commit may be ordered after it, although a later one in another partition is ordered before it. At most 10,000
+   * transactions, with 64 MiB, wait in a cluster. Those within one partition each take one of its idempotency keys, so it sustains about
+   * 3,300 a second.
+   *
    * Errors: as `append` · `timeout` (outcome `rejected`: other writers have kept changing its reads) · `transaction-open`
    */
   transaction<Result>(work: TransactionFunction<Result>, options?: TransactionOptions): Promise<Result>;

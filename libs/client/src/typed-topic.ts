@@ -87,7 +87,8 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
   /**
    * Replaces the key's value with what `change` makes of it, atomically. `change` gets null for a missing entry. It returns the next value,
    * null to delete the entry, or undefined to leave it; or it throws, and the call rejects with that error. It is synchronous and may run
-   * more than once. Errors: as `set` · `timeout` (outcome `rejected`: other processes have kept changing the key)
+   * more than once. Calls for one key share a write, and have the limits of `decide`.
+   * Errors: as `set` · `timeout` (outcome `rejected`: other processes have kept changing the key)
    */
   update(key: string, change: Change<Topic>, options: UpdateOptions = {}): Promise<Updated<Topic>> {
     return update(this.rounds, { topic: this.topic, key }, change, options);

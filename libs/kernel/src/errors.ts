@@ -5,7 +5,7 @@
 
 /**
  * The fate of a write that ended in an error.
- * `rejected`: it has not and will not take effect. `unknown`: it may still take effect; retry with the same session and sequence.
+ * `rejected`: it has not and will not take effect. `unknown`: it may still take effect; a retry with the same idempotency key is safe.
  */
 export type Outcome = 'rejected' | 'unknown';
 

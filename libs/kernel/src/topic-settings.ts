@@ -112,7 +112,18 @@ export interface GivenTopicSettings {
   readonly view?: { readonly kind?: 'map' | 'none' } & Partial<ViewSettings>;
   /** True gives readers every record within the retention (by default 1 hour), and before it the latest record of each live key. */
   readonly compact?: boolean;
-  /** The topic to which each entry is appended when it expires or is evicted. */
+  /**
+   * The topic to which each entry is appended exactly once when it expires or is evicted.
+   * - The record has the entry's key and last value. A hash is a JSON object, a list or set an array, and a sorted set `[{"member",
+   *   "score"}]`; a Redis stream, and a collection with binary elements, stay as stored.
+   * - Its type and the header `tideline-cause` are `expired` or `evicted`, and its timestamp is the log time of that. `tideline-topic`,
+   *   `tideline-offset` and `content-type` are the entry's. A value above 8 MiB is left out, and `tideline-omitted-bytes` has its size.
+   * - The entries of one partition reach each partition of the target in order. One that is given an expiry in the past is not reported.
+   * - The target cannot be deleted while a topic names it, and circles are refused. The setting takes `admin` here and `write` there.
+   * - While the target takes no writes, entries wait in memory as for an archive. Changing the setting drops those.
+   * - A change applies to removals from then on. A view that is being written is rebuilt for it, which doubles its memory for a while.
+   *   Entries may be missed if a node takes a snapshot before it has heard of the change.
+   */
   readonly expiredTo?: string | null;
 }
 

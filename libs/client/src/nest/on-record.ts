@@ -26,15 +26,31 @@ export const subscriptionsOf = (method: object): readonly Subscription[] =>
   (Reflect.getMetadata(ON_RECORD, method) as readonly Subscription[] | undefined) ?? [];
 
 /**
- * Makes a provider's or controller's method consume a topic, with the guards, pipes, interceptors and filters that `@EventPattern` would
- * run. Application instances with the same group share the partitions: see TidelineClient.consume. When the method fails, the record is
- * logged and delivered again after a pause, unless `deadLetterTopic` sets it aside.
+ * Makes a provider's or controller's method consume a topic. Application instances with the same group share the partitions: see
+ * TidelineClient.consume. A method may have several of these decorators. Consumers start after every `onApplicationBootstrap`.
  *
  *     @OnRecord('orders', { group: 'billing' })
  *     async bill(record: TailRecord, { transaction }: ConsumedRecord): Promise<void> {}
+ *
+ * Without `deadLetterTopic`, the member leaves its group after a record's last attempt, and joins again after a pause that grows from 1 to
+ * 30 seconds. With `retries: Infinity` it stays, and its other partitions go on.
+ *
+ * The rest works as with `@EventPattern`, in a context of type `rpc`. `@Payload()` is the record, and `@Ctx()` the second argument.
+ *
+ * - Request-scoped and transient providers are made for each record. One from `useFactory` is found only if its token is its class.
+ * - A guard's refusal is a failure like any other, and never skips the record.
+ * - Pipes get the decorated parameters, or else the record.
+ * - Filters see each failed attempt. The record counts as handled only if one returns an Observable that completes, such as `EMPTY`. That
+ *   is logged, also if an interceptor ends the error.
+ * - Global guards, pipes, interceptors and filters apply if the module has `inheritAppConfig`.
+ *
+ * The start fails if two methods have the same topic and group, if an option is invalid, or if a decorator would have no effect.
  */
 export function OnRecord(topic: string, options: OnRecordOptions): CustomDecorator;
-/** Consumes a declared topic, as its typed handle does. The method gets a `RecordOf` the topic. */
+/**
+ * Consumes a declared topic, as its typed handle does. The method gets a `RecordOf` the topic. If a pipe or `@Payload('value')` changes
+ * that parameter, write `@(OnRecord(…) as MethodDecorator)`.
+ */
 export function OnRecord<Topic extends DeclaredTopic, Types extends EventTypeOf<Topic> = EventTypeOf<Topic>>(
   topic: Topic,
   options: Omit<OnRecordOptions, 'effects'> & TypeFilter<Types>,

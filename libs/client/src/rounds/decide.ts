@@ -52,8 +52,18 @@ export class FoldedStates<State, Events extends EventSchemas> extends TypedView<
 
   /**
    * Appends the events that `decision` makes of the key's state, unless another event of that key comes between. `decision` gets the state,
-   * or `initial`, and the time in ms. It returns an event, a list of them or nothing; or it throws, and the call rejects with that error. It
-   * is synchronous and may run more than once. Errors: as `append` · `timeout` (outcome `rejected`: other processes have kept writing)
+   * or `initial`, and the time in ms. It returns an event, a list of them or nothing; or it throws, and the call rejects with that error.
+   * It is synchronous and may run more than once.
+   *
+   * - The calls that wait for one key run in sequence, each on the result of the one before, and up to 500 share a write. The fold's
+   *   handlers are applied locally for that. One that reads the event's `offset`, `partition`, `logTime` or `headers` limits a write to one
+   *   call. At most 100,000 calls wait for a key; more are `overloaded`.
+   * - The key's last event in the topic's own view is its version. So the call is refused if that view is absent, expires or evicts, and
+   *   for a fold with `key`. A key that is absent, written and absent again looks unchanged: do not delete such keys, or give their events
+   *   a TTL.
+   * - The state is that of the version which the nodes serve.
+   *
+   * Errors: as `append` · `timeout` (outcome `rejected`: other processes have kept writing)
    */
   decide(
     key: string,

@@ -39,7 +39,10 @@ const FAULTS_OF_ONE: ReadonlySet<ErrorCode> = new Set(['invalid-value', 'record-
 export const LATEST = { consistency: 'linearizable' } as const;
 
 export interface RoundOptions {
-  /** A call that repeats the key of one that has written to the same entry within five minutes does nothing, and is `repeated`. */
+  /**
+   * A call that repeats the key of one that has written to the same entry within five minutes does nothing, and is `repeated`. That holds
+   * after an unknown outcome and across processes. Arguments are not compared, and a call that wrote nothing is not remembered.
+   */
   readonly idempotencyKey?: string;
 }
 

@@ -12,7 +12,7 @@ export type Change<Topic extends ValueTopic> = (
 ) => InputOf<Topic['value']> | null | undefined;
 
 export interface UpdateOptions extends RoundOptions {
-  /** A new time to live, ms from the log time of the write. Default: an existing entry keeps its expiry. */
+  /** A new time to live, ms from the log time of the write. Default: an entry keeps its expiry, unless the topic has an idle limit. */
   readonly ttlMs?: number;
 }
 

@@ -6,7 +6,8 @@ import type { Consumed, Transactions } from './transactions.js';
 /**
  * Runs a transaction that also commits the consumed record's offset, so its effects happen once, however often the record is delivered.
  * Resolves with the function's result, or with null if the group is past the record. A record has one such transaction. Make it the
- * handler's last step, because the record is not delivered again once it has committed.
+ * handler's last step, because the record is not delivered again once it has committed. The group's offset does not go back below it until
+ * the empty group is reset.
  */
 export type ConsumingTransaction = <Result>(
   work: TransactionFunction<Result>,

@@ -9,7 +9,14 @@ import { Table, isDerivedView, type DerivedView } from './table.js';
 
 /** The entries of a declared topic, as its schema parses them. An entry that does not fit is left out and listed. */
 export function table<Value extends Schema>(topic: ValueTopic<Value>): Table<OutputOf<Value>>;
-/** The JSON entries of a map view, a projection or a derived view. */
+/**
+ * The JSON entries of a topic's own view, a projection or a derived view. Redis's hashes, lists and sets are read as for `expiredTo`.
+ *
+ * - A whole number whose digits a double would change becomes a text. `min` and `max` order such texts as numbers, and `sum` refuses them.
+ * - A key that is not UTF-8 becomes a text that stands for its bytes, and is stored and published unchanged; see `bytesOfKey`.
+ * - Of a key that is in several partitions, the latest entry counts, and a deletion removes only that of its own partition. A host of a
+ *   partitioned view that reads only some partitions leaves a misplaced key out.
+ */
 export function table<Row>(
   view: string | DerivedView<Row> | (ViewType & { readonly initial?: Row | null }),
 ): Table<Row>;

@@ -46,11 +46,17 @@ export interface JoinStep {
 export interface WindowOptions<Row = unknown, Context = unknown> {
   /** The length of a window. Windows start at multiples of `everyMs` since the epoch. */
   readonly sizeMs: number;
-  /** The time between the starts of two windows, which must divide `sizeMs`. Default: `sizeMs`, so that windows do not overlap. */
+  /**
+   * The time between the starts of two windows, which must divide `sizeMs`. Default: `sizeMs`, so that windows do not overlap. A row is in
+   * at most 100.
+   */
   readonly everyMs?: number;
   /** Returns the row's time, in ms since the epoch. For events the default is the record's timestamp. */
   readonly at?: (row: Row, context: Context) => number;
-  /** For events only: a window expires this long after its end, by log time. Default: never. */
+  /**
+   * For events only: a window expires this long after its end, by log time. Default: never. Later events are counted in the description's
+   * `lateEvents`.
+   */
   readonly keepMs?: number;
 }
 
@@ -74,18 +80,36 @@ export interface AggregateStep {
 export interface DerivedViewOptions<Row = unknown> {
   /** Name of the view. It must differ from those of other views, and of topics. */
   readonly name: string;
-  /** A whole number from 1. Raise it whenever the same sources give different rows. */
+  /**
+   * A whole number from 1. Raise it whenever the same sources give different rows. If a version changes the view's partitions or hosts, by
+   * another first source or by `partitioned`, reads wait until it is built; give a large view a new name instead.
+   */
   readonly version: number;
-  /** Where the view's aggregates of events begin, as for a projection. */
+  /**
+   * Where the view's aggregates of events begin, as for a projection. A version that would forget trimmed events is rejected without it,
+   * even one of windows, since a trimmed event's timestamp may lie in a window that is kept.
+   */
   readonly from?: ViewStart;
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<string, IndexFunction<Row>>>;
   readonly sorted?: Readonly<Record<string, SortFunction<Row>>>;
   /** The response to a row that cannot be computed: `dead-letter` (default) leaves it out, `halt` refuses reads while there is one. */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Spreads the view over the partitions and hosts of its first source. Such a view cannot feed another one. */
+  /**
+   * Spreads the view over the partitions and hosts of its first source. Such a view cannot feed another one. A join then reads its own left
+   * partitions and the whole right table. A grouping divides its memory, but each host still parses every row. A scan reads each partition
+   * at its own moment.
+   */
   readonly partitioned?: boolean;
-  /** A topic that gets a record for each changed row, and a tombstone for each deleted one. Only this view may write it. */
+  /**
+   * A topic that gets a JSON record for each changed row, and a tombstone for each deleted one, also across failures and rebuilds.
+   * - It needs a view that neither expires nor evicts, and for a partitioned view a multiple of its partitions.
+   * - Other writes to it are undone. A partition that has entries before the view's first record is left alone, and reported.
+   * - Once a version has published, lower versions do not, nor do lower versions of the views that it reads. To go back to earlier code,
+   *   give this view a higher version.
+   * - A default read of a derived view on that topic waits for the publishing, and fails while that is impossible. The description's
+   *   `derived.publishTo` has the unpublished keys as `lag`, and any `problem`.
+   */
   readonly publishTo?: string;
 }
 

@@ -62,7 +62,11 @@ export class Groups<Row, Context, Fields> {
     return new Groups({ ...this.parts, window: options as WindowOptions });
   }
 
-  /** One row for each group or window, with its fields and a column for each aggregate. */
+  /**
+   * One row for each group or window, with its fields and a column for each aggregate. Aggregates skip null and undefined. Without any
+   * input, `sum`, `avg`, `min` and `max` are null, `countDistinct` is 0 and `top` is empty. A number that is not finite leaves its row out.
+   * For events, a group's partial result has at most 1 MiB, without the values of `countDistinct`.
+   */
   aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Fields & Results<Columns>>> {
     return new Table({ kind: 'aggregate', ...this.parts, aggregates: columns as Record<string, AggregateCall> });
   }
@@ -72,7 +76,14 @@ export class Groups<Row, Context, Fields> {
 export abstract class Rows<Row, Context> {
   constructor(readonly step: ChainStep) {}
 
-  /** One row per group, keyed by the fields' texts joined with `/`. */
+  /**
+   * One row per group, keyed by the fields' texts joined with `/`. With several fields, `/` and `%` in a text become `%2F` and `%25`;
+   * `groupKey` makes such a key for a join. A field that is undefined leaves the row out.
+   *
+   * - Null has the key `null`, and the empty text the key `""`.
+   * - `1` and `'1'` are two groups. While both exist, the text's key gets `%~` and a number, as in `1%~2`, and a join finds the other
+   *   group. A single field must not end like that.
+   */
   groupBy<Fields extends GroupFields>(fields: (row: Row, context: Context) => Fields): Groups<Row, Context, Fields> {
     return this.whole().groupBy(fields);
   }
@@ -112,12 +123,15 @@ export class Table<Row> extends Rows<Row, string> {
     return new Table(this.followedBy('map', change));
   }
 
-  /** The items of a row get its key followed by `/0`, `/1` and so on. */
+  /** The items of a row get its key followed by `/0`, `/1` and so on. A row has at most 100,000. */
   flatMap<Next>(items: (row: Row, key: string) => readonly Next[]): Table<Next> {
     return new Table(this.followedBy('flatMap', items));
   }
 
-  /** Combines each row with the row of `other` whose key `on` returns. Rows without one are left out. */
+  /**
+   * Combines each row with the row of `other` whose key `on` returns. A row without one gives none. To join events with a table, aggregate
+   * them by the foreign key first, or use a stream's `lookup`.
+   */
   join<Other, Next>(
     other: Table<Other>,
     on: (row: Row, key: string) => ForeignKey,
@@ -135,7 +149,12 @@ export class Table<Row> extends Rows<Row, string> {
     return new Table({ kind: 'leftJoin', input: this.step, other: other?.step, on, combine } as JoinStep);
   }
 
-  /** Makes the rows a view that clients can read. @throws TidelineError `bad-option` with the view's name and the cause */
+  /**
+   * Makes the rows a view that clients can read. A row has at most 1 MiB. The view halts if one step has more than 10 million rows on one
+   * host; each value of a `countDistinct` of events is a row in each partition that has it. A view on a view computes and stores the inner
+   * one again.
+   * @throws TidelineError `bad-option` with the view's name and the cause
+   */
   view(options: DerivedViewOptions<Row>): DerivedView<Row> {
     const step: ViewStep = { kind: 'view', input: this.step, options: options as DerivedViewOptions };
     checkView(step);
@@ -173,7 +192,7 @@ interface NumericAggregate {
   <Row, Context>(of: (row: Row, context: Context) => number | Absent): Aggregate<Row, number | null, Context>;
 }
 
-/** The exact sum, rounded once. It does not depend on the order of the rows. */
+/** The exact sum, rounded once. It does not depend on the order of the rows. A summand is within ±1e290. */
 export const sum = ((of: RowFunction) => ({ kind: 'sum', of })) as NumericAggregate;
 
 /** The mean of the numbers, without null and undefined. */
@@ -194,7 +213,10 @@ export const countDistinct = <Row, Context>(
   of: (row: Row, context: Context) => string | number | boolean | Absent,
 ): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
 
-/** The `limit` rows with the highest scores, the highest first. Rows with equal scores are in the order of their JSON texts. */
+/**
+ * The `limit` rows with the highest scores, the highest first. Rows with equal scores are in the order of their JSON texts. `limit` is at
+ * most 1,000.
+ */
 export const top = <Row, Context>(
   limit: number,
   by: (row: Row, context: Context) => number | Absent,

@@ -13,10 +13,23 @@ export type IndexFunction<State> = (state: State, key: string) => IndexValue | r
 /**
  * Where a new version begins. `retained`: at the start of the retained log, even if an earlier version has counted events before that.
  * `latest`: with the events that are appended once it is registered.
+ *
+ * The view's description has `eventsSince`, the log time from which it has every event. All hosts begin at the same offset, so most hosts
+ * of each partition must be up. The option counts only when a version begins. While a version is rejected and its predecessor is not
+ * registered, reads fail with `not-ready`, and the log is not trimmed.
  */
 export type ViewStart = 'retained' | 'latest';
 
-/** How a new version takes over the states of an earlier one, instead of reading its events again. */
+/**
+ * How a new version takes over the states of an earlier one, instead of reading its events again. The earlier version applies the events up
+ * to one offset of each partition, `state` maps every state there, and the new version applies the rest.
+ *
+ * - Skipped events stay listed. The archive is not carried over.
+ * - Nodes may be restarted one by one, and may crash at any step. A split may go on meanwhile.
+ * - If `state` throws, or the earlier version has halted, the new one is rejected and the earlier one serves on.
+ * - One partition migrates at a time, with a second copy of its old states in memory, even beyond `--memory-max`.
+ * - While disks are full, the new version waits. `tideline view describe` says why.
+ */
 export interface Migration<Old, State> {
   /** The earlier version of the same view. It serves until the new one has taken over. */
   readonly from: ViewType & { readonly initial?: Old };
@@ -38,11 +51,15 @@ export interface ViewOptions<State = unknown, Old = unknown> {
   readonly ttlMs?: number;
   /** States that expire go to the archive first. */
   readonly archive?: boolean;
-  /** The response to a method that throws: `dead-letter` (default) sets the event aside and continues, `halt` stops the view. */
+  /**
+   * The response to a method that throws: `dead-letter` (default) skips the event and lists it, `halt` stops the view. A partition lists
+   * 1,000 events, with 16 MiB; one more halts the view too. It then goes on after `tideline view discard --all`, without those and without
+   * the events that have failed since the halt.
+   */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Secondary lookups by name. */
+  /** Up to 16 lookups by name, sorted ones included. A function returns up to 64 values, and each takes about 100 bytes of memory. */
   readonly indexes?: Readonly<Record<string, IndexFunction<State>>>;
-  /** Orders by name, in which ranges of states can be read. */
+  /** Orders by name, in which ranges of states can be read. A function returns a finite number or a text; null leaves the state out. */
   readonly sorted?: Readonly<Record<string, SortFunction<State>>>;
   /**
    * Returns the key of an event's state, or null to skip the event. Default: the record's key. With this option the topic must have a
@@ -73,7 +90,10 @@ export const expiring = <State>(state: State, ttlMs: number | null): Expiring<St
 export const isExpiring = (next: unknown): next is Expiring<unknown> =>
   typeof next === 'object' && next !== null && EXPIRING in next;
 
-/** A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is any JSON value. */
+/**
+ * A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is JSON of up to 1 MiB and 64 levels, and
+ * takes 75 bytes more in memory.
+ */
 export type Next<State> = State | Expiring<State> | null | undefined;
 
 /** The outcome of an event. */
@@ -125,7 +145,10 @@ const { options: optionsOf, methods: methodsOf } = (processWide[MARKS] ??= {
 });
 const ANY = '';
 
-/** Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. */
+/**
+ * Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. They get every accepted write but commands.
+ * They must be deterministic, and use no fields or services; nodes compare checksums of their states, and report a difference.
+ */
 export const View =
   <State = never, Old = unknown>(options: ViewOptions<State, Old>) =>
   (type: ViewType): void => {

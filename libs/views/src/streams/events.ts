@@ -22,7 +22,10 @@ export interface StreamFoldOptions<Value, State, Out> {
     | Readonly<Record<string, FoldHandler<NoInfer<State>, never, FoldEvent<Out>>>>;
   /** Lifetime of a state, unless `expiring` gives another. Default: for ever. */
   readonly ttlMs?: number;
-  /** Called when the lifetime of a state ends. The state is gone afterwards, unless this returns a next one. */
+  /**
+   * Called when the lifetime of a state ends. The state is gone afterwards, unless this returns a next one. It runs by log time, about a
+   * tenth of a second late, and before any later event of that key.
+   */
   readonly expired?: (state: NonNullable<NoInfer<State>>, timer: FoldTimer<Out>) => Next<NoInfer<State>> | void;
 }
 
@@ -66,7 +69,12 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     return new Events({ kind: 'keyBy', input: this.step, apply: key as RowFunction });
   }
 
-  /** Combines each event with the row of `table` whose key `on` returns, or with null. A later change of the row changes nothing. */
+  /**
+   * Combines each event with the row of `table` whose key `on` returns, or with null. A later change of the row changes nothing. A stream
+   * that reads an old log gets today's rows. A row that comes after its event is missed; `joinWithin` waits for it. A failure from here on
+   * is listed a moment later, with the value from before the lookup, and harms only the event's records for one partition. If its replay
+   * fails, it is listed anew.
+   */
   lookup<Row, Next>(
     table: Table<Row>,
     on: (value: Value, event: ViewEvent) => ForeignKey,
@@ -75,7 +83,10 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     return new Events({ kind: 'lookup', input: this.step, other: table?.step, on, combine } as LookupStep);
   }
 
-  /** Keeps one state for each key. The result has the values that the handlers emit, under that key. */
+  /**
+   * Keeps one state for each key. The result has the values that the handlers emit, under that key. Name both types, as `fold<State,
+   * Emitted>`, unless it emits the type that it reads. An event or timer emits at most 10,000 records, with 8 MiB together.
+   */
   fold<State, Out = Value>(options: StreamFoldOptions<Value, State, Out>): Events<Out> {
     const { initial, on, expired, ttlMs } = { ...options };
     const code = [JSON.stringify(initial), ...handlersOf(on).flat(), expired];
@@ -83,7 +94,10 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     return folded(this.step, { call: 'fold', shape: 'fold', problem, code, initial, on, expired, ttlMs });
   }
 
-  /** Passes the first event of each key, or of each id within a key, and drops the others for `ms` of log time. */
+  /**
+   * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of log time. The state lists a key's ids,
+   * so it is for keys with tens of them.
+   */
   deduplicate(ms: number, id?: (value: Value, event: ViewEvent) => string | number): Events<Value> {
     return folded(this.step, deduplicating(ms, id as RowFunction | undefined));
   }
@@ -109,7 +123,10 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     return folded(this.step, folding);
   }
 
-  /** One event for each pair of events that have the same key and are at most `ms` apart. Both sides read the same topic. */
+  /**
+   * One event for each pair of events that have the same key and are at most `ms` apart. Both sides read the same topic. An event waits for
+   * partners for `ms + graceMs` of log time. The state lists a key's events, so it is for keys with tens of them.
+   */
   joinWithin<Other, Out, Unmatched = never>(
     other: Events<Other>,
     ms: number,
@@ -121,7 +138,16 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     return folded(both, joining(ms, combine as Any[1], options as Any[2]));
   }
 
-  /** Makes the events a stream, which appends each one to the topic exactly once. @throws TidelineError `bad-option` */
+  /**
+   * Makes the events a stream, which appends each one to the topic exactly once. Null becomes a tombstone. A record keeps the timestamp and
+   * the headers of its event, but not its TTL. Tombstones and commands of the source are skipped. The records of one event may reach
+   * different partitions at different moments, and those that follow from one transaction are no transaction.
+   *
+   * A paused partition holds at most 16 MiB of records. A stream that no node runs does not hold its source's log: it goes on only if it is
+   * registered again before that is trimmed.
+   *
+   * @throws TidelineError `bad-option`
+   */
   to<Target extends Schema>(
     topic: ValueTopic<Target> & Taking<Value, InputOf<Target>>,
     options: StreamOptions,

@@ -14,14 +14,23 @@ const GRACE_MS = 1_000;
 const KEEP_MS = 3_600_000;
 
 export interface TimeOptions<Value> {
-  /** Returns the event's time, in ms since the epoch. Default: the record's timestamp. */
+  /**
+   * Returns the event's time, in ms since the epoch. Default: the record's timestamp. One event from the far future makes the next ones of
+   * its key late, so bound a clock that you do not trust: `({ time }, { logTime }) => Math.min(time, logTime)`.
+   */
   readonly at?: (value: Value, event: FoldEvent) => number;
-  /** How much later than others of its key an event may arrive. Default 1,000. */
+  /**
+   * How much later than others of its key an event may arrive. Default 1,000. That includes the delay of earlier streams, whose partitions
+   * advance independently, most of all while they read a long log.
+   */
   readonly graceMs?: number;
 }
 
 export interface FinalWindowOptions<Value> extends Pick<WindowOptions, 'sizeMs' | 'everyMs'>, TimeOptions<Value> {
-  /** How long a key without open windows remembers which ones it has closed. Default: one hour. */
+  /**
+   * How long a key without open windows remembers which ones it has closed. Default: one hour. An event for a forgotten window gives a
+   * second record.
+   */
   readonly keepMs?: number;
 }
 

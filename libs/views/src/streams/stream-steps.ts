@@ -76,22 +76,38 @@ export interface Sided {
 }
 
 export interface StreamOptions {
-  /** It must differ from the names of other streams. Among the views, the stream is `stream.` followed by this name. */
+  /**
+   * It must differ from the names of other streams. Among the views, the stream is `stream.` followed by this name. To rename a stream,
+   * stop its source's writers, wait for a lag of 0, and give the new one `from: 'latest'`.
+   */
   readonly name: string;
-  /** A whole number from 1. Raise it whenever the same events give other records. The new version goes on where the old one stops. */
+  /**
+   * A whole number from 1 to 33,554,431. Raise it whenever the same events give other records. The new version goes on where the old one
+   * stops, with its states and skipped events.
+   * - A node that still runs the old version reports it as halted. While the first node with the new one takes over, the stream stands
+   *   still; that node first builds its other views, for at most 30 seconds.
+   * - If the old version's last node was killed, or its target took no writes, the new one may be rejected. Nothing is lost: register both
+   *   until the new one has taken over.
+   */
   readonly version: number;
   /** Where the stream's first version begins. Default: at the start of the retained log. */
   readonly from?: ViewStart;
-  /** The response to a function that throws: `dead-letter` (default) sets the event aside and continues, `halt` stops the stream. */
+  /**
+   * The response to a function that throws: `dead-letter` (default) skips the event and lists it. With `halt`, or while the list is full,
+   * the stream pauses at it until the code or the row of its lookup is corrected.
+   */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Converts the states of the version before. By default, they are carried over as they are. */
+  /**
+   * Converts the states of the version before. By default, they are carried over as they are. A version with another kind of fold, other
+   * aggregates or other windows is rejected without it. Remove it with the next version.
+   */
   readonly migrate?: StreamMigration;
 }
 
 export interface StreamMigration {
   /** The version whose states are converted. If the states are those of another version, the new one is rejected. */
   readonly from: number;
-  /** Returns what becomes of a state, or null to drop it. */
+  /** Returns what becomes of a state, or null to drop it without its timer. */
   readonly state: (old: never, key: string) => Next<unknown> | Expiring<unknown>;
 }
 

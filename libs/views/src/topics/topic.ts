@@ -69,6 +69,28 @@ const problemOf = ({ value, events, check, ...settings }: GivenOptions): string 
 
 /**
  * Declares a topic with its settings, and with the schema of its values or of each type of its events.
+ *
+ * A node knows the topics that its views are declared on, and those that its `--views` files export. Two different declarations of one name
+ * stop the start, except in two versions of one view; the exported one then counts. The node creates a topic unless one of that name exists
+ * or was deleted. Its `/docs` show the schema, if the validator gives JSON Schema.
+ *
+ * The node parses each value as JSON, validates it, and stores the bytes as they came. `client.validate` has it check without a write.
+ *
+ * - A put needs a key. Of Redis's commands, `set`, `setnx`, `getset`, `mset` and `msetnx` are puts; Redis cannot append events.
+ * - An event needs no key, but a fold skips and lists one without.
+ * - A key must be in its own partition, so librdkafka needs `partitioner=murmur2_random`. A topic that was split forwards the record.
+ * - What the cluster appends for `expiredTo` and `publishTo` is not checked. The target of `publishTo` is declared with `value`, and that
+ *   of `expiredTo` with `value` or with the events `expired` and `evicted`.
+ *
+ * | protocol | error | what is refused |
+ * |---|---|---|
+ * | REST, Nest TCP | `invalid-value`, 422 | the request |
+ * | gRPC | `INVALID_ARGUMENT` | the call |
+ * | TypeScript client | `invalid-value` | the call's records in that partition |
+ * | `tideline import` | the first ten invalid lines | the whole file |
+ * | Kafka | `INVALID_RECORD`, with the message from version 8 of Produce on | the partition's batch |
+ * | Redis | `ERR` | the command or its `MULTI`; a script keeps its earlier writes |
+ *
  * @throws TidelineError `bad-option` with the topic's name and the cause
  */
 export function topic<Value extends Schema>(
