@@ -17,6 +17,7 @@ import { promisify, stripVTControlCharacters } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { reservePorts } from '../support/free-ports.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
+import { PROGRAM_PAGES, programOf, promisedLinesOf } from '../repository/page-program.js';
 import { startNodeProcess } from '../support/test-process.js';
 import { PageReader, blocksOf } from './page-steps.js';
 
@@ -236,21 +237,8 @@ console.log(JSON.stringify({ folded, served: Number(entry?.value.toString()) }))
     const typed = snippetsOf('docs/client.md', 'ts').join('\n').replace("'127.0.0.1:7401'", 'served.address');
     const stop = 'await client.close();';
     const [shown, end] = typed.split(stop);
-    writeFileSync(
-      join(project, 'page.ts'),
-      `import { Apply, View, type ViewEvent } from 'tideline/views';
-
-@View<Order>({ topic: 'orders', name: 'order-totals', version: 1, indexes: { customer: (order) => order.customer } })
-class OrderTotals {
-  @Apply()
-  placed(_order: Order | null, { value }: ViewEvent<Order>): Order {
-    return value;
-  }
-}
-const served = await startTestNode({ topics: ['orders'], views: [OrderTotals] });
-await served.client.append('orders', [{ key: 'o1', value: JSON.stringify({ customer: 'ann', cents: 7 }) }]);
-${shown}`,
-    );
+    const served = "import { startTestNode } from 'tideline/testing';\nconst served = await startTestNode();";
+    writeFileSync(join(project, 'page.ts'), `${served}\n${shown}`);
     await compile(project, 'page.ts');
     const program = join(project, 'page.js');
     writeFileSync(
@@ -263,17 +251,12 @@ const session = await new Promise((resolve) => sessions.get('s1', (_error, found
 const cache = new Keyv({ store });
 await cache.set('answer', 42, 60_000);
 console.log(session.user, await cache.get('answer'));
-workers.abort();
-await Promise.all([billing, counting]);
 ${stop}${end}
 await served.stop();
 `,
     );
     const { stdout } = await run('node', ['page.js'], { cwd: project });
-    const lines = stdout.trim().split('\n');
-    expect(lines[0]).toMatch(/^Ada \d+$/);
-    expect(lines).toEqual(expect.arrayContaining(['order-3 570', 'o1 7', '5', 'left 70', 'ada 42']));
-    expect(lines.find((line) => line.startsWith('rejected'))).toMatch(/^rejected \d+$/);
+    expect(stdout.trim().split('\n')).toEqual([...promisedLinesOf(typed), 'ada 42']);
   }, 300_000);
 
   test.each(['tideline', '@tideline/client'])(
@@ -345,22 +328,33 @@ await served.stop();
       rmSync(join(project, 'revenue.ts'));
     }, 180_000);
 
-    test('compile and run the example of docs/topics.md', async () => {
-      const files = snippetsOf('docs/topics.md', 'ts').map((code) => {
-        const file = /^\/\/ (\S+)/.exec(code)![1];
-        writeFileSync(join(project, file), code);
-        return file;
-      });
-      await compile(project, '--ignoreConfig', '--skipLibCheck', ...files);
-      expect((await run('node', ['meter.js'], { cwd: project })).stdout).toBe('3\n101 null\n');
-      for (const file of files) for (const name of [file, file.replace(/ts$/, 'js')]) rmSync(join(project, name));
+    test('compile the examples of the pages on topics, views and streams', async () => {
+      const runner = 'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void };';
+      const programs = {
+        ...Object.fromEntries(PROGRAM_PAGES.map((page) => [`${page}.ts`, programOf(page)])),
+        ...Object.fromEntries(snippetsOf('docs/changing.md', 'ts').map((code, i) => [`release-${i}.ts`, code])),
+        'streams.ts': [runner, ...snippetsOf('docs/streams.md', 'ts')].join('\n'),
+      };
+      const files = Object.keys(programs);
+      for (const [file, code] of Object.entries(programs)) writeFileSync(join(project, file), code);
+      const compiled = compile(project, '--ignoreConfig', '--skipLibCheck', '--noEmit', '--declaration', ...files);
+      await expect(
+        compiled.finally(() => files.forEach((file) => rmSync(join(project, file)))),
+      ).resolves.toBeUndefined();
     }, 180_000);
 
-    test('compile the code of docs/streams.md', async () => {
-      const runner = 'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void };';
-      writeFileSync(join(project, 'streams.ts'), [runner, ...snippetsOf('docs/streams.md', 'ts')].join('\n'));
-      const compiled = compile(project, '--ignoreConfig', '--skipLibCheck', '--noEmit', '--declaration', 'streams.ts');
-      await expect(compiled.finally(() => rmSync(join(project, 'streams.ts')))).resolves.toBeUndefined();
+    test('release the second version of docs/changing.md', async () => {
+      const [first, start, write, second, read] = blocksOf('docs/changing.md');
+      for (const [views, commands] of [
+        [first, write],
+        [second, read],
+      ]) {
+        await reader.stop();
+        reader.save(views);
+        await reader.startNode(start.code);
+        await reader.type(commands);
+      }
+      rmSync(join(project, 'views.ts'));
     }, 180_000);
 
     test('follow docs/tutorial.md, which ends with the tests of examples/shop', async () => {

@@ -52,7 +52,8 @@ export class PageReader {
 
   async run(command: string): Promise<string> {
     const local = command.replaceAll('localhost:7400', this.nodeUrl).replaceAll('localhost:3000', this.appUrl);
-    const running = promisify(execFile)('sh', ['-c', local], { cwd: this.folder, env: this.env });
+    const env = { ...this.env, TIDELINE_ADDRESS: `127.0.0.1:${this.basePort + 1}` };
+    const running = promisify(execFile)('sh', ['-c', local], { cwd: this.folder, env });
     return (await running.catch(({ message, stdout }) => Promise.reject(new Error(`${message}${stdout}`)))).stdout;
   }
 

@@ -51,7 +51,6 @@ const minute = (key: string, start: number, celsius: number) => ({
 
 /** Each recipe's streams, and the records in the topic of the first. */
 const RECIPES: [string[], unknown[]][] = [
-  [['large'], [{ o2 }]],
   [['byCustomer'], [{ ann: o1 }, { bob: o2 }, { ann: o3 }, { ann: o3 }]],
   [['frost'], [{ roof: { celsius: -2, mode: 'heat' } }]],
   [
@@ -96,7 +95,7 @@ const RECIPES: [string[], unknown[]][] = [
 ];
 
 test('the test on the page passes with its first example', () => {
-  expect.assertions(2);
+  expect.assertions(1);
   runPage();
 });
 
@@ -105,6 +104,6 @@ test.each(RECIPES)('the recipe %j sends its records', ([name, ...beside], record
 });
 
 test('no recipe of the page is left out here', () => {
-  const tested = ['clicks', 'sessions', 'perUser', ...RECIPES.flatMap(([names]) => names)];
+  const tested = ['clicks', 'visits', ...RECIPES.flatMap(([names]) => names)];
   expect(Object.keys(runPage()).sort()).toEqual(tested.sort());
 });

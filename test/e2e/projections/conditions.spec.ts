@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { json } from '#client';
 import { PUT_IF } from '#wire';
@@ -11,18 +10,25 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-test('the example of docs/projections.md appends an event once, for the projection and for a consumer', async () => {
-  const [, example] = /## Events under a condition.*?```js\n(.*?)```/s.exec(
-    readFileSync('docs/projections.md', 'utf8'),
-  )!;
-  const printed: unknown[][] = [];
-  const run = new Function('client', 'json', 'console', `return (async () => {${example}})()`);
-  await run(node.client, json, { log: (...parts: unknown[]) => printed.push(parts) });
-  expect(printed).toEqual([
-    ['condition-failed'],
-    [{ customer: 'ann', status: 'paid', cents: 700 }],
-    [['item-added', 'item-added', 'paid']],
-  ]);
+test('an event under a condition is appended once, for the projection and for a consumer', async () => {
+  const { client } = node;
+  const added = (cents: number) => ({ key: 'o1', type: 'item-added', value: json({ customer: 'ann', cents }) });
+  const appendAt = (version: number, event: ReturnType<typeof added>) =>
+    client.transaction('orders', { conditions: [{ key: 'o1', ifOffset: version }], commands: [event] });
+
+  const [{ lastOffset: first }] = await client.append('orders', [added(500)]);
+  const { lastOffset: second } = await appendAt(first, added(200));
+  await expect(appendAt(first, added(900))).rejects.toMatchObject({ code: 'condition-failed' });
+  await appendAt(second, { key: 'o1', type: 'paid', value: json({}) });
+  expect(await client.view('order-totals').get('o1')).toEqual({ customer: 'ann', status: 'paid', cents: 700 });
+
+  const types: unknown[] = [];
+  const stop = new AbortController();
+  await client.consume('orders', { group: 'billing', signal: stop.signal }, ({ type }) => {
+    types.push(type);
+    if (type === 'paid') stop.abort();
+  });
+  expect(types).toEqual(['item-added', 'item-added', 'paid']);
 });
 
 test('a topic without a view takes no conditions', async () => {

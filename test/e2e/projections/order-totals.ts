@@ -11,7 +11,7 @@ interface ItemAdded {
   readonly cents: number;
 }
 
-/** The example projection of docs/projections.md. */
+/** A projection of orders' events, with two indexes. */
 @View<OrderTotal>({
   topic: 'orders',
   name: 'order-totals',
