@@ -1,0 +1,84 @@
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from '@jest/globals';
+
+const read = (file: string): string => readFileSync(file, 'utf8');
+const filesIn = (folder: string): string[] =>
+  readdirSync(folder, { withFileTypes: true })
+    .filter(({ name }) => !/^(node_modules|dist|data|\.git)$/.test(name))
+    .flatMap((each) => (each.isDirectory() ? filesIn(join(folder, each.name)) : join(folder, each.name)));
+const files = filesIn('.');
+const withoutCode = (text: string): string => text.replaceAll(/^```.*?^```/gms, '');
+const linksOf = (text: string): string[] =>
+  Array.from(
+    withoutCode(text)
+      .replaceAll(/`[^`\n]*`/g, '')
+      .matchAll(/\]\((?!\w+:)([^)\s]+)\)/g),
+    ([, link]) => link,
+  );
+
+const anchors = new Map<string, Set<string>>();
+/** Returns the anchors that GitHub gives a page's headings. */
+const anchorsOf = (page: string): Set<string> => {
+  if (anchors.has(page)) return anchors.get(page)!;
+  const found = new Set<string>();
+  for (const [, heading] of withoutCode(read(page)).matchAll(/^#+ (.*)/gm)) {
+    const name = heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-');
+    let unique = name;
+    for (let n = 1; found.has(unique); n++) unique = `${name}-${n}`;
+    found.add(unique);
+  }
+  anchors.set(page, found);
+  return found;
+};
+
+const leadsSomewhere = (path: string, anchor: string | undefined): boolean =>
+  existsSync(path) && (anchor === undefined || anchorsOf(path).has(anchor));
+
+/** Returns the pages in the table under a heading of the index. */
+const pagesOf = (part: string): string[] => {
+  const [, section] = read('docs/README.md').split(`\n## ${part}\n`);
+  const rows = section.split('\n#')[0].match(/^\|.*/gm)!;
+  return linksOf(rows.join('\n')).map((link) => join('docs', link));
+};
+
+test('every link of every page leads to a file, and to its heading', () => {
+  const broken = files
+    .filter((file) => file.endsWith('.md'))
+    .flatMap((file) =>
+      linksOf(read(file)).flatMap((link) => {
+        const [path, anchor] = link.split('#');
+        return leadsSomewhere(path === '' ? file : join(dirname(file), path), anchor) ? [] : `${file}: ${link}`;
+      }),
+    );
+  expect(broken).toEqual([]);
+});
+
+test('every page that a message, a comment or a manifest names exists, with its heading', () => {
+  const broken = files
+    .filter((file) => /\.(tsx?|[cm]js|ya?ml|proto|md)$|Dockerfile/.test(file))
+    .flatMap((file) =>
+      [...read(file).matchAll(/\bdocs\/([\w/-]+\.md)(?:#([\w-]+))?/g)].flatMap(([link, page, anchor]) =>
+        leadsSomewhere(join('docs', page), anchor) ? [] : `${file}: ${link}`,
+      ),
+    );
+  expect(broken).toEqual([]);
+});
+
+test('the index lists every page', () => {
+  const listed = linksOf(read('docs/README.md'));
+  const pages = readdirSync('docs', { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+  expect(pages.filter((page) => !listed.includes(page))).toEqual(['README.md']);
+});
+
+test.each([
+  ['Building an application', 14_000],
+  ['Running a cluster', 9_000],
+])('the part "%s" has at most %d words, its code included', (part, wordsMax) => {
+  const pages = pagesOf(part);
+  expect(pages.length).toBeGreaterThan(5);
+  expect(pages.flatMap((page) => read(page).match(/\S+/g)!).length).toBeLessThanOrEqual(wordsMax);
+});
