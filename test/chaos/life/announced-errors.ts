@@ -16,7 +16,7 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     is: (error, call) => isMemoryFull(error) && call.startsWith('write'),
   },
   {
-    manual: 'projections.md#events-that-cannot-be-applied',
+    manual: 'projections.md#skipped-events',
     chore: 'burst of bad events',
     is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
   },

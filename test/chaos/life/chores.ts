@@ -48,7 +48,7 @@ const addAndRemoveNode: Chore = async (operator) => {
   removed.emptyDisk();
 };
 
-/** Follows docs/projections.md#versions. The old version stays registered until all nodes have switched, and goes with their next start. */
+/** Follows docs/changing.md#versions. The old version stays registered until all nodes have switched, and goes with their next start. */
 const raiseVersion: Chore = async (operator) => {
   const version = operator.release.versions.at(-1)! + 1;
   operator.release = { ...operator.release, versions: [version - 1, version] };
@@ -88,7 +88,7 @@ const split: Chore = async (operator) => {
   );
 };
 
-/** Follows docs/projections.md#events-that-cannot-be-applied: fixed code on every node, and a replay. */
+/** Follows docs/projections.md#skipped-events: fixed code on every node, and a replay. */
 const burstOfBadEvents: Chore = async (operator) => {
   const format = operator.release.format + 1;
   const customer = `bank-${format}`;

@@ -122,7 +122,7 @@ class LifeRun {
     return TRIMMED_TOPICS.filter((_, i) => extents[i].firstOffset <= 1);
   }
 
-  /** A burst of bad events fixes `balances` under its version, which the status reports until the next restart (projections.md#changed-code). */
+  /** A burst of bad events fixes `balances` under its version, which the status reports until the next restart (docs/changing.md#versions). */
   private async statusProblems(): Promise<Findings> {
     const { problems } = await this.operator.ask<Cluster>('cluster status');
     const isFixed = this.operator.release.format > 0;
