@@ -1,5 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { TidelineError, isErrorCode } from '#kernel';
+import type { KeyAndValue } from '#api';
+import { TidelineError, exactJson, exactText, isErrorCode, scalarText } from '#kernel';
 import type { Command } from 'commander';
 import { authorization, credentials } from './credentials.js';
 import { durationOption } from './session.js';
@@ -102,4 +103,26 @@ export const restJson = async <T>(command: Command, method: RestMethod, path: st
     throw new TidelineError('connection-lost', `the answer from ${response.url} is incomplete`, { cause });
   });
   return JSON.parse(text) as T;
+};
+
+/** Yields the pages of a REST query, following its cursor. */
+export const restPages = async function* <T extends { readonly cursor: string | null }>(
+  command: Command,
+  path: string,
+  given: Readonly<Record<string, string | undefined>>,
+): AsyncGenerator<T, void, undefined> {
+  const asked = Object.entries(given).filter((pair): pair is [string, string] => pair[1] !== undefined);
+  for (let cursor: string | null = ''; cursor !== null;) {
+    const query = new URLSearchParams(asked);
+    if (cursor !== '') query.set('cursor', cursor);
+    const page: T = exactJson(await (await askRest(command, 'GET', `${path}?${query.toString()}`)).text()) as T;
+    yield page;
+    ({ cursor } = page);
+  }
+};
+
+/** Formats a value of `restPages` for a table. */
+export const valueText = ({ value, valueBase64 }: KeyAndValue): string | null => {
+  if (valueBase64 !== undefined) return `base64 ${valueBase64}`;
+  return value === undefined ? null : typeof value === 'string' ? scalarText(value) : exactText(value);
 };

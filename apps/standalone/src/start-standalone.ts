@@ -8,7 +8,7 @@ import { StandaloneModule, type StandaloneParts } from './standalone.module.js';
 export const startStandalone = (argv: readonly string[], parts: StandaloneParts = {}): Promise<void> =>
   runServer({
     app: 'standalone',
-    usage: 'npm start -- [options]   or   tideline start [options]',
+    usage: 'tideline start [options]',
     argv,
     module: async (platform) =>
       StandaloneModule.forRoot(platform, { ...parts, viewFiles: await ViewFiles.of(platform.options) }),

@@ -35,3 +35,22 @@ export interface Topic {
 export interface TopicList {
   readonly topics: readonly Topic[];
 }
+
+export interface TopicSchema {
+  /** The type of the event; null in a topic of values. */
+  readonly type: string | null;
+  /** Null if the validator cannot describe the schema. */
+  readonly jsonSchema: object | null;
+}
+
+export interface TopicSchemas {
+  /** The list is empty for a topic that is not declared. */
+  readonly schemas: readonly TopicSchema[];
+}
+
+export interface RecordsCheck {
+  /** Whether the topic is declared. */
+  readonly checked: boolean;
+  /** The first record that does not fit. */
+  readonly misfit: { readonly index: number; readonly field: string | null; readonly detail: string } | null;
+}

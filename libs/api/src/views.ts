@@ -24,6 +24,8 @@ export interface View {
   readonly building?: { readonly version: number; readonly percent: number; readonly etaSeconds: number | null } | null;
   readonly halted?: readonly { readonly partition: number; readonly offset: number; readonly reason: string }[];
   readonly deadLetters?: number;
+  /** Whether a projection archives its expired states. */
+  readonly archive?: boolean;
   readonly indexes?: readonly string[];
   readonly sorted?: readonly string[];
   readonly derived?: {
@@ -52,6 +54,20 @@ export interface ViewList {
   readonly views: readonly View[];
 }
 
+export interface ListedEntry extends KeyAndValue {
+  readonly offset: number;
+  readonly expiresAt?: string;
+  /** The reason why the log does not tell the value of a past time. */
+  readonly problem?: string;
+}
+
+export interface EntryPage {
+  readonly entries: readonly ListedEntry[];
+  readonly cursor: string | null;
+  /** The number of entries that a filter has examined for this page. */
+  readonly searched?: number;
+}
+
 export interface Snapshot {
   readonly host: string;
   readonly partition: number;
@@ -70,6 +86,10 @@ export interface SnapshotList {
 
 export interface DeadLetter extends KeyAndValue {
   readonly position: string;
+  readonly offset: number;
+  /** An event's topic, and its partition there. A derived view's `position` numbers the partitions of all its topics through. */
+  readonly topic?: string;
+  readonly topicPartition?: number;
   readonly type: string | null;
   readonly error: string;
   readonly attempts: number;

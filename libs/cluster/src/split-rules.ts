@@ -91,7 +91,10 @@ const checkCount = ({ name, partitions: { length } }: TopicEntry, count: number,
   const nearest = [below, ...(below < count ? [below + length] : [])].filter((each) => each <= PARTITIONS_MAX);
   const rule = count < length ? 'cannot have fewer' : 'grows only to a multiple, so that each key keeps its order';
   const way = nearest.length === 0 ? `no multiple is within ${PARTITIONS_MAX}` : `${nearest.join(' or ')} would work`;
-  const copy = count < length ? '. For fewer, copy it as "Fewer partitions" in docs/repartitioning.md says' : '';
+  const copy =
+    count < length
+      ? '. For fewer, stop its clients, and copy it into a new topic with tideline export and tideline import'
+      : '';
   throw refusal(`topic ${name} has ${length} partitions and ${rule}: ${way}${copy}`, { nearest });
 };
 

@@ -122,7 +122,7 @@ const checkCompaction = (
   if (retention !== 'state' && retention.ms === null && retention.bytes !== null && !mayDelete)
     throw new TidelineError(
       'bad-request',
-      'the retention of a compacted topic is its history: give a time beside the size',
+      'the retention of a compacted topic is the length of its recent log: give a time beside the size',
     );
 };
 

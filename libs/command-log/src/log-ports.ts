@@ -41,5 +41,5 @@ export interface LogPorts {
 
 /** The sessions of a log that does not recognise repeated batches. A producer then has one batch in flight and repeats none in doubt. */
 export const NO_SESSIONS: ProducerSessions = {
-  openSession: () => Promise.reject(new TidelineError('method-not-allowed', 'this log has no producer sessions')),
+  openSession: () => Promise.reject(new TidelineError('method-not-allowed', 'this log has no producer ids')),
 };

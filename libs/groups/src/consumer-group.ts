@@ -451,7 +451,7 @@ export class ConsumerGroup {
 const checkTimes = ({ sessionTimeoutMs, rebalanceTimeoutMs }: JoinRequest): void => {
   const { min, max } = SESSION_TIMEOUT_MS;
   if (!(sessionTimeoutMs >= min && sessionTimeoutMs <= max)) {
-    throw new TidelineError('bad-request', `a session timeout is ${min} to ${max} ms`, {
+    throw new TidelineError('bad-request', `a member timeout (sessionTimeoutMs) is ${min} to ${max} ms`, {
       details: { parameter: 'sessionTimeoutMs' },
     });
   }

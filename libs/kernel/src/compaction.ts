@@ -71,5 +71,5 @@ export const compactionOf = ({
 
 /** The notice for a topic that becomes compacted when its views can no longer be rebuilt from its log. */
 export const LATE_COMPACTION_NOTICE =
-  'the log was trimmed before the topic became compacted. Beyond the history, keys that were written until now show their log time and ' +
+  'the log was trimmed before the topic became compacted. Before the recent log, keys that were written until now show their log time and ' +
   'no headers, and deletions until now have no tombstones';

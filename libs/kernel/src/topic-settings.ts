@@ -190,7 +190,8 @@ export const topicSettingsOf = (given: { readonly [name in keyof TopicSettings]?
   if (expiredTo !== null && kind === 'none') return 'a topic without a view has no entries that could go to expiredTo';
   if (typeof compact !== 'boolean') return 'compact is true or false';
   if (compact && kind === 'none') return 'a compacted topic needs its view, which keeps the live keys';
-  if (compact && retention === 'state') return 'the retention of a compacted topic is its history: a time, not state';
+  if (compact && retention === 'state')
+    return 'the retention of a compacted topic is the length of its recent log: a time, not state';
   return {
     ...(expiredTo !== null && { expiredTo }),
     ...(compact && { compact }),

@@ -78,7 +78,7 @@ export const METRICS = {
   tideline_stream_lag_records: gauge("committed records whose results have not reached the stream's topic yet", VIEW),
   tideline_view_entries: gauge('entries in memory', VIEW),
   tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
-  tideline_view_dead_letters: gauge('events that a projection could not apply', VIEW),
+  tideline_view_dead_letters: gauge('events that a view has skipped, and rows that a derived view leaves out', VIEW),
   tideline_view_late_events: gauge(
     'events that a derived view or a stream has dropped because their windows had ended',
     VIEW,

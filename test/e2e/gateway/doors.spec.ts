@@ -59,6 +59,8 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'DELETE /v1/topics/:topic': { needs: 'admin absent', path: '/v1/topics/absent' },
   'GET /v1/topics/:topic/records': READ,
   'POST /v1/topics/:topic/records': { needs: WRITE, body: { records: [{ value: 'a' }] } },
+  'POST /v1/topics/:topic/records/check': { needs: WRITE, body: { records: [{ value: 'a' }] } },
+  'GET /v1/topics/:topic/schemas': DESCRIBE,
   'GET /v1/topics/:topic/tail': READ,
   'GET /v1/topics/:topic/search': READ,
   'GET /v1/groups': 'anybody',

@@ -42,12 +42,15 @@ test(
       await write(2);
     };
     await Promise.all(['carts', 'orders'].map(splitWhileWritten));
-    await expect(client.alterTopic('carts', { partitions: 1 })).rejects.toThrow('"Fewer partitions"');
+    await expect(client.alterTopic('carts', { partitions: 1 })).rejects.toThrow('tideline export and tideline import');
 
     jest.spyOn(console, 'log').mockImplementation(() => undefined);
     const section = readFileSync(MANUAL, 'utf8').split('## Fewer partitions')[1];
     for (const line of section.match(/^tideline .*/gm)!) {
-      const words = line.split(' ').map((word) => (word.includes('.') ? join(folder, word) : word));
+      const words = line
+        .replace(/ +#.*/, '')
+        .split(' ')
+        .map((word) => (word.includes('.') ? join(folder, word) : word));
       await tideline(...words.slice(1));
       expect([line, process.exitCode ?? 0]).toEqual([line, 0]);
     }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
+import type { EntryPage } from '#api';
 import { ExitCode, UsageError } from '../exit-code.js';
-import { askRest } from '../rest.js';
+import { askRest, restPages, valueText } from '../rest.js';
 import { printObject, printRows, printValue } from '../output.js';
-import { asWrite, countOption, durationOption, timeOption, withClient } from '../session.js';
+import { asWrite, countOption, durationOption, timeOption, withClient, formatOf } from '../session.js';
 
 interface SetOptions {
   readonly view: string;
@@ -19,10 +20,14 @@ interface ScanOptions {
   readonly from?: string;
   readonly to?: string;
   readonly desc?: boolean;
+  readonly where?: string;
+  readonly contains?: string;
+  readonly valuesAt?: string;
   readonly limit: string;
 }
 
 const SCAN_LIMIT = '100';
+const SCAN_PAGE = 1000;
 
 /** Converts `--at`: an offset stays as it is, and a time in the user's zone becomes UTC. */
 const momentOption = (at: string): string =>
@@ -32,6 +37,37 @@ const indexOption = (text: string): { readonly name: string; readonly value: str
   const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
   if (name === undefined) throw new UsageError(`--index ${text}: NAME=VALUE, such as customer=ann`);
   return { name, value };
+};
+
+/** Lists the entries that match a filter, which only REST evaluates. */
+const printMatches = async (command: Command, options: ScanOptions, limit: number): Promise<void> => {
+  const { view, prefix, sorted, from, to, desc, where, contains, valuesAt } = options;
+  const lookup = options.index === undefined ? undefined : indexOption(options.index);
+  const query = {
+    prefix,
+    from,
+    to,
+    where,
+    contains,
+    index: lookup?.name ?? sorted,
+    value: lookup?.value,
+    order: desc ? 'desc' : undefined,
+    valuesAt: valuesAt && String(timeOption('--values-at', valuesAt)),
+    values: 'true',
+    limit: String(Math.min(SCAN_PAGE, limit)),
+  };
+  const rows: Record<string, unknown>[] = [];
+  for await (const page of restPages<EntryPage>(command, `/v1/views/${encodeURIComponent(view)}/entries`, query)) {
+    for (const entry of page.entries.slice(0, limit - rows.length)) {
+      const key = entry.key ?? Buffer.from(entry.keyBase64!, 'base64').toString();
+      if (entry.problem !== undefined) {
+        process.stderr.write(`tideline: the value of ${JSON.stringify(key)} is unknown: ${entry.problem}\n`);
+        process.exitCode = ExitCode.Failed;
+      } else rows.push({ key, value: valueText(entry), offset: entry.offset, expires: entry.expiresAt ?? null });
+    }
+    if (rows.length >= limit) break;
+  }
+  printRows(formatOf(command), rows);
 };
 
 export const registerEntryCommands = (program: Command): void => {
@@ -123,11 +159,17 @@ export const registerEntryCommands = (program: Command): void => {
     .description('list entries in key order, or in the order of a sorted index')
     .option('-v, --view <view>', 'the view', 'default')
     .option('-p, --prefix <prefix>', 'only keys with this prefix')
-    .option('-i, --index <name=value>', 'look up entries by value in an index of a projection; not with --prefix')
+    .option(
+      '-i, --index <name=value>',
+      'look up entries by value in an index of a projection or derived view; not with --prefix',
+    )
     .option('-s, --sorted <index>', 'list entries in the order of this sorted index')
     .option('--from <value>', 'with --sorted: the least value, inclusive')
     .option('--to <value>', 'with --sorted: the greatest value, exclusive')
     .option('--desc', 'with --sorted: the greatest value first')
+    .option('-w, --where <conditions>', 'conditions on fields of a JSON value, e.g. \'qty>1 to.city="New York"\'')
+    .option('--contains <text>', 'only entries with this text in the key or value')
+    .option('--values-at <time>', 'the values that the present keys had at this time, e.g. 2026-03-01T09:00 or 10m ago')
     .option('-n, --limit <n>', 'maximum number of entries', SCAN_LIMIT)
     .action(async (options: ScanOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: 10_000_000 });
@@ -137,6 +179,8 @@ export const registerEntryCommands = (program: Command): void => {
       if (sorted !== undefined && (prefix ?? index) !== undefined)
         throw new UsageError('--sorted goes with neither --prefix nor --index');
       if (prefix !== undefined && index !== undefined) throw new UsageError('--prefix does not go with --index');
+      if ((options.where ?? options.contains ?? options.valuesAt) !== undefined)
+        return printMatches(command, options, limit);
       const range = {
         ...(prefix !== undefined && { prefix }),
         ...(index !== undefined && { index: indexOption(index) }),
@@ -146,7 +190,7 @@ export const registerEntryCommands = (program: Command): void => {
       };
       await withClient(command, async ({ client, format }) => {
         const rows: Record<string, unknown>[] = [];
-        for await (const entry of client.entries(view, { ...range, limit: Math.min(1000, limit) })) {
+        for await (const entry of client.entries(view, { ...range, limit: Math.min(SCAN_PAGE, limit) })) {
           const expires = entry.expiresAt === null ? null : new Date(entry.expiresAt).toISOString();
           rows.push({ key: entry.keyText(), value: entry.text(), offset: entry.offset, expires });
           if (rows.length >= limit) break;

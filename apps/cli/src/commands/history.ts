@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { HistoryPage, SearchProgress, Version } from '#api';
-import { exactJson, exactText } from '#kernel';
+import { exactText } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { printRows } from '../output.js';
-import { askRest } from '../rest.js';
+import { restPages, valueText } from '../rest.js';
 import { countOption, formatOf, timeOption } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
@@ -25,27 +25,6 @@ interface SearchOptions {
 const PAGE = 100;
 const LIMIT_MAX = 1_000_000;
 
-/** Yields the pages of a REST query, following its cursor. */
-const pages = async function* <T extends SearchProgress>(
-  command: Command,
-  path: string,
-  given: Readonly<Record<string, string | undefined>>,
-): AsyncGenerator<T, void, undefined> {
-  const asked = Object.entries(given).filter((pair): pair is [string, string] => pair[1] !== undefined);
-  for (let cursor: string | null = ''; cursor !== null;) {
-    const query = new URLSearchParams(asked);
-    if (cursor !== '') query.set('cursor', cursor);
-    const page: T = exactJson(await (await askRest(command, 'GET', `${path}?${query.toString()}`)).text()) as T;
-    yield page;
-    ({ cursor } = page);
-  }
-};
-
-const valueOf = ({ value, valueBase64 }: Version): string | null => {
-  if (valueBase64 !== undefined) return `base64 ${valueBase64}`;
-  return value === undefined ? null : typeof value === 'string' ? value : exactText(value);
-};
-
 const registerHistoryCommand = (program: Command): void => {
   program
     .command('history')
@@ -59,7 +38,7 @@ const registerHistoryCommand = (program: Command): void => {
       const versions: Version[] = [];
       let logStart = 1;
       const query = { keyEncoding: 'base64url', limit: String(Math.min(limit, PAGE)) };
-      for await (const page of pages<HistoryPage>(command, path, query)) {
+      for await (const page of restPages<HistoryPage>(command, path, query)) {
         versions.push(...page.versions);
         logStart = page.logStartOffset;
         if (versions.length >= limit) break;
@@ -69,7 +48,7 @@ const registerHistoryCommand = (program: Command): void => {
         time: new Date(version.logTime).toISOString(),
         change: version.command ?? version.change,
         user: version.user ?? null,
-        value: valueOf(version),
+        value: valueText(version),
         expires: version.expiresAt ?? null,
       }));
       printRows(formatOf(command), rows);
@@ -117,7 +96,7 @@ const registerSearchCommand = (program: Command): void => {
       };
       const path = `/v1/topics/${encodeURIComponent(topic)}/search`;
       let printed = 0;
-      for await (const { records } of pages<SearchProgress & { records: readonly FoundRecord[] }>(
+      for await (const { records } of restPages<SearchProgress & { records: readonly FoundRecord[] }>(
         command,
         path,
         query,

@@ -111,7 +111,7 @@ interface WhichOptions {
   readonly all?: boolean;
 }
 
-/** Returns the position of one dead letter, or null for all. */
+/** Returns the position of one skipped event, or null for all. */
 const whichOption = ({ offset, all }: WhichOptions): string | null => {
   if ((offset === undefined) === (all !== true)) throw new UsageError('say which: --offset PARTITION:OFFSET, or --all');
   return offset === undefined ? null : positionOption(offset);
@@ -122,19 +122,19 @@ interface DeadLetterAction {
   readonly description: string;
   /** The help text of --all. */
   readonly all: string;
-  /** The line for stderr if dead letters are left after --all. */
+  /** The line for stderr if events or rows are left after --all. */
   readonly leftNote?: string;
 }
 
 const ACTIONS: readonly DeadLetterAction[] = [
   {
     name: 'replay',
-    description: "retry a projection's dead letters, after its code is fixed on every node",
-    all: 'retry all dead letters',
+    description: "retry a view's skipped events, after its code is fixed on every node",
+    all: 'retry all skipped events',
   },
   {
     name: 'discard',
-    description: "give up a view's dead letters for good; their records stay in the log",
+    description: "give up a view's skipped events for good; their records stay in the log",
     all: 'discard all events that have failed so far; a view that has halted with too many goes on',
     leftNote: 'those are newer events, or rows of tables, which stay listed until they are corrected',
   },
@@ -160,7 +160,7 @@ const registerAction = (view: Command, { name: action, description, all, leftNot
       }
       const done = await send<{ deadLetters: number; more: boolean }>(action);
       const left = `${done.deadLetters}${done.more ? ' or more' : ''}`;
-      printObject(format, format === 'json' ? done : { 'dead letters left': left });
+      printObject(format, format === 'json' ? done : { 'still listed': left });
       if (done.deadLetters === 0) return;
       process.exitCode = ExitCode.Failed;
       if (leftNote !== undefined) process.stderr.write(`tideline: ${leftNote}\n`);
@@ -170,9 +170,9 @@ const registerAction = (view: Command, { name: action, description, all, leftNot
 const registerDeadLetterCommands = (view: Command): void => {
   view
     .command('dead-letters')
-    .description('list the events that a projection failed to apply, or the rows that a derived view left out')
+    .description('list the events that a view has skipped, and the rows that a derived view leaves out')
     .argument('<view>')
-    .option('-n, --limit <n>', 'maximum number of events', LIST_LIMIT)
+    .option('-n, --limit <n>', 'maximum number of events and rows', LIST_LIMIT)
     .action(async (name: string, options: { limit: string }, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIST_LIMIT_MAX });
       const events: DeadLetter[] = [];
@@ -192,7 +192,13 @@ const registerDeadLetterCommands = (view: Command): void => {
         format,
         format === 'json'
           ? events.map((event) => ({ ...event }))
-          : events.map(({ position, type, key, attempts, error }) => ({ position, type, key, attempts, error })),
+          : events.map(({ position, isRow, type, key, attempts, error }) => ({
+              position: isRow ? 'row' : position,
+              type,
+              key,
+              attempts,
+              error,
+            })),
       );
     });
   for (const action of ACTIONS) registerAction(view, action);
@@ -201,7 +207,7 @@ const registerDeadLetterCommands = (view: Command): void => {
 export const registerViewCommands = (program: Command): void => {
   const view = program
     .command('view')
-    .description('map views, projections and derived views: list, describe, dead-letters, replay, discard');
+    .description('map views, projections, derived views and streams: list, describe, dead-letters, replay, discard');
   view
     .command('list')
     .description('list all views with their kind, version, state, entries, lag and build progress')
@@ -214,7 +220,7 @@ export const registerViewCommands = (program: Command): void => {
     });
   view
     .command('describe')
-    .description('show a view in detail, including the progress of a projection version that is being built')
+    .description('show a view in detail, including the progress of a version that is being built')
     .argument('<view>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {

@@ -79,7 +79,12 @@ export const components = {
     results: array(object({ ok: boolean }, { result: anything, code: string, message: string })),
   }),
   Written: object(integers('partition', 'offset')),
-  Entry: object(integers('offset', 'logTime'), { ...keyAndValue, contentType: string, expiresAt: time }),
+  Entry: object(integers('offset', 'logTime'), {
+    ...keyAndValue,
+    contentType: string,
+    expiresAt: time,
+    problem: { ...string, description: 'With valuesAt, in place of the value: why the log does not tell it' },
+  }),
   EntryVersion: object(
     {
       ...integers('offset', 'logTime'),
@@ -216,6 +221,8 @@ export const components = {
     { ...place, ...all(string, 'position', 'error'), type: orNull(string), attempts: integer },
     {
       ...keyAndValue,
+      topic: { ...string, description: "An event's topic" },
+      topicPartition: { ...integer, description: "An event's partition in that topic" },
       isRow: { ...boolean, description: 'True for a row of a table, which is neither replayed nor discarded' },
     },
   ),

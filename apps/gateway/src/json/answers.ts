@@ -5,6 +5,7 @@ import type { ApplyResult, ArchivePage } from '#views';
 import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson } from '#wire';
 import type { GatewayServices } from '../service/gateway-services.js';
+import type { EntrySearchPage } from '../service/reads/entry-search.js';
 import type { EntryRead, ScanRead } from '../service/reads/read-path.js';
 import {
   removedEntryToJson,
@@ -115,6 +116,19 @@ export const scanToJson = async (page: ScanRead, values: boolean, services: Gate
   const entries = await arrayToJson(page.entries, (entry) => entryToJson(entry, services.isJson, values));
   const last = page.entries.at(-1);
   return `{"entries":${entries},"cursor":${page.more && last ? `"${cursorOf(last).toString('base64url')}"` : 'null'}}`;
+};
+
+export const foundEntriesToJson = async (
+  { entries, after, searched }: EntrySearchPage,
+  values: boolean,
+  { isJson }: GatewayServices,
+): Promise<string> => {
+  const list = await arrayToJson(entries, (entry) =>
+    entry.problem === undefined
+      ? entryToJson(entry, isJson, values)
+      : `${entryToJson(entry, isJson, false).slice(0, -1)},"problem":${JSON.stringify(entry.problem)}}`,
+  );
+  return `{"entries":${list},"cursor":${JSON.stringify(after?.toString('base64url') ?? null)},"searched":${searched}}`;
 };
 
 /** Formats the live entry, or else the removed one. Returns null if there is neither. */

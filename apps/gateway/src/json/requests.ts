@@ -17,6 +17,7 @@ import type { EntryCommand } from '../service/records/commands.js';
 import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { parseConditions } from '../service/records/member-conditions.js';
+import type { EntryFilter } from '../service/reads/entry-search.js';
 import type { RecordQuery } from '../service/records/record-filter.js';
 import { bytesOfBase64, checkKey, checkTtlMs, recordOfJson } from '../service/records/record-json.js';
 import { parsePosition, parseStart, type StreamPosition } from '../service/streams/stream-position.js';
@@ -178,6 +179,26 @@ export const scanOf = (
   };
 };
 
+const CONDITIONS = 'e.g. qty>1 to.city="New York"; operators: = != < > <= >=';
+
+export const entryFilterParameters = {
+  where: text(`Only entries whose JSON value meets all these conditions, ${CONDITIONS}`),
+  contains: text('Only entries that contain this text in the key or value'),
+  valuesAt: text(
+    'Compare and return the values that the present keys had at this time, ISO 8601 or Unix milliseconds; keys that had none are left out',
+  ),
+};
+
+/** Returns null if nothing is filtered. @throws TidelineError `bad-request` */
+export const entryFilterOf = ({ where, contains, valuesAt }: Given<typeof entryFilterParameters>): EntryFilter | null =>
+  where || contains || valuesAt !== undefined
+    ? {
+        where: where ? parseConditions(where) : null,
+        contains: contains ? Buffer.from(contains) : null,
+        valuesAt: timeOf(valuesAt, 'valuesAt'),
+      }
+    : null;
+
 /** A time to live: `30s`, `1500ms`; a number alone is milliseconds. @throws TidelineError `bad-request` */
 export const ttlMsOf = (ttl: string | undefined): number | null => {
   if (ttl === undefined) return null;
@@ -191,9 +212,7 @@ const recordParameters = {
   keyPrefix: text('Only records whose key has this prefix'),
   type: text('Only records of this event type'),
   contains: text('Only records that contain this text in the key, value, event type or headers'),
-  where: text(
-    'Only records whose JSON value meets all these conditions, e.g. qty>1 to.city="New York"; operators: = != < > <= >=',
-  ),
+  where: text(`Only records whose JSON value meets all these conditions, ${CONDITIONS}`),
   partition,
   raw,
 };

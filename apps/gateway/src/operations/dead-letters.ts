@@ -30,11 +30,11 @@ const positionOf = (text: string, name: string): { readonly partition: number; r
 
 const answerForAll = (name: string, effect: string) =>
   json(
-    `The offsets at which every node ${effect}, and the number of dead letters left`,
+    `The offsets at which every node ${effect}, and the number of events and rows that are still listed`,
     object({ [name]: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
   );
 
-/** Operations that list, replay and discard dead letters: events that a projection could not apply. */
+/** Operations that list, replay and discard skipped events, and list left-out rows. */
 export const deadLetterOperations = (services: GatewayServices) => {
   const { reads, writes, topics, limits } = services;
   const leftOf = async (user: User, view: string): Promise<{ deadLetters: number; more: boolean }> => {
@@ -45,7 +45,8 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'listDeadLetters',
       route: 'GET /v1/views/:view/dead-letters',
-      summary: 'Lists the events that a projection failed to apply (dead letters), oldest first, paginated',
+      summary:
+        'Lists the events that a view has skipped, oldest first, and then the rows that a derived view leaves out, paginated',
       description: 'A row that a derived view has left out has `isRow`. It can be neither replayed nor discarded.',
       query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
       answers: { 200: json('A page', pageOf({ events: array(ref('DeadLetter')) })) },
@@ -61,7 +62,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'replayDeadLetters',
       route: 'POST /v1/views/:view/dead-letters/replay',
-      summary: 'Retries all dead letters; those that fail again remain listed',
+      summary: 'Retries all skipped events; those that fail again remain listed',
       description:
         'Each event is applied to the current state of its key. ' +
         'Replays and discards need the right `admin`, and append a record without a key to the topic, of the type `tideline.replay` or `tideline.discard`. ' +
@@ -82,7 +83,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'replayDeadLetter',
       route: 'POST /v1/views/:view/dead-letters/:position/replay',
-      summary: 'Retries one dead letter',
+      summary: 'Retries one skipped event',
       answers: {
         200: json(
           'Whether the event was applied, and the error if it was not',
@@ -104,7 +105,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
       id: 'discardDeadLetters',
       route: 'POST /v1/views/:view/dead-letters/discard',
       summary:
-        'Discards all dead letters, and so ends a halt that they have caused; rows that a derived view leaves out remain listed',
+        'Discards all skipped events, and so ends a halt that they have caused; rows that a derived view leaves out remain listed',
       description:
         'After a halt, the events that fail between the halt and the discard are dropped too. ' +
         'A discarded event stays in the log, so a later version that reads the log meets it again.',
@@ -118,7 +119,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'discardDeadLetter',
       route: 'POST /v1/views/:view/dead-letters/:position/discard',
-      summary: 'Discards one dead letter; its record stays in the log',
+      summary: 'Discards one skipped event; its record stays in the log',
       answers: {
         200: json('The offset at which every node discards it', object(integers('partition', 'offset')), dataHeaders),
       },

@@ -21,7 +21,14 @@ import {
   string,
   valueAnswers,
 } from '../json/answer-schemas.js';
-import { commandToJson, historyToJson, readToJson, scanToJson, writtenToJson } from '../json/answers.js';
+import {
+  commandToJson,
+  historyToJson,
+  readToJson,
+  scanToJson,
+  writtenToJson,
+  foundEntriesToJson,
+} from '../json/answers.js';
 import { flag, parameters, reject, text, wholeNumberOr } from '../json/request-schema.js';
 import {
   acks,
@@ -31,6 +38,8 @@ import {
   scanOf,
   scanParameters,
   ttlMsOf,
+  entryFilterOf,
+  entryFilterParameters,
 } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntryRead } from '../service/reads/read-path.js';
@@ -179,23 +188,35 @@ export const entryOperations = (services: GatewayServices) => {
         'A derived view with `partitioned` is read one partition at a time, each at its own moment.\n\n' +
         'A sorted index is also read across all partitions, and `from` and `to` mean the same in either order. ' +
         'Numbers come before strings, strings sort by their UTF-8 bytes, and equal values by key. ' +
-        'An entry whose value changes between two pages may be missed or come twice.',
-      query: parameters(scanParameters(limits)),
+        'An entry whose value changes between two pages may be missed or come twice.\n\n' +
+        '`where`, `contains` and `valuesAt` examine every entry that the other parameters select, for up to one second a page. ' +
+        'So a page may be empty although its `cursor` is not null; `searched` counts the entries that it has examined.',
+      query: parameters({ ...scanParameters(limits), ...entryFilterParameters }),
       answers: {
-        200: json('A page', pageOf({ entries: array(ref('Entry')) }), { ...dataHeaders, ...readHeaders }),
+        200: json('A page', pageOf({ entries: array(ref('Entry')), searched: Type.Optional(integer) }), {
+          ...dataHeaders,
+          ...readHeaders,
+        }),
       },
-      run: async ({ view, ...query }, { user }) => {
-        const page = await reads.scan(user, view, scanOf(query, limits), consistencyAsked(query), query.timeoutMs);
+      run: async ({ view, ...query }, { user, reserve }) => {
+        const { values, timeoutMs } = query;
+        const [scan, consistency, filter] = [scanOf(query, limits), consistencyAsked(query), entryFilterOf(query)];
+        if (filter !== null) await reserve(limits.scanBytesMax);
+        const page = await (filter === null
+          ? reads.scan(user, view, scan, consistency, timeoutMs)
+          : services.entrySearch.page(user, { ...filter, view, scan, consistency, timeoutMs }));
         const { readPositions } = page;
-        const [{ position, term, node, consistency }] = readPositions;
+        const [{ position, term, node, consistency: given }] = readPositions;
         const offsets = readPositions.map((each) => `${each.partition}:${each.position.offset}`).join(',');
         return {
-          json: await scanToJson(page, query.values, services),
+          json: await ('searched' in page
+            ? foundEntriesToJson(page, values, services)
+            : scanToJson(page, values, services)),
           reflects: {
             offset: readPositions.length === 1 ? position.offset : offsets,
             term,
             node,
-            ...(consistency && { consistency }),
+            ...(given && { consistency: given }),
           },
           logTime: asLogTime(Math.max(...readPositions.map(({ time }) => time))),
         };

@@ -8,6 +8,7 @@ import { historyOperations } from './history.js';
 import { openTransactionOperations } from './open-transactions.js';
 import type { AnyOperation } from './operation.js';
 import { recordOperations } from './records.js';
+import { schemaOperations } from './schemas.js';
 import { snapshotOperations } from './snapshots.js';
 import { topicOperations } from './topics.js';
 import { transactionOperations } from './transactions.js';
@@ -21,6 +22,7 @@ export const operationsOf = (services: GatewayServices, users: UserAdministratio
   ...topicOperations(services),
   ...clusterOperations(services),
   ...recordOperations(services),
+  ...schemaOperations(services),
   ...viewOperations(services),
   ...deadLetterOperations(services),
   ...groupOperations(services),

@@ -39,7 +39,7 @@ export class Administration {
       const answer = await this.cluster(user, 'monitor').historyOf(node);
       return { node, ...(JSON.parse(answer.toString()) as NodeHistory) };
     }
-    if (history === null) throw new TidelineError('not-found', 'this process keeps no history');
+    if (history === null) throw new TidelineError('not-found', 'this process keeps no metric samples');
     return { node: ownNode, ...history.read() };
   }
 

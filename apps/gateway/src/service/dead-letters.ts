@@ -4,7 +4,7 @@ import type { User } from '../access/user.js';
 import type { GatewayServices } from './gateway-services.js';
 import { rowsStayListed, type EntryWrite } from './writes/write-path.js';
 
-/* The finding and discarding of dead letters. */
+/* The finding and discarding of skipped events. */
 
 const POLL_MS = 100;
 
@@ -20,7 +20,7 @@ interface Place {
   readonly offset: Offset;
 }
 
-/** Returns the partition's first dead letter behind `offset`. */
+/** Returns the partition's first skipped event behind `offset`. */
 const nextIn = async ({ reads }: Services, { user, view }: Asked, after: Place): Promise<ParkedEvent | null> => {
   const [event] = (await reads.parked(user, view, { after, limit: 1 })).events;
   return event?.partition === after.partition ? event : null;
@@ -38,13 +38,12 @@ export const deadLetterAt = async (
 /** @throws (rejects) TidelineError `unknown-entry` */
 export const knownDeadLetter = async (services: Services, asked: Asked, place: Place): Promise<void> => {
   if ((await deadLetterAt(services, asked, place)) === null)
-    throw new TidelineError('unknown-entry', `no dead letter is at ${place.partition}:${place.offset}`);
+    throw new TidelineError('unknown-entry', `no skipped event is at ${place.partition}:${place.offset}`);
 };
 
 const describe = async ({ reads }: Services, { user, view }: Asked): Promise<ProjectionDescription> => {
   const found = (await reads.projections(user)).find((each) => each.view === view);
-  if (found === undefined)
-    throw new TidelineError('bad-request', `view ${view} is a map view, and has no dead letters`);
+  if (found === undefined) throw new TidelineError('bad-request', `view ${view} is a map view, and skips no events`);
   return found;
 };
 
@@ -60,7 +59,7 @@ const unreachable = (view: string, reason: string): TidelineError =>
     details: { view },
   });
 
-/** Discards one dead letter, and resolves when it is no longer listed. @throws (rejects) `unknown-entry` · `bad-request` · `view-halted` … */
+/** Discards one skipped event, and resolves when it is no longer listed. @throws (rejects) `unknown-entry` · `bad-request` · `view-halted` … */
 export const discardOne = async (services: Services, asked: Asked, place: Place): Promise<EntryWrite> => {
   const { user, view } = asked;
   await knownDeadLetter(services, asked, place);
@@ -75,8 +74,8 @@ export const discardOne = async (services: Services, asked: Asked, place: Place)
 };
 
 /**
- * Discards the dead letters of all partitions, and resolves with the places of the discards when they have taken effect. A version that is
- * being built obeys them only if it has halted for lack of room, since its dead letters are not listed yet.
+ * Discards the skipped events of all partitions, and resolves with the places of the discards when they have taken effect. A version that is
+ * being built obeys them only if it has halted for lack of room, since its skipped events are not listed yet.
  * @throws (rejects) `bad-request` · `view-halted` · `timeout` …
  */
 export const discardAll = async (services: Services, asked: Asked): Promise<Place[]> => {
@@ -90,7 +89,7 @@ export const discardAll = async (services: Services, asked: Asked): Promise<Plac
   if (lasting !== undefined)
     throw unreachable(
       view,
-      `${lasting.reason}. Dead letters are not the cause: remove that, or restart with code that handles it`,
+      `${lasting.reason}. Skipped events are not the cause: remove that, or restart with code that handles it`,
     );
   const isBuildHalted =
     building !== null && halted.some((halt) => isHaltForRoom(halt) && isOfVersion(building.version, halt));
@@ -111,7 +110,7 @@ export const discardAll = async (services: Services, asked: Asked): Promise<Plac
   return discards;
 };
 
-/** A halted view lists its dead letters without waiting for the log, so the list is polled. */
+/** A halted view lists its skipped events without waiting for the log, so the list is polled. */
 const until = async ({ time, limits }: Services, isDone: () => Promise<boolean>): Promise<void> => {
   const deadlineMs = time.clock.monotonicMs() + limits.writeTimeoutMs;
   try {

@@ -39,6 +39,7 @@ import { Transactor } from '../transactions/transactor.js';
 import type { User } from '../access/user.js';
 import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
 import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-path.js';
+import { EntrySearch } from './reads/entry-search.js';
 
 export interface GatewayParts extends LogPorts {
   readonly views: ViewQuery;
@@ -110,6 +111,7 @@ export class GatewayServices {
   readonly deletion: RecordDeletion;
   readonly search: TopicSearch;
   readonly history: EntryHistory;
+  readonly entrySearch: EntrySearch;
   readonly streams: OpenStreams;
   readonly memory: RequestMemory;
   readonly arrivals: ArrivingRequests;
@@ -226,6 +228,7 @@ export class GatewayServices {
     this.backupParts = { ...ports, views, joinSecret, memory: this.memory };
     this.search = new TopicSearch(parts);
     this.history = new EntryHistory({ ...parts, reads: this.reads, search: this.search });
+    this.entrySearch = new EntrySearch({ ...parts, reads: this.reads, history: this.history });
     this.streams = new OpenStreams(this.limits.streamsMax);
     this.streamParts = { ...parts, records: this.records, streams: this.streams };
   }

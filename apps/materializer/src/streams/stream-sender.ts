@@ -196,7 +196,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const unlisted = Math.max(0, this.reportedFailures - stream.listedFailures);
     const hasRoom = stream.hasRoomFor(unlisted + 1, bytesOf(items.map(({ record }) => record)));
     if (hasRoom && stream.definition.onError !== 'halt') return;
-    const why = hasRoom ? '' : ', and no more dead letters are kept';
+    const why = hasRoom ? '' : ', and no more skipped events are kept';
     throw new TidelineError('view-halted', `the event at offset ${items[0].offset} fails${why}: ${error}`);
   }
 

@@ -317,7 +317,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     }
     const { session } = this;
     if (session) {
-      assert(!session.retired, 'a retired session numbers no batches');
+      assert(!session.retired, 'a retired producer id numbers no batches');
       // The batch is copied, because a socket or a log may still hold the bytes with the earlier session.
       if (batch.sessionsTried > 0) batch.bytes = Buffer.from(batch.bytes);
       batch.sessionsTried++;

@@ -132,7 +132,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.optionalPath,
     null,
-    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry; see docs/external-kafka.md',
+    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry',
     { fallbackText: 'none' },
   ),
   'kafka-write': shared(
@@ -333,7 +333,7 @@ export const OPTION_TABLE = {
     'memory of views at which writes that would grow them are refused',
     {
       fallbackText:
-        "70 % of what the machine's memory or container limit has beyond 512 MiB, but at least a quarter of it; `npm run cluster` divides the memory among its nodes",
+        "70 % of what the machine's memory or container limit has beyond 512 MiB, but at least a quarter of it",
     },
   ),
   memory: view(
@@ -342,15 +342,14 @@ export const OPTION_TABLE = {
     (basis) => Math.min(memoryForViews(), basis['memory-max']),
     'memory that is planned for views. At 90 % the cluster status warns and the node gets no new replicas; it refuses no write',
     {
-      fallbackText:
-        "60 % of the machine's memory or container limit, at most memory-max; `npm run cluster` divides it among its nodes",
+      fallbackText: "60 % of the machine's memory or container limit, at most memory-max",
     },
   ),
   views: view(
     DECLARING,
     kind.optionalPath,
     null,
-    'TypeScript or JavaScript file, or directory of such files, that exports topics, projections and derived views; see docs/topics.md',
+    'TypeScript or JavaScript file, or directory of such files, that exports topics, projections, derived views and streams',
     { fallbackText: 'none' },
   ),
   watch: view(
@@ -370,7 +369,7 @@ export const OPTION_TABLE = {
     VIEW,
     kind.durationMs({ min: 1000, max: 7 * DAY_MS }),
     5 * MINUTE_MS,
-    'interval between snapshots of a view partition, if it has changed; a large view that changes little waits longer, see docs/internals.md#snapshots',
+    'interval between snapshots of a view partition, if it has changed; a large view that changes little waits longer',
   ),
   'snapshot-log-bytes': view(
     VIEW,

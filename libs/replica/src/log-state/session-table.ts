@@ -146,11 +146,11 @@ export class SessionTable {
     if (isIdempotencyKey(batchSessionHigh(batch))) return this.checkKey(batch, at);
     if (id === 0 || batchIsOfRound(batch)) return APPEND;
     const sequence = batchSequence(batch);
-    if (sequence === 0) return refused('bad-request', 'a batch of a session needs a sequence from 1');
+    if (sequence === 0) return refused('bad-request', 'a batch of a producer needs a sequence from 1');
     if (isProducer(batchSessionHigh(batch))) return this.checkProducer(batch, at);
     const session = this.sessions.get(id);
     if (session === undefined || session.logTime + this.limits.sessionIdleMsMax <= at) {
-      return refused('session-expired', `session ${id} is not known`);
+      return refused('session-expired', `producer id ${id} is not known`);
     }
     const { lastSequence } = session;
     if (sequence > lastSequence) return nextInSession(sequence, lastSequence);

@@ -59,11 +59,12 @@ export interface Halt {
   readonly reason: string;
 }
 
-const NO_ROOM = 'dead letters are kept already';
+const NO_ROOM = 'skipped events are kept already';
+const NO_ROOM_OF_0_3 = 'dead letters are kept already';
 
 /** Whether the view has stopped only because it can park no more events. Descriptions of views carry nothing but the reason's text. */
 export const isHaltForRoom = ({ reason }: Pick<Halt, 'reason'>): boolean =>
-  new RegExp(`^(version \\d+: )?\\d+ ${NO_ROOM}`).test(reason);
+  new RegExp(`^(version \\d+: )?\\d+ (${NO_ROOM}|${NO_ROOM_OF_0_3})`).test(reason);
 
 export interface LookupRequest {
   readonly index: string;

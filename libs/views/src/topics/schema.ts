@@ -4,6 +4,13 @@ export interface Schema<Input = unknown, Output = Input> {
     readonly version: 1;
     readonly vendor: string;
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
+    /** Standard JSON Schema, which some validators implement beside it. */
+    readonly jsonSchema?: {
+      readonly input: (options: {
+        readonly target: 'draft-07';
+        readonly libraryOptions?: Record<string, unknown>;
+      }) => object;
+    };
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }

@@ -15,6 +15,7 @@ import type { CommandLog, LogTopic, PartitionLeader } from '#command-log';
 import {
   LINEARIZABLE,
   type Consistency,
+  type DeadLetterPlace,
   KeyPlaces,
   isScattered,
   withoutOffset,
@@ -431,7 +432,7 @@ export class ReadPath {
     });
   }
 
-  /** Returns a page of a projection's dead letters, ordered by partition and offset and starting behind `after`. */
+  /** Returns a page of a view's skipped events and then its left-out rows, ordered by partition and offset and starting behind `after`. */
   async parked(
     user: User,
     viewName: string,
@@ -440,24 +441,34 @@ export class ReadPath {
     user.allowAll('read', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
     const deadlineMs = this.points.deadlineMs(undefined);
-    const events: ListedDeadLetter[] = [];
-    for (let number = request.after.partition; number < places.length; number++) {
-      const { view, topic, partition } = places[number];
-      if (events.length === request.limit) return { events, more: true };
+    const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
       const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
-      const asked = {
-        view,
-        partition,
-        after: number === request.after.partition ? request.after.offset : NO_OFFSET,
-        limit: request.limit - events.length,
-        timeoutMs: this.points.remainingMs(deadlineMs),
-      };
-      const page = await this.parts.views.parked({ ...asked, at }).catch((error: unknown) => {
-        // A halted view never reaches the barrier, but its dead letters can still be read.
+      const asked = { view, partition, after, limit, timeoutMs: this.points.remainingMs(deadlineMs) };
+      return this.parts.views.parked({ ...asked, at }).catch((error: unknown) => {
+        // A halted view never reaches the barrier, but its list can still be read.
         if (!isTidelineError(error, 'view-halted')) throw error;
         return this.parts.views.parked({ ...asked, at: { offset: NO_OFFSET, time: null } });
       });
-      events.push(...page.events.map((event) => ({ ...event, partition: number, isRow: Boolean(topic.derived) })));
+    };
+    const events: ListedDeadLetter[] = [];
+    for (let number = request.after.partition; number < places.length; number++) {
+      const place = places[number];
+      const limit = request.limit - events.length;
+      if (limit === 0) return { events, more: true };
+      const after = number === request.after.partition ? request.after.offset : NO_OFFSET;
+      if (place.topic.derived) {
+        // A host has one list of rows for all its partitions, and every host has the rows of a joined table.
+        const pages = await Promise.all(
+          places.filter(({ topic }) => topic.derived).map((it) => pageOf(it, after, limit)),
+        );
+        const byHash = new Map(pages.flatMap((page) => page.events.map((row) => [row.offset, row])));
+        const rows = [...byHash.values()].sort((a, b) => a.offset - b.offset);
+        events.push(...rows.slice(0, limit).map((row) => ({ ...row, partition: number, source: null })));
+        return { events, more: rows.length > limit || pages.some(({ more }) => more) };
+      }
+      const page = await pageOf(place, after, limit);
+      const source = { topic: place.topic.name, partition: place.partition };
+      events.push(...page.events.map((event) => ({ ...event, partition: number, source })));
       if (page.more) return { events, more: true };
     }
     return { events, more: false };

@@ -2,7 +2,7 @@ import { TidelineError, exactJson, scalarText } from '#kernel';
 
 const OPERATORS = ['!=', '>=', '<=', '=', '>', '<'] as const;
 
-/** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`. */
+/** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`, `"first name"=Ann`. */
 export interface MemberCondition {
   /** The path to the member, such as `['to', 'city']`. An array element is named by its index. */
   readonly path: readonly string[];
@@ -12,7 +12,9 @@ export interface MemberCondition {
 
 const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const PART = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
-const CONDITION = new RegExp(`^([\\w.$-]+)(${OPERATORS.join('|')})(.+)$`);
+/** A name with other characters, such as a space or a dot, is quoted. */
+const NAME = new RegExp(`[\\p{L}\\p{M}\\p{N}_$-]+|${QUOTED.source}`, 'gu');
+const CONDITION = new RegExp(`^((?:[\\p{L}\\p{M}\\p{N}_$.-]|${QUOTED.source})+)(${OPERATORS.join('|')})(.+)$`, 'u');
 
 /** Decodes quoted text as a JSON string. Text that is not valid JSON only loses its quotes. */
 const unquoted = (text: string): string =>
@@ -28,9 +30,10 @@ const unquoted = (text: string): string =>
 export const parseConditions = (line: string): readonly MemberCondition[] =>
   (line.match(PART) ?? []).map((part) => {
     const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
-    if (path !== undefined)
+    const names = path?.match(NAME);
+    if (names?.join('.') === path && names)
       return {
-        path: path.split('.'),
+        path: names.map(unquoted),
         operator: operator as MemberCondition['operator'],
         wanted: unquoted(wanted),
       };
@@ -41,10 +44,13 @@ export const parseConditions = (line: string): readonly MemberCondition[] =>
 /** Text that JSON does not escape. */
 const PLAIN = /^[\w.:+ -]+$/;
 
+/** An array has its indexes and its length without naming them. */
+const isWritten = (name: string): boolean => PLAIN.test(name) && !/^(\d+|length)$/.test(name);
+
 /** Returns a text that every matching value contains, preferably a rare one, or null if none is known. */
 export const textOfConditions = (conditions: readonly MemberCondition[]): string | null => {
   const equal = conditions.find(({ operator, wanted }) => operator === '=' && PLAIN.test(wanted));
-  const other = conditions.find(({ operator }) => operator !== '!=');
+  const other = conditions.find(({ operator, path }) => operator !== '!=' && isWritten(path.at(-1)!));
   return equal?.wanted ?? (other ? `"${other.path.at(-1)}"` : null);
 };
 
@@ -80,8 +86,11 @@ const holds = (found: unknown, operator: MemberCondition['operator'], wanted: st
   return found !== null && { '>': order > 0, '<': order < 0, '>=': order >= 0, '<=': order <= 0 }[operator];
 };
 
-/** Two numbers are compared as numbers, everything else as text. */
+const INTEGER = /^-?\d+$/;
+
+/** Two numbers are compared as numbers, integers with every digit, and everything else as text. */
 const compare = (a: string, b: string): number => {
   const difference = Number(a) - Number(b);
+  if (difference === 0 && INTEGER.test(a) && INTEGER.test(b)) return Number(BigInt(a) - BigInt(b));
   return Number.isNaN(difference) ? (a < b ? -1 : a > b ? 1 : 0) : difference;
 };

@@ -262,17 +262,20 @@ export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): stri
   return `${entryToJson(entry, isJson).slice(0, -1)},${more}}`;
 };
 
-/** `isRow` marks a row of a table that a derived view leaves out. It has no place in a log. */
-export type ListedDeadLetter = ParkedEvent & { readonly isRow: boolean };
+/** `source` is the event's place in a log. It is null for a row of a table that a derived view leaves out. */
+export type ListedDeadLetter = ParkedEvent & {
+  readonly source: { readonly topic: string; readonly partition: number } | null;
+};
 
-/** Formats a projection's dead letter: its position, its content and the error. */
+/** Formats a skipped event or a left-out row: its position, its content and the error. */
 export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): string => {
-  const { partition, offset, logTime, type, key, value, contentType, error, attempts } = event;
+  const { partition, offset, logTime, type, key, value, contentType, error, attempts, source } = event;
   let text = `{"position":"${partition}:${offset}","partition":${partition},"offset":${offset},"logTime":${logTime}`;
   text += `,"type":${JSON.stringify(type)}`;
   text += key === null ? ',"key":null' : `,${bytesMember('key', key)}`;
   text += value === null ? ',"value":null' : `,${valueMember(value, contentType, isJson)}`;
-  return `${text},"error":${JSON.stringify(error)},"attempts":${attempts}${event.isRow ? ',"isRow":true' : ''}}`;
+  text += `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
+  return `${text},${source ? `"topic":${JSON.stringify(source.topic)},"topicPartition":${source.partition}` : '"isRow":true'}}`;
 };
 
 /** The largest time that a Date can hold. Later times are clamped to it. */

@@ -93,7 +93,7 @@ export class DeclaredWrites {
     const session = `${known?.id ?? topic}/${partition}/${batchSessionLow(batch)}`;
     const isBehind = isNumbered && batchSequence(batch) > (refused.get(session) ?? Infinity);
     if (error === null) {
-      if (isBehind) throw new TidelineError('session-expired', 'an earlier batch of the session was refused');
+      if (isBehind) throw new TidelineError('session-expired', 'an earlier batch of the producer was refused');
       return;
     }
     if (isNumbered && !isBehind) refused.set(session, batchSequence(batch));

@@ -198,7 +198,7 @@ test('dead letters are not discarded before all nodes know how', async () => {
   const services = new GatewayServices({ ...log.ports, cluster, views });
   running.push(services);
   const discard = services.writes.discard(SYSTEM_USER, 't', { partition: 0, offset: null }, 1);
-  await expect(discard).rejects.toThrow('not all nodes of the cluster know the discarding of dead letters yet');
+  await expect(discard).rejects.toThrow('not all nodes of the cluster know the discarding of skipped events yet');
   expect(log.node.calls.append).toBe(0);
   await log.close();
 });

@@ -431,7 +431,7 @@ export class WritePath {
   /** Appends a record that makes the view's versions up to `version` forget dead letters. @throws (rejects) `unsupported-version` … */
   discard(user: User, viewName: string, { partition, offset }: DeadLetters, version: number): Promise<EntryWrite> {
     return this.commandDeadLetters(user, viewName, partition, (view, topic) => {
-      this.parts.level.assert(LEVEL_OF.discards, 'the discarding of dead letters');
+      this.parts.level.assert(LEVEL_OF.discards, 'the discarding of skipped events');
       return encodeDiscard({ topic, view, version, offset });
     });
   }

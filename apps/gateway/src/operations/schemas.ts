@@ -1,0 +1,81 @@
+import { Type } from 'typebox';
+import type { RecordsCheck, TopicSchemas } from '#api';
+import { isTidelineError } from '#kernel';
+import { checkWrite, type Schema } from '#views';
+import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import type { GatewayServices } from '../service/gateway-services.js';
+import { allowRecords } from '../service/writes/allowed-records.js';
+import { operation } from './operation.js';
+
+/** Returns null if the validator cannot describe the schema. Without its option, zod refuses a schema that has any custom part. */
+const jsonSchemaOf = (schema: Schema): object | null => {
+  try {
+    return (
+      schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions: { unrepresentable: 'any' } }) ?? null
+    );
+  } catch {
+    return null;
+  }
+};
+
+/** Operations that describe the schemas of declared topics, and try records against them. */
+export const schemaOperations = ({ declared, topics }: GatewayServices) => [
+  operation({
+    id: 'getTopicSchemas',
+    route: 'GET /v1/topics/:topic/schemas',
+    summary: "Returns the schemas of a declared topic's values or events, as this node has them",
+    answers: {
+      200: json(
+        'The schemas; none for a topic that is not declared',
+        object({
+          schemas: array(
+            object({
+              type: { ...orNull(string), description: 'The type of the event; null in a topic of values' },
+              jsonSchema: {
+                ...orNull(Type.Object({}, { additionalProperties: true })),
+                description: 'JSON Schema draft 7, without checks that are code; null if the validator gives none',
+              },
+            }),
+          ),
+        }),
+      ),
+    },
+    run: async ({ topic }, { user }) => {
+      user.know(topic);
+      await topics.topic(topic);
+      const found = declared.byName.get(topic);
+      const named = found?.kind === 'values' ? [[null, found.value] as const] : Object.entries(found?.events ?? {});
+      const schemas = named.map(([type, schema]) => ({ type, jsonSchema: jsonSchemaOf(schema) }));
+      return { json: { schemas } satisfies TopicSchemas };
+    },
+  }),
+  operation({
+    id: 'checkRecords',
+    route: 'POST /v1/topics/:topic/records/check',
+    summary: "Checks records against a declared topic's schemas, also with check: 'client', and appends nothing",
+    takes: ['records'],
+    answers: {
+      200: json(
+        'Whether the topic is declared, and the first record that does not fit',
+        object({ checked: boolean, misfit: orNull(object({ index: integer, field: orNull(string), detail: string })) }),
+      ),
+    },
+    run: async ({ topic, records }, { user }) => {
+      user.allowSome('write', topic);
+      allowRecords(user, topic, records);
+      await topics.topic(topic);
+      const found = declared.byName.get(topic);
+      if (found === undefined) return { json: { checked: false, misfit: null } satisfies RecordsCheck };
+      for (const [index, record] of records.entries()) {
+        try {
+          checkWrite(found, record);
+        } catch (error) {
+          if (!isTidelineError(error, 'invalid-value')) throw error;
+          const misfit = { index, field: error.details['field'] as string | null, detail: error.message };
+          return { json: { checked: true, misfit } satisfies RecordsCheck };
+        }
+      }
+      return { json: { checked: true, misfit: null } satisfies RecordsCheck };
+    },
+  }),
+];
