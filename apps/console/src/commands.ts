@@ -1,4 +1,5 @@
 import { user } from './api';
+import { isFiltered, type EntryQuery } from './entry-query';
 import type { RecordFilter } from './filter';
 
 /** Quotes a text as one shell word. */
@@ -17,12 +18,44 @@ const curl = (path: string): string => {
   return `curl ${login}${shellWord(new URL(`.${path}`, location.href).href)}`;
 };
 
-/** `key` is the key as text, or null if it is binary. */
-export const entryCommands = (path: string, view: string, key: string | null): Commands => ({
-  curl: curl(path),
-  tideline: key === null ? null : `npx tideline get ${shellWord(key)} --view ${view}`,
-  typescript: key === null ? null : `await client.get(${JSON.stringify(view)}, ${JSON.stringify(key)});`,
+type Options = Readonly<Record<string, string | boolean | null | undefined>>;
+
+/** Formats a command of the CLI. Operands come last, behind `--` if one of them could be taken for an option. */
+const tideline = (command: string, operands: readonly string[], options: Options): string => {
+  const given = Object.entries(options).flatMap(([name, value]) =>
+    typeof value === 'string' ? `--${name} ${shellWord(value)}` : value ? `--${name}` : [],
+  );
+  const words = operands.map(shellWord);
+  const rest = operands.some((word) => word.startsWith('-')) ? [...given, '--', ...words] : [...words, ...given];
+  return ['npx tideline', command, ...rest].join(' ');
+};
+
+/** `key` is the key as text, or null if it is binary. `at` is an offset or a time, or null for now. */
+export const entryCommands = (path: string, view: string, key: string | null, at: string | null): Commands => ({
+  curl: curl(at === null ? path : `${path}&at=${encodeURIComponent(at)}`),
+  tideline: key === null ? null : tideline('get', [key], { view, at }),
+  typescript: key === null || at !== null ? null : `await client.get(${JSON.stringify(view)}, ${JSON.stringify(key)});`,
 });
+
+/** `path` is the URL of the list's first page, and `query` has its parameters. The client has no filters. */
+export const scanCommands = (path: string, view: string, query: EntryQuery): Commands => {
+  const { prefix, index, value, from, to, order, where, contains, valuesAt } = query;
+  const sorted = value ? null : index;
+  const range = sorted ? { index, from: from ?? undefined, to: to ?? undefined, order: order ?? undefined } : undefined;
+  const selection = JSON.stringify({
+    prefix: prefix ?? undefined,
+    index: value ? { name: index, value } : undefined,
+    range,
+  });
+  const options = { view, prefix, index: value && `${index}=${value}`, sorted, from, to, desc: order === 'desc' };
+  return {
+    curl: curl(path),
+    tideline: tideline('scan', [], { ...options, where, contains, 'values-at': valuesAt }),
+    typescript: isFiltered(query)
+      ? null
+      : `for await (const entry of client.entries(${JSON.stringify(view)}, ${selection})) console.log(entry.keyText(), entry.text());`,
+  };
+};
 
 export const recordCommands = (topic: string, partition: number, offset: number): Commands => ({
   curl: curl(`/v1/topics/${topic}/records?partition=${partition}&from=${offset}&limit=1`),
@@ -30,16 +63,27 @@ export const recordCommands = (topic: string, partition: number, offset: number)
   typescript: `await client.fetch(${JSON.stringify(topic)}, { partition: ${partition}, from: ${offset} });`,
 });
 
-/** `path` is the URL of the search that the page shows. */
-export const logCommands = (path: string, topic: string, filter: RecordFilter, raw = false): Commands => {
-  const { contains, key, keyPrefix, type, where } = filter;
-  const options = Object.entries({ key, prefix: keyPrefix, type, where }).flatMap(([name, given]) =>
-    given === null ? [] : [`--${name} ${shellWord(given)}`],
-  );
-  const words = ['npx tideline search', topic, ...(contains === null ? [] : [shellWord(contains)]), ...options];
+/** `path` is the URL of the search that the page shows. The client's tail has no filters. */
+export const logCommands = (
+  path: string,
+  topic: string,
+  filter: RecordFilter & Readonly<Record<'from' | 'to', string | null>>,
+  raw = false,
+): Commands => {
+  const { contains, key, keyPrefix: prefix, type, where, from, to } = filter;
   return {
     curl: curl(path),
-    tideline: [...words, ...(raw ? ['--raw'] : [])].join(' '),
-    typescript: `for await (const record of client.tail(${JSON.stringify(topic)}, { from: 'earliest'${raw ? ', raw: true' : ''} })) console.log(record.offset);`,
+    tideline: tideline('search', contains === null ? [topic] : [topic, contains], {
+      key,
+      prefix,
+      type,
+      where,
+      from,
+      to,
+      raw,
+    }),
+    typescript: Object.values(filter).some((given) => given !== null)
+      ? null
+      : `for await (const record of client.tail(${JSON.stringify(topic)}, { from: 'earliest'${raw ? ', raw: true' : ''} })) console.log(record.offset);`,
   };
 };

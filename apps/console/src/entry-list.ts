@@ -1,23 +1,15 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { EntryPage, ListedEntry } from '#api';
 import { Problem, getJson } from './api';
 import { keyAfterFolder, keyOf } from './bytes';
+import { isFiltered, type EntryQuery } from './entry-query';
 import { rowHeight } from './parts/rows';
 import { path } from './record-log';
 
 /** Entries are listed by key, as folders of keys with a common prefix, or by expiry time. */
 export type ListOrder = 'keys' | 'tree' | 'expiry';
 
-/** The parameters of a lookup, or of a range in a sorted index. */
-export type IndexQuery = Readonly<Record<string, string | null>>;
-
-export interface Entry {
-  readonly key?: string;
-  readonly keyBase64?: string;
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-  readonly contentType?: string;
-  readonly offset?: number;
-  readonly expiresAt?: string;
+export interface Entry extends Partial<ListedEntry> {
   /** The common prefix of the keys that this row stands for. The row's own key sorts after them. */
   readonly folder?: string;
   keys?: number;
@@ -25,9 +17,8 @@ export interface Entry {
   isCut?: boolean;
 }
 
-interface Page {
+interface Page extends Omit<EntryPage, 'entries'> {
   readonly entries: readonly Entry[];
-  readonly cursor: string | null;
 }
 
 const PAGE = 200;
@@ -41,10 +32,22 @@ const REFRESHED = 60;
 /** The most requests for one page of the tree. Each request skips one large folder. */
 const FOLDERS_AT_ONCE = 20;
 
+/** The most requests, of up to a second each, after which a filter asks the user whether to go on. */
+const SEARCHES_AT_ONCE = 3;
+/** A filter that has examined more entries is not repeated by itself. */
+const REPEATED_SEARCH_MAX = 5000;
+
+export const entriesPath = (
+  view: string,
+  query: EntryQuery,
+  more: Readonly<Record<string, string | null>> = {},
+): string => path(`/v1/views/${encodeURIComponent(view)}/entries`, { ...query, values: 'true', ...more });
+
 type Read = (after: string | null, limit: number) => Promise<Page>;
 
 /** Returns the next level of a key: `carts/` of `carts/7`, `user:` of `user:7:name`. */
-const folderOf = ({ key = '' }: Entry, prefix: string): string | null => {
+const folderOf = (entry: Entry, prefix: string): string | null => {
+  const key = entry.key ?? '';
   const end = key.slice(prefix.length).search(/[/:]./s);
   return end < 0 ? null : key.slice(0, prefix.length + end + 1);
 };
@@ -84,22 +87,27 @@ const readByExpiry = async (read: Read): Promise<Page> => {
 const ABORTED = new AbortController();
 ABORTED.abort();
 
-/** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. */
-export const useEntries = (view: string, prefix: string, order: ListOrder, byIndex: IndexQuery | null = null) => {
+/** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. Filters and indexes go only with the order `keys`. */
+export const useEntries = (view: string, query: EntryQuery, order: ListOrder) => {
+  const prefix = query.prefix ?? '';
+  /** The number of entries that a filter has examined. */
+  const [searched, setSearched] = useState(0);
+  const [isReading, setReading] = useState(true);
+  const [turn, setTurn] = useState(0);
   const [entries, setEntries] = useState<readonly Entry[]>([]);
   const [problem, setProblem] = useState<Problem | null>(null);
   const [complete, setComplete] = useState(false);
   const busy = useRef(false);
   const cursor = useRef<string | null>('');
+  const refreshing = useRef(Promise.resolve());
   const top = useRef(0);
   const shown = useRef(entries);
   shown.current = entries;
   const ended = useRef(ABORTED);
-  const readPage: Read = async (after, limit) => {
-    const query = { ...(byIndex ?? { prefix }), values: 'true', limit: String(limit), cursor: after };
-    return (await getJson<Page>(path(`/v1/views/${encodeURIComponent(view)}/entries`, query), ended.current.signal))
-      .data;
-  };
+  const isRepeated = useRef(true);
+  isRepeated.current = !query.valuesAt && searched <= REPEATED_SEARCH_MAX;
+  const readPage: Read = async (after, limit) =>
+    (await getJson<Page>(entriesPath(view, query, { limit: String(limit), cursor: after }), ended.current.signal)).data;
   const read: Read = (after, limit) => {
     if (order === 'tree') return readTree(readPage, prefix, after, limit);
     return order === 'expiry' ? readByExpiry(readPage) : readPage(after, limit);
@@ -118,26 +126,37 @@ export const useEntries = (view: string, prefix: string, order: ListOrder, byInd
       if (!signal.aborted) busy.current = false;
     }
   };
-  const more = (): Promise<void> =>
+  const readMore = (): Promise<void> =>
     guarded(async () => {
-      if (cursor.current === null || shown.current.length >= ENTRIES_MAX) return;
-      const page = await read(cursor.current, PAGE);
-      cursor.current = page.cursor;
-      shown.current = [...shown.current, ...page.entries];
-      setEntries(shown.current);
-      setComplete(page.cursor === null);
+      const { signal } = ended.current;
+      const wanted = Math.min(ENTRIES_MAX, shown.current.length + PAGE);
+      const requests = isFiltered(query) ? SEARCHES_AT_ONCE : 1;
+      setReading(true);
+      try {
+        for (let sent = 0; sent < requests && cursor.current !== null && shown.current.length < wanted; sent++) {
+          const page = await read(cursor.current, PAGE);
+          cursor.current = page.cursor;
+          shown.current = [...shown.current, ...page.entries];
+          setEntries(shown.current);
+          setSearched((old) => old + (page.searched ?? 0));
+          setComplete(page.cursor === null);
+        }
+      } finally {
+        if (!signal.aborted) setReading(false);
+      }
     });
   /** Reads the visible rows again. The rows before and after them stay. */
-  const refresh = (): Promise<void> =>
+  const readAgain = (): Promise<void> =>
     guarded(async () => {
       const all = shown.current;
-      if (byIndex !== null) {
-        // Entries move within an index, so a short list is read again as a whole, and a long one stays as it is.
-        if (all.length > SORTED_PAGE) return;
+      if (query.index || isFiltered(query)) {
+        // Entries move within an index, and into and out of a filter, so a short list is read again as a whole, and a long one stays as it is.
+        if (all.length > SORTED_PAGE || !isRepeated.current) return;
         const whole = await read('', Math.max(all.length, PAGE));
         cursor.current = whole.cursor;
         setComplete(whole.cursor === null);
         setEntries(whole.entries);
+        setSearched(whole.searched ?? 0);
         return;
       }
       const seen = order === 'expiry' ? 0 : Math.floor(top.current / rowHeight.value);
@@ -159,20 +178,46 @@ export const useEntries = (view: string, prefix: string, order: ListOrder, byInd
         setEntries([...all.slice(0, first), ...page.entries]);
       }
     });
+  const refresh = (): void => {
+    if (!busy.current) refreshing.current = readAgain();
+  };
+  /** A refresh that is under way delays the next page, and does not drop the wish for it. */
+  const more = async (): Promise<void> => {
+    const asked = ended.current;
+    await refreshing.current;
+    if (asked === ended.current) await readMore();
+  };
   useEffect(() => {
     ended.current = new AbortController();
     busy.current = false;
     cursor.current = '';
     setEntries([]);
+    setComplete(false);
+    setSearched(0);
     shown.current = [];
-    void more();
+    void readMore();
     const timer = setInterval(() => {
-      if (!document.hidden) void refresh();
+      if (!document.hidden) refresh();
     }, REFRESH_MS);
     return () => {
       clearInterval(timer);
       ended.current.abort();
     };
-  }, [view, prefix, order, JSON.stringify(byIndex)]);
-  return { entries, problem, complete, more, refresh, scrolled: (to: number) => (top.current = to) };
+  }, [view, order, JSON.stringify(query), turn]);
+  const restart = (): void => setTurn((old) => old + 1);
+  return {
+    entries,
+    problem,
+    complete,
+    searched,
+    isReading,
+    /** Whether the list follows the view's changes. */
+    isRepeated: isRepeated.current && (entries.length <= SORTED_PAGE || !isFiltered(query)),
+    more,
+    refresh,
+    restart,
+    scrolled: (to: number) => (top.current = to),
+  };
 };
+
+export type EntryList = ReturnType<typeof useEntries>;

@@ -12,6 +12,7 @@ test.each([
   ['key:order-*', { keyPrefix: 'order-' }],
   ['key:"two words" "key:x"', { key: 'two words', contains: 'key:x' }],
   ['key:"\\"a\\"\\n\\\\*" "C:\\dir"', { key: '"a"\n\\*', contains: 'C:\\dir' }],
+  ['"first name"=Ann größe>1 "a=b"', { where: '"first name"=Ann größe>1', contains: 'a=b' }],
   ['qty>=2 tea to.city="New York"', { contains: 'tea', where: 'qty>=2 to.city="New York"' }],
 ])('the filter %s is parsed', (line, expected) => {
   expect(parseFilter(line)).toEqual({ ...emptyFilter, ...expected });

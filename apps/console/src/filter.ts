@@ -1,6 +1,8 @@
+import { ExactNumber } from './exact-json';
+
 /**
  * A parsed filter line such as `key:order-1 type:placed item=tea qty>1 some words`. Fields are named like the routes' parameters.
- * `key:order-*` is a prefix. The plain words form one phrase to search for. Text in JSON quotes always counts as a plain word.
+ * `key:order-*` is a prefix. The plain words form one phrase to search for. A whole term in JSON quotes counts as a plain word.
  */
 export interface RecordFilter {
   readonly key: string | null;
@@ -13,7 +15,10 @@ export interface RecordFilter {
 
 const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const TOKEN = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
-const CONDITION = /^[\w.$-]+(!=|[<>]=?|=)./;
+const PLAIN_NAME = /[\p{L}\p{M}\p{N}_$-]+/u;
+const NAME = new RegExp(`${PLAIN_NAME.source}|${QUOTED.source}`, 'gu');
+const CONDITION = new RegExp(`^(?:${NAME.source})(?:\\.(?:${NAME.source}))*(!=|[<>]=?|=).`, 'u');
+const COLUMN = new RegExp(`(?:[^,"]|${QUOTED.source})+`, 'g');
 
 const unquoted = (text: string): string =>
   text.replace(QUOTED, (quoted) => {
@@ -40,11 +45,24 @@ export const parseFilter = (line: string): RecordFilter => {
   return { key, keyPrefix, type, contains: words.join(' ') || null, where: conditions.join(' ') || null };
 };
 
+/** Splits the name of a field, as conditions and columns have it: `to.city`, `"first name"`. */
+export const pathOf = (field: string): string[] => (field.match(NAME) ?? []).map(unquoted);
+
+/** Returns a member's name as a part of a field's name. */
+export const nameOf = (member: string): string =>
+  PLAIN_NAME.exec(member)?.[0] === member ? member : JSON.stringify(member);
+
+/** Splits the parameter `columns` into the names of fields. */
+export const columnsOf = (text: string | null): string[] => [
+  ...new Set((text?.match(COLUMN) ?? []).map((name) => name.trim()).filter(Boolean)),
+];
+
 /** Returns the nested member of a value at `path`, or undefined. */
 export const memberAt = (value: unknown, path: readonly string[]): unknown => {
   let at = value;
   for (const name of path) {
-    if (typeof at !== 'object' || at === null || !Object.hasOwn(at, name)) return undefined;
+    if (typeof at !== 'object' || at === null || at instanceof ExactNumber || !Object.hasOwn(at, name))
+      return undefined;
     at = (at as Record<string, unknown>)[name];
   }
   return at;

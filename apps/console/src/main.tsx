@@ -4,6 +4,7 @@ import { getJson, loginNeeded, unreachableSince, user } from './api';
 import { checks, cluster, startPolling, topics } from './cluster-state';
 import { inUtc, timeText } from './display';
 import { KEYS, listenForKeys } from './keyboard';
+import { distinctProblems } from './left-out';
 import { Archive } from './pages/archive';
 import { ClusterPage } from './pages/cluster';
 import { GroupPage, Groups } from './pages/groups';
@@ -14,7 +15,8 @@ import { Projections } from './pages/projections';
 import { Snapshots } from './pages/snapshots';
 import { TopicPage, Topics } from './pages/topics';
 import { Users } from './pages/users';
-import { ViewPage, Views } from './pages/views';
+import { ViewPage } from './pages/view-page';
+import { Views } from './pages/views';
 import { PAGES, Palette } from './palette';
 import { Dialog, State } from './parts/basics';
 import { link, route } from './route';
@@ -23,6 +25,7 @@ import './style/page.css';
 import './style/tables.css';
 import './style/panels.css';
 import './style/small-screens.css';
+import './style/entries.css';
 
 const shown = signal<'palette' | 'keys' | null>(null);
 
@@ -62,7 +65,8 @@ const Page = (): JSX.Element => {
 const Health = (): JSX.Element => {
   if (unreachableSince.value !== null)
     return <State is="bad">No answer since {timeText(unreachableSince.value).slice(0, 8)}</State>;
-  const { nodes = [], problems = [] } = cluster.value ?? {};
+  const { nodes = [] } = cluster.value ?? {};
+  const problems = distinctProblems(cluster.value?.problems ?? []);
   const up = nodes.filter(({ state }) => state !== 'away').length;
   const failed = checks.value?.filter(({ ok }) => !ok).length ?? 0;
   // A node that is away explains more than the checks that fail because of it.

@@ -11,7 +11,7 @@ export const PAGES: readonly (readonly [string, readonly string[]])[] = [
   ['Overview', []],
   ['Topics', ['topics']],
   ['Views', ['views']],
-  ['Projections', ['projections']],
+  ['Computed', ['projections']],
   ['Groups', ['groups']],
   ['Archive', ['archive']],
   ['Cluster', ['cluster']],

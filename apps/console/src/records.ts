@@ -48,3 +48,18 @@ export const commandOf = ({ opBase64 }: LogRecord): string | null => {
   const args = Array.from({ length: Math.min(count, WORDS_MAX) }, word);
   return lineOf([name, ...args, ...(count > WORDS_MAX ? ['…'] : [])]);
 };
+
+export const isJsonText = (text: string): boolean => {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+};
+
+/** Returns the body that appends one record. The value is sent as text, so that its numbers keep every digit. */
+export const appendBody = (record: { key?: string; keyBase64?: string; type?: string; value: string }): string => {
+  const headers = isJsonText(record.value) ? { 'content-type': 'application/json' } : undefined;
+  return JSON.stringify({ records: [{ ...record, headers }] });
+};

@@ -51,7 +51,8 @@ export const expectSoon = async <T>(read: () => Promise<T>, expected: T): Promis
 export const lookAgain = (page: Page): Promise<unknown> =>
   page.evaluate("document.dispatchEvent(new Event('visibilitychange'))");
 
-const PROGRAM = fileURLToPath(new URL('../../../dist/test/e2e/console/node.js', import.meta.url));
+const programOf = (name: string): string =>
+  fileURLToPath(new URL(`../../../dist/test/e2e/console/${name}.js`, import.meta.url));
 
 export interface Console {
   /** http://127.0.0.1:PORT */
@@ -65,12 +66,12 @@ export interface Console {
   stop(): Promise<void>;
 }
 
-/** Starts one node and one browser for all tests of a file. */
-export const startConsole = async (): Promise<Console> => {
+/** Starts one node and one browser for all tests of a file. `program` is the node's file in this folder. */
+export const startConsole = async (program = 'node'): Promise<Console> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-console-'));
   const options = ['--data-dir', directory, '--log-level', 'error', '--topics', 'orders:4'];
   // The environment is empty, so that the tests' variables do not configure the node.
-  const node = await startNodeProcess([PROGRAM, ...options], { env: {} });
+  const node = await startNodeProcess([programOf(program), ...options], { env: {} });
   const { url } = node;
   let browser: Browser | null = null;
   const stop = async (): Promise<void> => {

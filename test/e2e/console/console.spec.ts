@@ -396,7 +396,7 @@ withBrowser('the console', () => {
     await list.getByRole('link', { name: 'a/b?c#d', exact: true }).waitFor();
     await page.getByLabel('Keys that begin with').fill('');
     await page.keyboard.press('Enter');
-    await list.getByRole('row', { name: /^brief .* in \d:\d/ }).waitFor();
+    await list.getByRole('row', { name: /^brief in \d:\d+ x$/ }).waitFor();
     expect(await list.getByRole('row').nth(1).textContent()).toContain('brief');
     await list.getByRole('link', { name: 'large' }).click();
     await page.getByRole('button', { name: 'Show all of it' }).waitFor();
@@ -423,7 +423,7 @@ withBrowser('the console', () => {
     expect(await (await call('GET', '/v1/topics')).text()).not.toContain('"brief"');
   });
 
-  test('lists the dead letters of a projection, and replays them', async () => {
+  test('lists the skipped events of a projection, and replays them', async () => {
     const page = await open('#/projections');
     await page.getByText('many is no quantity').waitFor();
     await page.getByRole('button', { name: 'Replay', exact: true }).click();

@@ -315,8 +315,11 @@ export const ClusterPage = (): JSX.Element => {
       {status.moves.length > 0 && <Moves of={status.moves} />}
       {nodes.length === 1 && (
         <>
-          <p>One node keeps everything. Three go on when one of them fails:</p>
-          <Command text="npm run cluster" />
+          <p>
+            One node keeps everything. Three go on when one of them fails. Once this node listens beyond its machine (
+            <code>--bind</code>), another one joins it with the same options for security:
+          </p>
+          <Command text="npx tideline start --bind ITS-ADDRESS --join THIS-ADDRESS" />
         </>
       )}
       <ClusterCharts nodes={nodes} />

@@ -1,62 +1,24 @@
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useState, useRef } from 'preact/hooks';
+import type { TopicSchema } from '#api';
 import { Problem, request, clockSkewMs, keyPath, send } from '../api';
-import { keyText, plainKey, toBase64 } from '../bytes';
+import { keyText, plainKey } from '../bytes';
 import { collectionOf } from '../collections';
 import { entryCommands } from '../commands';
-import { difference } from '../difference';
 import { dateText, spanText, timeText } from '../display';
-import { parseExact } from '../exact-json';
 import { useLoaded } from '../loaded';
 import { CopyAs, Facts, State, ErrorNotice } from '../parts/basics';
-import { Value, prettyText } from '../parts/value';
+import { hasEvents, useSchemaCheck } from '../parts/schema';
+import { Value } from '../parts/value';
 import { useWrite } from '../parts/write';
+import { appendBody } from '../records';
 import { go, link, linkWith, route } from '../route';
+import { readEntry, type StoredEntry } from '../stored-entry';
+import type { ViewKind } from '../view-kind';
 import { CollectionItems } from './collection-items';
 import { CommandForm } from './command-form';
+import { Editor } from './entry-forms';
 import { HistoryList } from './history-list';
-
-interface Entry {
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-  readonly offset: number;
-  readonly contentType: string;
-  readonly expiresAt: number | null;
-  /** The cause of the entry's removal; null if it is live. */
-  readonly removed: string | null;
-  /** The value if it can be edited as text; null for bytes and for collections. */
-  readonly text: string | null;
-}
-
-/** Decodes the body as text if it is valid UTF-8, and as JSON if its content type says so. A collection's body is not read. */
-const readEntry = async (response: Response): Promise<Entry> => {
-  const contentType = response.headers.get('content-type') ?? '';
-  const expires = response.headers.get('tideline-expires-at');
-  const facts = {
-    offset: Number(response.headers.get('etag')?.replaceAll('"', '')),
-    contentType,
-    expiresAt: expires === null ? null : Date.parse(expires),
-    removed: response.headers.get('tideline-removed'),
-  };
-  if (collectionOf(contentType) !== null) {
-    await response.body?.cancel();
-    return { ...facts, text: null };
-  }
-  const bytes = new Uint8Array(await response.arrayBuffer());
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-    if (/json\s*(;|$)/i.test(contentType)) {
-      try {
-        return { ...facts, value: parseExact(text), text };
-      } catch {
-        // A value that is not valid JSON despite its content type is shown as text.
-      }
-    }
-    return { ...facts, value: text, text };
-  } catch {
-    return { ...facts, valueBase64: toBase64(bytes), text: null };
-  }
-};
 
 /** Counts down to an entry's expiry by the server's clock. */
 const Expiry = ({ at, onOver }: { at: number; onOver: () => void }): JSX.Element => {
@@ -73,115 +35,40 @@ const Expiry = ({ at, onOver }: { at: number; onOver: () => void }): JSX.Element
   return leftMs > 0 ? <>expires in {spanText(leftMs)}</> : <>is expiring</>;
 };
 
-const MARKS = { same: ' ', added: '+', removed: '−' };
-
-/** Shows two texts in one, with the changed lines marked. */
-const Difference = ({ before, after }: { before: string; after: string }): JSX.Element => (
-  <pre class="diff" tabIndex={0} aria-label="Changes">
-    {difference(before, after).map(({ kind, text }, i) => (
-      <span key={i} class={kind}>{`${MARKS[kind]} ${text}\n`}</span>
-    ))}
-  </pre>
-);
-
-const Editor = ({
-  view,
-  entryKey,
-  entry,
-  onDone,
-}: {
-  view: string;
-  entryKey: string;
-  entry: Entry;
-  onDone: (changed: boolean) => void;
-}): JSX.Element => {
-  const before = entry.text === null ? '' : prettyText(entry);
-  const [text, setText] = useState(before);
-  const [reviewed, setReviewed] = useState(false);
-  const write = useWrite();
-  const isJson = typeof entry.value !== 'string';
-  const [jsonError, setJsonError] = useState<string | null>(null);
-  const save = async (): Promise<void> => {
-    if (!reviewed) {
-      try {
-        if (isJson) JSON.parse(text);
-        setJsonError(null);
-        setReviewed(true);
-      } catch (error) {
-        setJsonError(String((error as Error).message));
-      }
-      return;
-    }
-    const headers = { 'content-type': entry.contentType, 'if-match': `"${entry.offset}"` };
-    // A changed entry keeps the rest of its time to live.
-    const ttlMs = entry.expiresAt === null ? null : Math.round(entry.expiresAt - Date.now() - clockSkewMs.value);
-    const path = `${keyPath(view, entryKey)}${ttlMs === null ? '' : `&ttl=${Math.max(1, ttlMs)}`}`;
-    if (await write.run('the change', (key) => send('PUT', path, text, { ...headers, 'idempotency-key': key })))
-      onDone(true);
-  };
-  return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        void save();
-      }}
-    >
-      {reviewed ? (
-        <>
-          <h3>This will change</h3>
-          <Difference before={before} after={text} />
-        </>
-      ) : (
-        <label>
-          Value{isJson && ', JSON'}
-          <textarea
-            rows={12}
-            value={text}
-            spellcheck={false}
-            onInput={({ currentTarget }) => setText(currentTarget.value)}
-          />
-        </label>
-      )}
-      {jsonError && <p class="notice bad">{`This is no JSON: ${jsonError}`}</p>}
-      <p class="actions">
-        <button disabled={write.busy || text === before}>{reviewed ? 'Save' : 'See changes'}</button>
-        {reviewed && (
-          <button type="button" class="quiet" onClick={() => setReviewed(false)}>
-            Back
-          </button>
-        )}
-        <button type="button" class="quiet" onClick={() => onDone(false)}>
-          Cancel
-        </button>
-      </p>
-      {write.outcome}
-    </form>
-  );
-};
-
 const TTL_STEP_MS = 30_000;
 
 /** Shows one entry beside the list: its value, its time to live and its history. */
 export const EntryPanel = ({
   view,
   entryKey,
-  isProjection,
+  kind,
+  schemas,
   onChange,
 }: {
   view: string;
   entryKey: string;
-  isProjection: boolean;
+  kind: ViewKind;
+  /** Null while they load. */
+  schemas: readonly TopicSchema[] | null;
   onChange: () => void;
 }): JSX.Element => {
   const { query } = route.value;
+  const isMap = kind === 'map';
+  const takesValues = schemas !== null && !hasEvents(schemas);
+  const check = useSchemaCheck(view);
   /** `version` is an offset in one partition, so it applies to this entry alone. `at` is a time, and applies to the whole list. */
-  const at = query.get('version') ?? query.get('at');
+  const at = isMap ? (query.get('version') ?? query.get('at')) : null;
   const [editing, setEditing] = useState(false);
   const [changed, setChanged] = useState(0);
   const write = useWrite();
+  const panel = useRef<HTMLElement>(null);
+  // Someone who comes by a link to the entry should not have to pass all controls of the list.
+  useEffect(() => {
+    if (document.activeElement?.matches('body, main')) panel.current!.focus({ preventScroll: true });
+  }, []);
   const path = keyPath(view, entryKey);
   const moment = at === null ? 'archived=true' : `at=${encodeURIComponent(at)}`;
-  const { data, problem, slow, reload } = useLoaded<Entry | 'none'>(
+  const { data, problem, slow, reload } = useLoaded<StoredEntry | 'none'>(
     `${path} ${at} ${changed}`,
     async (signal) => {
       try {
@@ -212,7 +99,7 @@ export const EntryPanel = ({
     if (await write.run(what, sent)) done();
   };
   return (
-    <aside aria-label={`Entry ${keyText(entryKey)}`} class={slow ? 'slow' : ''}>
+    <aside ref={panel} tabIndex={-1} aria-label={`Entry ${keyText(entryKey)}`} class={slow ? 'slow' : ''}>
       <header>
         <h2>
           <code>{keyText(entryKey)}</code>
@@ -236,7 +123,7 @@ export const EntryPanel = ({
         <p class="notice">
           <b>Not there</b>{' '}
           {at === null
-            ? 'There is no entry under this key now. Its past is below.'
+            ? `There is no entry under this key now.${isMap ? ' Its history is below.' : ''}`
             : 'There was no entry under this key then.'}
         </p>
       )}
@@ -251,7 +138,7 @@ export const EntryPanel = ({
             )}
             {isLive &&
               (entry.expiresAt === null ? (
-                'lives until it is deleted'
+                isMap && 'lives until it is deleted'
               ) : (
                 <b class="expiry">
                   <Expiry at={entry.expiresAt} onOver={() => setTimeout(reload, 300)} />
@@ -266,7 +153,7 @@ export const EntryPanel = ({
               type={collection}
               offset={entry.offset}
               moment={moment}
-              isWritable={isLive && !isProjection}
+              isWritable={isLive && isMap}
               onChange={done}
             />
           ) : editing ? (
@@ -274,6 +161,7 @@ export const EntryPanel = ({
               view={view}
               entryKey={entryKey}
               entry={entry}
+              schema={schemas?.[0]}
               onDone={(saved) => (saved ? done() : setEditing(false))}
             />
           ) : (
@@ -281,13 +169,13 @@ export const EntryPanel = ({
           )}
           <Facts
             of={[
-              ['Written at offset', entry.offset],
+              kind === 'derived' ? null : [isMap ? 'Written at offset' : 'Folded at offset', entry.offset],
               ['Type', collection?.name ?? entry.contentType],
             ]}
           />
         </>
       )}
-      {!editing && !isProjection && (
+      {!editing && isMap && (
         <p class="actions">
           {isLive && entry.expiresAt !== null && (
             <>
@@ -307,7 +195,12 @@ export const EntryPanel = ({
               </button>
             </>
           )}
-          {isLive && entry.text !== null && (
+          {hasEvents(schemas) && plainKey(entryKey) && (
+            <a class="button" href={link(['topics', view], { append: plainKey(entryKey) })}>
+              Append an event
+            </a>
+          )}
+          {isLive && takesValues && entry.text !== null && (
             <button type="button" onClick={() => setEditing(true)}>
               Edit
             </button>
@@ -330,15 +223,17 @@ export const EntryPanel = ({
               Delete
             </button>
           )}
-          {entry && !isLive && entry.text !== null && (
+          {entry && !isLive && takesValues && entry.text !== null && (
             <button
               type="button"
               disabled={write.busy}
               onClick={async () => {
                 const headers = { 'content-type': entry.contentType };
                 if (
-                  await write.run('put back', (key) =>
-                    send('PUT', path, entry.text!, { ...headers, 'idempotency-key': key }),
+                  await write.run(
+                    'put back',
+                    (key) => send('PUT', path, entry.text!, { ...headers, 'idempotency-key': key }),
+                    () => check.passes(appendBody({ keyBase64: entryKey, value: entry.text! })),
                   )
                 ) {
                   done();
@@ -349,12 +244,19 @@ export const EntryPanel = ({
               Put back
             </button>
           )}
-          <CopyAs of={entryCommands(path, view, plainKey(entryKey))} />
         </p>
       )}
+      {!editing && (
+        <p>
+          <CopyAs of={entryCommands(path, view, plainKey(entryKey), at)} />
+        </p>
+      )}
+      {!isLive && check.notice}
       {write.outcome}
-      {!isProjection && !editing && at === null && <CommandForm view={view} entryKey={entryKey} onChange={done} />}
-      {!isProjection && <HistoryList view={view} entryKey={entryKey} at={at} changed={changed} />}
+      {isMap && takesValues && !editing && at === null && (
+        <CommandForm view={view} entryKey={entryKey} onChange={done} />
+      )}
+      {isMap && <HistoryList view={view} entryKey={entryKey} at={at} changed={changed} />}
     </aside>
   );
 };

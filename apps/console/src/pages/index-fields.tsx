@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
 import type { View } from '#api';
-import type { IndexQuery } from '../entry-list';
+import type { EntryQuery } from '../entry-query';
 import { go, linkWith } from '../route';
 
 const change = (query: Parameters<typeof linkWith>[0]): void => go(linkWith(query), { replace: true });
 
 /** Returns what the page's address asks of an index, or null while that is nothing. */
-export const indexQueryOf = (view: View | undefined, query: URLSearchParams): IndexQuery | null => {
+export const indexQueryOf = (view: View | undefined, query: URLSearchParams): EntryQuery | null => {
   const index = query.get('index') ?? '';
   if (view?.sorted?.includes(index))
     return { index, from: query.get('from'), to: query.get('to'), order: query.get('direction') };

@@ -4,11 +4,17 @@ import { problems, views } from '../cluster-state';
 import { countText } from '../display';
 import { Command, State, ErrorNotice, Table } from '../parts/basics';
 import { link } from '../route';
+import { kindOf } from '../view-kind';
 import { DeadLetterCount, DeadLetters } from './dead-letters';
+import { Sources } from './view-sources';
 
 export const VIEW_STATES = { live: 'good', building: 'busy', halted: 'bad', rejected: 'bad' } as const;
 
-const ProjectionState = ({ of: { state = 'live', building, halted = [], rejection } }: { of: View }): JSX.Element => (
+const ProjectionState = ({
+  of: { state = 'live', derived, building, halted = [], rejection },
+}: {
+  of: View;
+}): JSX.Element => (
   <>
     <State is={VIEW_STATES[state]}>{state}</State>{' '}
     {building && (
@@ -18,40 +24,50 @@ const ProjectionState = ({ of: { state = 'live', building, halted = [], rejectio
       </>
     )}
     {halted.map(({ partition, offset, reason }) => (
-      <span key={partition}>{`halted at ${partition}:${offset}: ${reason}`}</span>
+      <div key={`${partition} ${reason}`}>{derived ? reason : `at ${partition}:${offset}: ${reason}`}</div>
     ))}
     {rejection}
   </>
 );
 
+const EXAMPLE = `export const steps = fold(orders, {
+  name: 'order-steps',
+  version: 1,
+  initial: { steps: 0 },
+  on: { placed: ({ steps }) => ({ steps: steps + 1 }) },
+});`;
+
+/** Lists the views that an application's code computes, and what they have failed on. */
 export const Projections = (): JSX.Element => {
-  const list = (views.value ?? []).filter(({ kind }) => kind === 'projection');
+  const list = (views.value ?? []).filter((view) => kindOf(view) !== 'map');
   return (
     <>
-      <h1>Projections</h1>
-      <p class="lead">Views that your own code computes from topics and from other views.</p>
+      <h1>Computed views</h1>
+      <p class="lead">
+        A projection folds a topic’s events by key. A derived view filters, joins and aggregates other views or events.
+        A stream turns events into records of another topic.
+      </p>
       <ErrorNotice problem={problems.value.views ?? null} />
       {views.value !== null && list.length === 0 && (
         <div class="empty">
           <p>
-            This node runs none. They are classes that <code>tideline start --views FOLDER</code> loads; one that counts
-            the steps of orders is a few lines:
+            This node runs none. <code>npx tideline start --views FILE</code> loads them. This projection counts events
+            of the declared topic <code>orders</code>:
           </p>
-          <Command
-            text={`@View({ topic: 'orders', name: 'order-steps', version: 1 })\nclass OrderSteps {\n  @Apply()\n  step(order: { steps: number } | null) {\n    return { steps: (order?.steps ?? 0) + 1 };\n  }\n}`}
-          />
+          <Command text={EXAMPLE} name="Example" />
         </div>
       )}
       {list.length > 0 && (
         <Table
-          label="Projections"
+          label="Computed views"
           columns={[
-            'Projection',
-            'Of topic',
+            'View',
+            'Kind',
+            'Made from',
             { number: 'Version' },
             { number: 'Entries' },
             { number: 'Lag' },
-            { number: 'Dead letters' },
+            { number: 'Left out' },
             'State',
           ]}
         >
@@ -62,8 +78,9 @@ export const Projections = (): JSX.Element => {
                   {view.view}
                 </a>
               </th>
-              <td>
-                <a href={link(['topics', view.topic])}>{view.topic}</a>
+              <td>{kindOf(view)}</td>
+              <td class="wraps">
+                <Sources view={view} />
               </td>
               <td class="number">{view.version}</td>
               <td class="number">{countText(view.entries ?? 0)}</td>
@@ -71,23 +88,14 @@ export const Projections = (): JSX.Element => {
               <td class="number">
                 <DeadLetterCount of={view} />
               </td>
-              <td class="wraps">
+              <td class={view.state === 'live' ? '' : 'wraps'}>
                 <ProjectionState of={view} />
               </td>
             </tr>
           ))}
         </Table>
       )}
-      {list
-        .filter(({ deadLetters = 0 }) => deadLetters > 0)
-        .map((view) => (
-          <section key={view.view}>
-            <h2>
-              <a href={link(['views', view.view])}>{view.view}</a>: dead letters
-            </h2>
-            <DeadLetters view={view} />
-          </section>
-        ))}
+      <DeadLetters of={list.filter(({ deadLetters = 0 }) => deadLetters > 0)} />
     </>
   );
 };

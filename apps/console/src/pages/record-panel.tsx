@@ -1,14 +1,16 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { TopicSchema } from '#api';
 import { send } from '../api';
 import { keyText, plainKey } from '../bytes';
 import { recordCommands } from '../commands';
 import { dateText, spanText } from '../display';
 import { parseExact, textOf } from '../exact-json';
 import { Copy, CopyAs, Facts } from '../parts/basics';
+import { Expected, useSchemaCheck } from '../parts/schema';
 import { Value, prettyText } from '../parts/value';
 import { useWrite } from '../parts/write';
-import { commandOf, type LogRow } from '../records';
+import { commandOf, isJsonText, type LogRow } from '../records';
 import { link, linkWith } from '../route';
 
 /** Writes the record in the form that `POST /v1/topics/{t}/records` takes. */
@@ -29,18 +31,34 @@ const inputOf = ({ record }: LogRow): string => {
 
 /** Builds the request body. A JSON value is sent as text, so that its numbers keep every digit. */
 const requestOf = (draft: string): string => {
-  const record = parseExact(draft) as { readonly value?: unknown; readonly headers?: object };
-  const { value, headers } = record;
+  // The node says what is wrong with text that is no JSON.
+  if (!isJsonText(draft)) return draft;
+  const record = parseExact(draft) as { readonly value?: unknown; readonly headers?: object } | null;
+  const { value, headers } = record ?? {};
   if (typeof value !== 'object' || value === null) return textOf({ records: [record] });
   const typed = { 'content-type': 'application/json', ...headers };
   return textOf({ records: [{ ...record, value: textOf(value), headers: typed }] });
 };
 
 /** Shows one record beside the log. */
-export const RecordPanel = ({ row, topic, hasView }: { row: LogRow; topic: string; hasView: boolean }): JSX.Element => {
+export const RecordPanel = ({
+  row,
+  topic,
+  schemas,
+  hasView,
+}: {
+  row: LogRow;
+  topic: string;
+  schemas: readonly TopicSchema[];
+  hasView: boolean;
+}): JSX.Element => {
   const { record, key, position } = row;
   const [draft, setDraft] = useState<string | null>(null);
   const write = useWrite();
+  const check = useSchemaCheck(
+    topic,
+    schemas.length > 0 && draft !== null && draft !== inputOf(row) ? requestOf(draft) : null,
+  );
   const command = commandOf(record);
   const path = `/v1/topics/${encodeURIComponent(topic)}/records`;
   const plain = key === null ? null : plainKey(key);
@@ -91,11 +109,14 @@ export const RecordPanel = ({ row, topic, hasView }: { row: LogRow; topic: strin
         <form
           onSubmit={(event) => {
             event.preventDefault();
-            void write.run('a record', (idempotencyKey) =>
-              send('POST', path, requestOf(draft), {
-                'content-type': 'application/json',
-                'idempotency-key': idempotencyKey,
-              }),
+            void write.run(
+              'a record',
+              (idempotencyKey) =>
+                send('POST', path, requestOf(draft), {
+                  'content-type': 'application/json',
+                  'idempotency-key': idempotencyKey,
+                }),
+              () => check.passes(requestOf(draft)),
             );
           }}
         >
@@ -108,8 +129,12 @@ export const RecordPanel = ({ row, topic, hasView }: { row: LogRow; topic: strin
               spellcheck={false}
             />
           </label>
-          <button disabled={write.busy}>Append</button>
+          {check.notice}
+          <p class="actions">
+            <button disabled={write.busy}>Append</button>
+          </p>
           {write.outcome}
+          <Expected of={schemas.find(({ type }) => type === null || type === record.type)} />
         </form>
       )}
     </aside>

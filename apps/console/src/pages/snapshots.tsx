@@ -1,51 +1,16 @@
 import type { JSX } from 'preact';
-import type { SnapshotList } from '#api';
+import type { SnapshotList, View } from '#api';
 import { getJson, send } from '../api';
 import { views } from '../cluster-state';
 import { countText, dateText, sizeText } from '../display';
 import { useLoaded } from '../loaded';
 import { State, ErrorNotice, Table } from '../parts/basics';
 import { useWrite } from '../parts/write';
-import { link } from '../route';
-
-export const ViewTabs = ({
-  name,
-  shown,
-}: {
-  name: string;
-  shown: 'entries' | 'snapshots' | 'dead-letters';
-}): JSX.Element => {
-  const { topic, kind, derived, deadLetters = 0 } = views.value?.find(({ view }) => view === name) ?? {};
-  const current = (tab: typeof shown) => (tab === shown ? 'page' : undefined);
-  return (
-    <header class="title">
-      <h1>
-        <a href={link(['views'])}>Views</a> / {name}
-      </h1>
-      <nav aria-label="Of this view">
-        <a href={link(['views', name])} aria-current={current('entries')}>
-          Entries
-        </a>
-        {topic && <a href={link(['topics', topic])}>Log</a>}
-        {kind === 'projection' && (
-          <a href={link(['views', name, 'dead-letters'])} aria-current={current('dead-letters')}>
-            Dead letters{deadLetters > 0 && ` (${countText(deadLetters)})`}
-          </a>
-        )}
-        {!derived && (
-          <a href={link(['views', name, 'snapshots'])} aria-current={current('snapshots')}>
-            Snapshots
-          </a>
-        )}
-        <a href={link(['archive'], { view: name })}>Archive</a>
-      </nav>
-    </header>
-  );
-};
+import { ViewTabs } from './view-tabs';
 
 const REFRESH_MS = 5000;
 
-export const Snapshots = ({ name }: { name: string }): JSX.Element => {
+const SnapshotTable = ({ view: { view: name, kind } }: { view: View }): JSX.Element => {
   const path = `/v1/views/${encodeURIComponent(name)}`;
   const { data, problem, reload } = useLoaded(
     path,
@@ -59,7 +24,6 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
   };
   return (
     <>
-      <ViewTabs name={name} shown="snapshots" />
       <p class="lead">
         A node loads the view from its latest snapshot when it starts. Snapshots are taken automatically.
       </p>
@@ -67,9 +31,11 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
         <button type="button" disabled={write.busy} onClick={() => void take()}>
           Take one now
         </button>
-        <a class="button" href={`.${path}/export`} download={`${name}.tideline`}>
-          Download all entries
-        </a>
+        {kind === 'map' && (
+          <a class="button" href={`.${path}/export`} download={`${name}.tideline`}>
+            Download all entries
+          </a>
+        )}
       </p>
       {write.outcome}
       <ErrorNotice problem={problem} />
@@ -100,6 +66,21 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
           ))}
         </Table>
       )}
+    </>
+  );
+};
+
+export const Snapshots = ({ name }: { name: string }): JSX.Element => {
+  const view = views.value?.find((each) => each.view === name);
+  return (
+    <>
+      <ViewTabs name={name} shown="snapshots" />
+      {view?.derived ? (
+        <p class="lead">A derived view has no snapshots: a node computes it from its sources when it starts.</p>
+      ) : (
+        view && <SnapshotTable key={name} view={view} />
+      )}
+      {!view && views.value && <p class="empty">No view has this name.</p>}
     </>
   );
 };

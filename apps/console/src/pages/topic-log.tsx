@@ -1,81 +1,22 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { LogRecord, Topic } from '#api';
-import { Problem, getJson, send } from '../api';
+import { Problem, getJson } from '../api';
 import { keyText } from '../bytes';
 import { logCommands } from '../commands';
 import { countText, dateText, timeText, typedTime, valueLine } from '../display';
 import { textOf } from '../exact-json';
-import { memberAt, parseFilter } from '../filter';
+import { cellText, fieldAt } from '../fields';
+import { columnsOf, parseFilter, pathOf } from '../filter';
 import { Command, CopyAs, State, ErrorNotice } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
-import { useWrite } from '../parts/write';
+import { useSchemas } from '../parts/schema';
 import { ROWS_MAX, RecordLog } from '../record-log';
 import { recordTable } from '../record-table';
 import { LogRow, commandOf } from '../records';
 import { go, linkWith, route } from '../route';
+import { AppendForm } from './append-form';
 import { RecordPanel } from './record-panel';
-
-const AppendForm = ({ topic, onDone }: { topic: string; onDone: () => void }): JSX.Element => {
-  const write = useWrite();
-  const [key, setKey] = useState('');
-  const [type, setType] = useState('');
-  const [value, setValue] = useState('{"hello": "world"}');
-  const append = (idempotencyKey: string) => {
-    let isJson = true;
-    try {
-      JSON.parse(value);
-    } catch {
-      isJson = false;
-    }
-    const record = {
-      ...(key && { key }),
-      ...(type && { type }),
-      value,
-      ...(isJson && { headers: { 'content-type': 'application/json' } }),
-    };
-    return send<{ partition: number; lastOffset: number }>(
-      'POST',
-      `/v1/topics/${encodeURIComponent(topic)}/records`,
-      { records: [record] },
-      { 'idempotency-key': idempotencyKey },
-    );
-  };
-  return (
-    <form
-      class="inset"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void write.run('a record', append);
-      }}
-    >
-      <label>
-        Key
-        <input value={key} onInput={({ currentTarget }) => setKey(currentTarget.value)} placeholder="order-1" />
-      </label>
-      <label>
-        Type
-        <input value={type} onInput={({ currentTarget }) => setType(currentTarget.value)} placeholder="placed" />
-      </label>
-      <label class="wide">
-        Value
-        <textarea
-          rows={3}
-          value={value}
-          onInput={({ currentTarget }) => setValue(currentTarget.value)}
-          spellcheck={false}
-        />
-      </label>
-      <p class="actions">
-        <button disabled={write.busy}>Append</button>
-        <button type="button" class="quiet" onClick={onDone}>
-          Close
-        </button>
-      </p>
-      {write.outcome}
-    </form>
-  );
-};
 
 const download = (name: string, type: string, text: string): void => {
   const url = URL.createObjectURL(new Blob([text], { type }));
@@ -145,14 +86,12 @@ const fetchRecord = async (topic: string, position: string): Promise<LogRow> => 
 
 export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
   const { query } = route.value;
-  const [appending, setAppending] = useState(false);
+  const [appending, setAppending] = useState(query.has('append'));
+  const schemas = useSchemas(topic.name);
   const line = query.get('q') ?? '';
   const [partition, from, to] = ['partition', 'from', 'to'].map((name) => query.get(name));
   const raw = query.get('raw') === 'true';
-  const columns = (query.get('columns') ?? '')
-    .split(',')
-    .map((name) => name.trim())
-    .filter(Boolean);
+  const columns = columnsOf(query.get('columns'));
   const log = useMemo(
     () => new RecordLog({ topic: topic.name, partition, filter: parseFilter(line), from, to, raw }),
     [topic.name, partition, line, from, to, raw],
@@ -259,9 +198,16 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         <button type="button" class="quiet" onClick={() => exportRows(topic.name, rows, true)}>
           CSV
         </button>
-        <CopyAs of={logCommands(log.searchPath(), topic.name, parseFilter(line), raw)} />
+        <CopyAs of={logCommands(log.searchPath(), topic.name, { ...parseFilter(line), from, to }, raw)} />
       </div>
-      {appending && <AppendForm topic={topic.name} onDone={() => setAppending(false)} />}
+      {appending && schemas && (
+        <AppendForm
+          topic={topic.name}
+          schemas={schemas}
+          firstKey={query.get('append') ?? ''}
+          onDone={() => setAppending(false)}
+        />
+      )}
       <ErrorNotice problem={log.problem.value}>
         {log.problem.value?.code === 'offset-out-of-range' ? (
           <p>
@@ -321,7 +267,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
                 </span>
                 {columns.map((name) => (
                   <span role="cell" class="member" key={name}>
-                    {valueLine({ value: memberAt(record.value, name.split('.')) ?? '–' })}
+                    {cellText(fieldAt(record, pathOf(name)))}
                   </span>
                 ))}
                 <span role="cell" class="rest">
@@ -344,8 +290,8 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
           </p>
           {log.complete.value && rows.length === 0 && (
             <div class="empty">
-              <p>{line ? 'No record matches the filter.' : 'No records yet. They appear here as they are appended:'}</p>
-              {!line && (
+              <p>{line ? 'No record matches the filter.' : 'No records yet. They appear here as they are appended.'}</p>
+              {!line && schemas?.length === 0 && (
                 <Command
                   text={`curl ${location.origin}/v1/topics/${topic.name}/records -H 'content-type: application/json' -d '{"records":[{"key":"a","value":1}]}'`}
                 />
@@ -354,7 +300,13 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
           )}
         </Rows>
         {opened && (
-          <RecordPanel key={opened.position} row={opened} topic={topic.name} hasView={topic.view.kind === 'map'} />
+          <RecordPanel
+            key={opened.position}
+            row={opened}
+            topic={topic.name}
+            schemas={schemas ?? []}
+            hasView={topic.view.kind === 'map'}
+          />
         )}
       </div>
     </>

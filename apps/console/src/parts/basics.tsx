@@ -3,6 +3,8 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../api';
 import type { Commands } from '../commands';
 import { figureText } from '../display';
+import { LEFT_OUT_CODE, distinctProblems } from '../left-out';
+import { link } from '../route';
 
 const COPIED_MS = 1500;
 const ABORT_COMMAND = 'tideline transaction abort ';
@@ -86,7 +88,14 @@ export const Problems = ({
   of: readonly { readonly code: string; readonly detail: string }[];
 }): JSX.Element => (
   <>
-    {problems.map(({ code, detail }) => {
+    {distinctProblems(problems).map(({ code, detail }) => {
+      if (code === LEFT_OUT_CODE)
+        return (
+          <p class="notice bad" key={code}>
+            <b>Problem</b> Views lack what their code has failed on. <a href={link(['projections'])}>Computed views</a>{' '}
+            lists each skipped event and left-out row. <code>{code}</code>
+          </p>
+        );
       // The command has a user's text, whose spaces a paragraph would collapse.
       const at = code === 'transaction-open' ? detail.indexOf(ABORT_COMMAND) : -1;
       return at < 0 ? (

@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { ComponentChildren, JSX } from 'preact';
+import type { CSSProperties, ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
 /** On a narrow screen a row has two lines (small-screens.css). */
@@ -16,10 +16,13 @@ const SPARE = 6;
 export const tabIndexOf = (isOpen: boolean, anyOpen: boolean, index: number): number =>
   isOpen || (!anyOpen && index === 0) ? 0 : -1;
 
+export type RowsColumn = readonly [title: ComponentChildren, className: string, style?: CSSProperties];
+
 /** Shows a long table, and renders only its visible rows. */
 export const Rows = <T,>({
   name,
   columns,
+  isWide = false,
   rows,
   row,
   onEnd,
@@ -27,8 +30,9 @@ export const Rows = <T,>({
   children,
 }: {
   name: string;
-  /** Name and class of each column. */
-  columns: readonly (readonly [string, string])[];
+  columns: readonly RowsColumn[];
+  /** Whether the columns keep their widths, so that the table scrolls sideways. */
+  isWide?: boolean;
   rows: readonly T[];
   /** Renders an element with `role="row"`. */
   row: (item: T, index: number) => JSX.Element;
@@ -60,7 +64,7 @@ export const Rows = <T,>({
   }, [atEnd, rows.length]);
   return (
     <div
-      class="rows"
+      class={isWide ? 'rows grid' : 'rows'}
       ref={element}
       role="region"
       aria-label={name}
@@ -73,8 +77,8 @@ export const Rows = <T,>({
       <div role="table" aria-label={name} aria-rowcount={rows.length + 1}>
         <div role="rowgroup" class="head">
           <div role="row">
-            {columns.map(([title, kind]) => (
-              <span role="columnheader" class={kind} key={title}>
+            {columns.map(([title, kind, style], i) => (
+              <span role="columnheader" class={kind} style={style} key={i}>
                 {title}
               </span>
             ))}

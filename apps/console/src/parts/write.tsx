@@ -14,8 +14,8 @@ type Attempt = (idempotencyKey: string) => Promise<Written | null>;
 
 export interface Write {
   readonly busy: boolean;
-  /** Resolves to whether it was committed. */
-  run(what: string, attempt: Attempt): Promise<boolean>;
+  /** Resolves to whether it was committed. Nothing is sent unless `isAllowed` resolves to true. */
+  run(what: string, attempt: Attempt, isAllowed?: () => Promise<boolean>): Promise<boolean>;
   /** The outcome of the last write: committed, rejected or unknown. */
   readonly outcome: JSX.Element | null;
 }
@@ -75,5 +75,13 @@ export const useWrite = (): Write => {
       setBusy(false);
     }
   };
-  return { busy, run: (what, attempt) => run(what, attempt), outcome: outcome && <div ref={element}>{outcome}</div> };
+  const runIfAllowed: Write['run'] = async (what, attempt, isAllowed) => {
+    if (isAllowed !== undefined) {
+      setBusy(true);
+      setOutcome(null);
+      if (!(await isAllowed().finally(() => setBusy(false)))) return false;
+    }
+    return run(what, attempt);
+  };
+  return { busy, run: runIfAllowed, outcome: outcome && <div ref={element}>{outcome}</div> };
 };

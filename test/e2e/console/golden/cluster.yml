@@ -28,8 +28,11 @@
           - cell "#"
           - cell "# of #"
           - cell "#"
-  - paragraph: "One node keeps everything. Three go on when one of them fails:"
-  - text: npm run cluster
+  - paragraph:
+    - text: One node keeps everything. Three go on when one of them fails. Once this node listens beyond its machine (
+    - code: "--bind"
+    - text: "), another one joins it with the same options for security:"
+  - text: npx tideline start --bind ITS-ADDRESS --join THIS-ADDRESS
   - button "Copy"
   - region "The last hour":
     - heading "The last hour" [level=2]

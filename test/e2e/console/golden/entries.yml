@@ -12,6 +12,7 @@
       - /url: "#/views/orders/snapshots"
     - link "Archive":
       - /url: "#/archive?view=orders"
+  - searchbox "Filter"
   - searchbox "Keys that begin with": order-#
   - textbox "Open a key":
     - /placeholder: Open a key, also a deleted one
@@ -19,24 +20,31 @@
     - option "by key" [selected]
     - option "as a tree"
     - option "expiring first"
-  - text: as of
+  - text: # entries as of
   - slider "as of": "#"
   - status: now
-  - text: # entries
+  - button "New entry"
+  - button "Columns"
+  - text: Copy as
+  - button "Copy as curl": curl
+  - button "Copy as tideline": tideline
+  - button "Copy as TypeScript": TypeScript
   - region "Entries":
     - table "Entries":
       - rowgroup:
-        - row "Key Value Expires":
+        - row "Key item qty":
           - columnheader "Key"
-          - columnheader "Value"
-          - columnheader "Expires"
+          - columnheader "item":
+            - button "item"
+          - columnheader "qty":
+            - button "qty"
       - rowgroup:
-        - 'row "order-# {\"item\":\"tea\",\"qty\":#} –"':
+        - row "order-# tea #":
           - cell "order-#":
             - link "order-#":
               - /url: "#/views/orders?prefix=order-#&key=b#JkZXItNzc"
-          - 'cell "{\"item\":\"tea\",\"qty\":#}"'
-          - cell "–"
+          - cell "tea"
+          - cell "#"
   - complementary "Entry order-#":
     - heading "order-#" [level=2]:
       - code: order-#
@@ -52,6 +60,7 @@
     - paragraph:
       - button "Edit"
       - button "Delete"
+    - paragraph:
       - text: Copy as
       - button "Copy as curl": curl
       - button "Copy as tideline": tideline

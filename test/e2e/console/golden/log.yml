@@ -47,7 +47,6 @@
   - text: Copy as
   - button "Copy as curl": curl
   - button "Copy as tideline": tideline
-  - button "Copy as TypeScript": TypeScript
   - region "Records, newest first":
     - table "Records, newest first":
       - rowgroup:

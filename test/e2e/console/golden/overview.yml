@@ -16,7 +16,7 @@
     - /url: "#/topics"
   - link "Views":
     - /url: "#/views"
-  - link "Projections":
+  - link "Computed":
     - /url: "#/projections"
   - link "Groups":
     - /url: "#/groups"

@@ -1,22 +1,24 @@
 - main:
-  - heading "Projections" [level=1]
-  - paragraph: Views that your own code computes from topics and from other views.
-  - region "Projections":
+  - heading "Computed views" [level=1]
+  - paragraph: A projection folds a topic’s events by key. A derived view filters, joins and aggregates other views or events. A stream turns events into records of another topic.
+  - region "Computed views":
     - table:
       - rowgroup:
-        - row "Projection Of topic Version Entries Lag Dead letters State":
-          - columnheader "Projection"
-          - columnheader "Of topic"
+        - row "View Kind Made from Version Entries Lag Left out State":
+          - columnheader "View"
+          - columnheader "Kind"
+          - columnheader "Made from"
           - columnheader "Version"
           - columnheader "Entries"
           - columnheader "Lag"
-          - columnheader "Dead letters"
+          - columnheader "Left out"
           - columnheader "State"
       - rowgroup:
-        - row "pieces orders # # # # live":
+        - row "pieces projection orders # # # # live":
           - rowheader "pieces":
             - link "pieces":
               - /url: "#/views/pieces"
+          - cell "projection"
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
@@ -27,33 +29,29 @@
             - link "#":
               - /url: "#/views/pieces/dead-letters"
           - cell "live"
-  - 'heading "pieces: dead letters" [level=2]':
-    - link "pieces":
-      - /url: "#/views/pieces"
-    - text: ": dead letters"
-  - paragraph:
-    - button "Replay all"
-    - button "Discard all"
-  - region "Dead letters of pieces":
+  - heading "Skipped events (#)" [level=2]
+  - region "Skipped events":
     - table:
       - rowgroup:
-        - row "Position Type Key Error Value Attempts Actions":
-          - columnheader "Position"
+        - row "Record Type Key Error and value Attempts Actions":
+          - columnheader "Record"
           - columnheader "Type"
           - columnheader "Key"
-          - columnheader "Error"
-          - columnheader "Value"
+          - columnheader "Error and value"
           - columnheader "Attempts"
           - columnheader "Actions"
       - rowgroup:
-        - 'row "# placed order-bad RangeError: many is no quantity {\"qty\":\"many\"} # Replay Discard"':
-          - rowheader "#":
-            - link "#":
+        - 'row "orders # placed order-bad RangeError: many is no quantity in pieces {\"qty\":\"many\"} # Replay Discard"':
+          - rowheader "orders #":
+            - link "orders #":
               - /url: "#/topics/orders?open=#%#A#"
           - cell "placed"
           - cell "order-bad"
-          - 'cell "RangeError: many is no quantity"'
-          - 'cell "{\"qty\":\"many\"}"'
+          - 'cell "RangeError: many is no quantity in pieces {\"qty\":\"many\"}"':
+            - text: "RangeError: many is no quantity in"
+            - link "pieces":
+              - /url: "#/views/pieces/dead-letters"
+            - code: "{\"qty\":\"many\"}"
           - cell "#"
           - cell "Replay Discard":
             - button "Replay"

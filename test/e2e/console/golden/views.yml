@@ -1,17 +1,17 @@
 - main:
   - heading "Views" [level=1]
-  - paragraph: The current value of every key, made from a topic’s log. Reads see every write that was acknowledged before them.
+  - paragraph: The current value of every key, made from a topic’s log or from other views. Reads see every write that was acknowledged before them.
   - region "Views":
     - table:
       - rowgroup:
-        - row "View Kind Of topic Entries Memory Lag Dead letters State":
+        - row "View Kind Made from Entries Memory Lag Left out State":
           - columnheader "View"
           - columnheader "Kind"
-          - columnheader "Of topic"
+          - columnheader "Made from"
           - columnheader "Entries"
           - columnheader "Memory"
           - columnheader "Lag"
-          - columnheader "Dead letters"
+          - columnheader "Left out"
           - columnheader "State"
       - rowgroup:
         - row "default map default # # # – live":

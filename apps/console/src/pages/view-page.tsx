@@ -1,0 +1,176 @@
+import type { JSX } from 'preact';
+import { useMemo, useRef, useState } from 'preact/hooks';
+import type { View } from '#api';
+import { keyOfText } from '../bytes';
+import { problems, views } from '../cluster-state';
+import { scanCommands } from '../commands';
+import { countText } from '../display';
+import { SORTED_MAX, entriesPath, useEntries, type ListOrder } from '../entry-list';
+import { isFiltered, type EntryQuery } from '../entry-query';
+import { DEPTH_MAX, columnOf, commonFields, fieldNames } from '../fields';
+import { columnsOf, parseFilter } from '../filter';
+import { declaredFields } from '../json-schema';
+import { CopyAs, ErrorNotice } from '../parts/basics';
+import { hasEvents, useSchemas } from '../parts/schema';
+import { go, linkWith, route } from '../route';
+import { kindOf } from '../view-kind';
+import { AsOf } from './as-of';
+import { ColumnChoice } from './column-choice';
+import { NewEntry } from './entry-forms';
+import { ListEnd, SearchProgress } from './entry-list-end';
+import { EntryPanel } from './entry-panel';
+import { EntryTable } from './entry-table';
+import { IndexFields, indexQueryOf } from './index-fields';
+import { ViewTabs } from './view-tabs';
+
+const change = (query: Parameters<typeof linkWith>[0]): void => go(linkWith(query), { replace: true });
+
+/** `view` is undefined if the list of views lacks it or cannot be read. */
+const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.Element => {
+  const { query } = route.value;
+  const kind = view ? kindOf(view) : 'map';
+  const [prefix, line, open] = [query.get('prefix') ?? '', query.get('q') ?? '', query.get('key')];
+  const at = kind === 'map' ? query.get('at') : null;
+  const byIndex = indexQueryOf(view, query);
+  const { where, contains, ...ofRecords } = parseFilter(line);
+  const asked: EntryQuery = { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
+  const hasOrders = byIndex === null && !isFiltered(asked);
+  const orders = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
+  const order = (orders.find((each) => hasOrders && each === query.get('order')) ?? 'keys') as ListOrder;
+  const list = useEntries(name, asked, order);
+  const { entries } = list;
+  const schemas = useSchemas(kind === 'map' ? name : null);
+  const isWritable = kind === 'map' && schemas !== null && !hasEvents(schemas);
+  const chosen = query.get('columns');
+  const { all, columns } = useMemo(() => {
+    const declared = isWritable && schemas[0]?.jsonSchema ? declaredFields(schemas[0].jsonSchema, DEPTH_MAX) : [];
+    const counts = fieldNames(entries, declared);
+    const shown = (chosen === null ? commonFields(counts) : columnsOf(chosen)).map((field) => columnOf(field, entries));
+    // Lists are wide, and would push the other fields out of sight.
+    if (chosen === null) shown.sort((a, b) => Number(a.hasLists) - Number(b.hasLists));
+    return { all: [...counts.keys()], columns: shown };
+  }, [entries, schemas, chosen]);
+  const [isAdding, setAdding] = useState(false);
+  const filter = useRef<HTMLInputElement>(null);
+  const changed = (): void => (list.isRepeated ? list.refresh() : list.restart());
+  // A list of all entries is newer than the counter of the view.
+  const count = list.complete && prefix === '' && hasOrders && order === 'keys' ? entries.length : (view?.entries ?? 0);
+  return (
+    <>
+      <div class="bar">
+        <input
+          type="search"
+          ref={filter}
+          data-filter
+          class="wide"
+          aria-label="Filter"
+          placeholder="Filter: qty>1  to.city=Oslo  any words"
+          defaultValue={line}
+          key={`filter ${line}`}
+          onChange={({ currentTarget }) => change({ q: currentTarget.value })}
+        />
+        <input
+          type="search"
+          class="keys-of-view"
+          disabled={byIndex !== null}
+          aria-label="Keys that begin with"
+          placeholder="Keys that begin with…"
+          defaultValue={prefix}
+          key={`prefix ${prefix}`}
+          onChange={({ currentTarget }) => change({ prefix: currentTarget.value })}
+        />
+        <form
+          class="keys-of-view"
+          onSubmit={(event) => {
+            event.preventDefault();
+            const key = String(new FormData(event.currentTarget).get('key'));
+            if (key) go(linkWith({ key: keyOfText(key), version: null }));
+          }}
+        >
+          <input
+            name="key"
+            aria-label="Open a key"
+            placeholder={`Open a key${kind === 'map' ? ', also a deleted one' : ''}`}
+          />
+        </form>
+        <select
+          aria-label="Order"
+          disabled={!hasOrders}
+          value={order}
+          onChange={({ currentTarget }) =>
+            change({ order: currentTarget.value === 'keys' ? null : currentTarget.value })
+          }
+        >
+          <option value="keys">by key</option>
+          <option value="tree">as a tree</option>
+          {orders.includes('expiry') && <option value="expiry">expiring first</option>}
+        </select>
+        {view && <IndexFields view={view} query={query} />}
+      </div>
+      <div class="bar">
+        <span class="muted">{view && `${countText(count)} ${count === 1 ? 'entry' : 'entries'}`}</span>
+        {view && kind === 'map' && <AsOf view={view} at={at} />}
+        <span class="grow" />
+        {isWritable && (
+          <button type="button" onClick={() => setAdding(true)}>
+            New entry
+          </button>
+        )}
+        {all.length + columns.length > 0 && <ColumnChoice all={all} shown={columns.map((column) => column.name)} />}
+        <CopyAs of={scanCommands(entriesPath(name, asked), name, asked)} />
+      </div>
+      {isAdding && <NewEntry view={name} schema={schemas?.[0]} onChange={changed} onClose={() => setAdding(false)} />}
+      {Object.values(ofRecords).some((given) => given !== null) && (
+        <p class="notice bad" role="alert">
+          <b>Not applied</b> <code>key:</code> and <code>type:</code> filter a topic’s log. Here, use “Keys that begin
+          with”, or <code>type=…</code> for a field.
+        </p>
+      )}
+      {isFiltered(asked) && list.problem === null && <SearchProgress list={list} query={asked} />}
+      {order === 'expiry' && entries.length >= SORTED_MAX && (
+        <p class="muted">Of the first {countText(SORTED_MAX)} keys. The beginning of a key shows others.</p>
+      )}
+      <ErrorNotice problem={list.problem}>
+        {!list.isRepeated && (
+          <p>
+            <button type="button" onClick={list.restart}>
+              Try again
+            </button>
+          </p>
+        )}
+      </ErrorNotice>
+      <div class="split">
+        <EntryTable
+          list={list}
+          columns={columns}
+          hasOthers={chosen === null && all.length > columns.length}
+          hasExpiry={at === null && entries.some(({ expiresAt }) => expiresAt !== undefined)}
+          onField={(field) => {
+            const input = filter.current!;
+            input.value = `${input.value} ${field}=`.trimStart();
+            input.focus();
+          }}
+        >
+          <ListEnd
+            view={name}
+            kind={kind}
+            list={list}
+            query={asked}
+            takesAnyValue={isWritable && schemas.length === 0}
+          />
+        </EntryTable>
+        {open && <EntryPanel key={open} view={name} entryKey={open} kind={kind} schemas={schemas} onChange={changed} />}
+      </div>
+    </>
+  );
+};
+
+export const ViewPage = ({ name }: { name: string }): JSX.Element => (
+  <>
+    <ViewTabs name={name} shown="entries" />
+    {/* The view's kind and indexes decide what the address asks for. */}
+    {(views.value ?? problems.value.views) && (
+      <Entries name={name} view={views.value?.find((each) => each.view === name)} />
+    )}
+  </>
+);
