@@ -428,7 +428,16 @@ console.log(status, new TidelineJsonClient({}) instanceof ClientTCP);
     for (const place of [join(project, 'node_modules/tideline/dist/package'), 'dist/image']) {
       const notices = readFileSync(join(place, 'THIRD-PARTY-NOTICES.txt'), 'utf8');
       const components = componentsIn(place);
-      const bundled = ['fastify', 'typeorm', 'typescript', 'rxjs', 'preact', '@nestjs/core', '@photostructure/sqlite'];
+      const bundled = [
+        'fastify',
+        'typeorm',
+        'typescript',
+        'rxjs',
+        'preact',
+        '@dagrejs/dagre',
+        '@nestjs/core',
+        '@photostructure/sqlite',
+      ];
       expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(bundled));
       for (const { name, version } of components) expect(notices).toContain(`\n${name} ${version} (`);
       expect(notices).toMatch(/Copyright.*Kamil Mysliwiec/);

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
 import { bytesOnly, sizeOfBase64, type ShownValue } from './bytes';
 import { collectionOf } from './collections';
+import { countText } from './counts';
 import { textOf } from './exact-json';
 import { timeOf } from './time-field';
 
@@ -24,8 +25,7 @@ export const dateText = (ms: number): string => {
 
 export const typedTime = (text: string): string => timeOf(text, { inUtc: inUtc.value, today: parts(Date.now()).day });
 
-const counts = new Intl.NumberFormat('en');
-export const countText = (count: number): string => counts.format(count);
+export { countText };
 const smallFigures = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const largeFigures = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, notation: 'compact' });
 /** Formats a measured value in at most five characters: `0.42`, `1,204`, `12.8K`. */

@@ -7,6 +7,7 @@ import { KEYS, listenForKeys } from './keyboard';
 import { distinctProblems } from './left-out';
 import { Archive } from './pages/archive';
 import { ClusterPage } from './pages/cluster';
+import { Flow } from './pages/flow';
 import { GroupPage, Groups } from './pages/groups';
 import { Login } from './pages/login';
 import { Overview } from './pages/overview';
@@ -34,6 +35,8 @@ const Page = (): JSX.Element => {
   switch (page) {
     case undefined:
       return <Overview />;
+    case 'flow':
+      return <Flow />;
     case 'topics':
       return name === undefined ? <Topics /> : <TopicPage name={name} {...(tab && { tab })} />;
     case 'views':

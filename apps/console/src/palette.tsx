@@ -9,6 +9,7 @@ const SHOWN = 12;
 
 export const PAGES: readonly (readonly [string, readonly string[]])[] = [
   ['Overview', []],
+  ['Flow', ['flow']],
   ['Topics', ['topics']],
   ['Views', ['views']],
   ['Computed', ['projections']],

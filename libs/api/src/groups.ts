@@ -4,6 +4,8 @@ export interface GroupSummary {
   /** The members' assignment strategy, or null if the group is empty. */
   readonly protocol: string | null;
   readonly members: number;
+  /** Present if it was asked for, and if the user may use the group. */
+  readonly partitions?: readonly PartitionProgress[];
 }
 
 export interface GroupList {

@@ -17,6 +17,12 @@ export interface View {
   readonly entries?: number;
   readonly bytes?: number;
   readonly lag?: number;
+  /** The partitions that a host serves, each with the last offset that it has applied. */
+  readonly partitions?: readonly {
+    readonly partition: number;
+    readonly offset: number;
+    readonly commitOffset: number;
+  }[];
   readonly settings?: ViewSettings | null;
   readonly restoring?: readonly Restoring[];
   readonly version?: number;
@@ -36,10 +42,14 @@ export interface View {
       readonly lag: number;
       readonly problem: string;
     }[];
+    /** `lag` counts the keys whose changes have not reached the topic. */
+    readonly publishTo?: { readonly topic: string; readonly lag: number; readonly problem: string } | null;
   };
   /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
   readonly stream?: {
     readonly to: string;
+    /** The views whose rows it looks up. */
+    readonly lookups: readonly string[];
     /** Null while a version is rejected. */
     readonly lag: number | null;
     readonly lateEvents: number;

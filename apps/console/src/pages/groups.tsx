@@ -1,10 +1,11 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { GroupList, GroupProgress, PartitionProgress } from '#api';
+import type { GroupList, GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
 import { countText } from '../display';
-import { useLoaded } from '../loaded';
+import { byTopic, groupLagOf, groupLagText } from '../group-progress';
+import { useLoaded, type Loaded } from '../loaded';
 import { Confirm, State, ErrorNotice, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
@@ -17,9 +18,32 @@ const NAMES = { empty: 'no members', rebalancing: 'rebalancing', stable: 'stable
 
 const numberText = (value: number | null): string => (value === null ? '–' : countText(value));
 
+/** Keeps the list of groups loaded, with their offsets. */
+export const useGroups = (): Loaded<readonly GroupSummary[]> =>
+  useLoaded(
+    'groups',
+    async (signal) => (await getJson<GroupList>('/v1/groups?partitions=true', signal)).data.groups,
+    REFRESH_MS,
+  );
+
+/** Links to a group's topics. Several topics each have their own lag. */
+const GroupTopics = ({ of: partitions }: { of: readonly PartitionProgress[] }): JSX.Element => {
+  const topics = [...byTopic(partitions)];
+  return (
+    <>
+      {topics.length === 0 && '–'}
+      {topics.map(([topic, places]) => (
+        <div key={topic}>
+          <a href={link(['topics', topic])}>{topic}</a>
+          {topics.length > 1 && <span class="muted"> lag {groupLagText(groupLagOf(places))}</span>}
+        </div>
+      ))}
+    </>
+  );
+};
+
 export const Groups = (): JSX.Element => {
-  const load = async (signal: AbortSignal) => (await getJson<GroupList>('/v1/groups', signal)).data.groups;
-  const { data, problem } = useLoaded('groups', load, REFRESH_MS);
+  const { data, problem } = useGroups();
   return (
     <>
       <h1>Groups</h1>
@@ -27,11 +51,20 @@ export const Groups = (): JSX.Element => {
       <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
-        <Table label="Groups" columns={['Group', 'State', { number: 'Members' }, 'Assignor']}>
-          {data.map(({ group, state, members, protocol }) => (
+        <Table
+          label="Groups"
+          columns={['Group', { number: 'Lag' }, 'Topics', 'State', { number: 'Members' }, 'Assignor']}
+        >
+          {data.map(({ group, state, members, protocol, partitions = [] }) => (
             <tr key={group}>
+              <th class="cut">
+                <a data-row href={link(['groups', group])}>
+                  {group}
+                </a>
+              </th>
+              <td class="number">{groupLagText(groupLagOf(partitions))}</td>
               <td>
-                <a href={link(['groups', group])}>{group}</a>
+                <GroupTopics of={partitions} />
               </td>
               <td>
                 <State is={STATES[state]}>{NAMES[state]}</State>
@@ -103,7 +136,8 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
       {data && (
         <>
           <p>
-            <State is={STATES[data.state]}>{NAMES[data.state]}</State> · current lag {countText(data.lag)}
+            <State is={STATES[data.state]}>{NAMES[data.state]}</State> · current lag{' '}
+            {groupLagText(groupLagOf(data.partitions))}
           </p>
           <Charts of={groupCharts(name)} />
           {data.state !== 'empty' ? (

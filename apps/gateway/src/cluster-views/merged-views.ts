@@ -70,6 +70,7 @@ type StreamFigures = NonNullable<ProjectionDescription['stream']>;
 
 const joinedStream = (one: StreamFigures, other: StreamFigures): StreamFigures => ({
   to: one.to,
+  lookups: [...new Set([...one.lookups, ...other.lookups])],
   lag: one.lag === null || other.lag === null ? null : one.lag + other.lag,
   lateEvents: one.lateEvents + other.lateEvents,
   problem: one.problem || other.problem,

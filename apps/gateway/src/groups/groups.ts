@@ -24,6 +24,9 @@ export interface GroupsParts extends LeadershipParts {
 
 const GROUP_NAME_BYTES_MAX = 255;
 
+/** The start and the end of each partition that a request has asked for, by `TOPIC/PARTITION`. */
+type Extents = Map<string, Promise<readonly [start: number, end: Offset | null]>>;
+
 /**
  * The consumer group service. A user may use a group if it may read a topic of the group's name.
  * Descriptions come from the store, so any gateway can serve them. Members' calls go to the coordinator.
@@ -73,6 +76,24 @@ export class Groups {
     user.enter();
     const groups = (await this.store.list()).filter(({ group }) => user.mayKnow(group));
     return groups.map(({ group, record }) => ({ ...summaryOf(group, record), members: record.members.length }));
+  }
+
+  /** Lists the groups with the progress of those that the user may use. A partition is asked once, however many groups read it. */
+  async listWithPartitions(user: User): Promise<readonly GroupSummary[]> {
+    user.enter();
+    const groups = (await this.store.list()).filter(({ group }) => user.mayKnow(group));
+    const extents: Extents = new Map();
+    return Promise.all(
+      groups.map(async ({ group, record }) => {
+        const summary = { ...summaryOf(group, record), members: record.members.length };
+        if (!user.may('read', group)) return summary;
+        const members = record.members.map(({ id, assignment }) => ({
+          id,
+          partitions: assignedTo(record, assignment),
+        }));
+        return { ...summary, partitions: await this.progress(user, await this.offsets.of(group), members, extents) };
+      }),
+    );
   }
 
   /** @throws (rejects) TidelineError `unknown-group` · `forbidden` */
@@ -139,6 +160,7 @@ export class Groups {
     user: User,
     committed: readonly TopicOffset[],
     members: readonly { readonly id: string; readonly partitions: readonly TopicPartition[] }[],
+    extents: Extents = new Map(),
   ): Promise<readonly PartitionProgress[]> {
     const found = new Map<string, TopicPartition & { offset: number | null; member: string | null }>();
     const at = ({ topic, partition }: TopicPartition) => {
@@ -154,8 +176,10 @@ export class Groups {
       .toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));
     return Promise.all(
       shown.map(async ({ offset, ...place }) => {
-        const endOffset = await this.endOf(place);
-        const next = offset === null ? null : Math.max(offset, await this.startOf(place));
+        const name = `${place.topic}/${place.partition}`;
+        if (!extents.has(name)) extents.set(name, Promise.all([this.startOf(place), this.endOf(place)]));
+        const [start, endOffset] = await extents.get(name)!;
+        const next = offset === null ? null : Math.max(offset, start);
         const lag = next === null || endOffset === null ? null : Math.max(0, endOffset - next);
         return { ...place, committedOffset: offset, endOffset, lag };
       }),

@@ -38,6 +38,23 @@ const inputValue =
   'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json. ' +
   'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
 
+const groupPartitions = array(
+  object({
+    topic: string,
+    partition: integer,
+    committedOffset: {
+      ...orNull(integer),
+      description: 'Next offset that the group reads; null if it has committed none',
+    },
+    endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
+    lag: {
+      ...orNull(integer),
+      description: 'The offsets from committedOffset to endOffset, without those of deleted records',
+    },
+    member: orNull(string),
+  }),
+);
+
 export const components = {
   Problem: object(
     { ...all(string, 'type', 'title', 'detail'), status: integer, code: Type.Enum(Object.keys(ERROR_CODES)) },
@@ -176,18 +193,26 @@ export const components = {
         description: 'Present for a derived view: its sources, each with the committed records that the view lacks',
       },
       stream: {
-        ...object({ ...all(string, 'to', 'problem'), lag: orNull(integer), lateEvents: integer }),
+        ...object({
+          ...all(string, 'to', 'problem'),
+          lookups: array(string),
+          lag: orNull(integer),
+          lateEvents: integer,
+        }),
         description:
-          "Present for a stream: its topic, and the source's committed records whose results have not arrived there",
+          "Present for a stream: its topic, the views that it looks up, and the source's committed records whose results have not arrived there",
       },
     },
   ),
-  Group: object({
-    group: string,
-    state: Type.Enum(['empty', 'rebalancing', 'stable']),
-    protocol: { ...orNull(string), description: "The group's partition assignment strategy" },
-    members: integer,
-  }),
+  Group: object(
+    {
+      group: string,
+      state: Type.Enum(['empty', 'rebalancing', 'stable']),
+      protocol: { ...orNull(string), description: "The group's partition assignment strategy" },
+      members: integer,
+    },
+    { partitions: { ...groupPartitions, description: 'Present if asked for, and if the user may use the group' } },
+  ),
   GroupProgress: object({
     group: string,
     state: Type.Enum(['empty', 'rebalancing', 'stable']),
@@ -200,22 +225,7 @@ export const components = {
         partitions: array(object({ topic: string, partition: integer })),
       }),
     ),
-    partitions: array(
-      object({
-        topic: string,
-        partition: integer,
-        committedOffset: {
-          ...orNull(integer),
-          description: 'Next offset that the group reads; null if it has committed none',
-        },
-        endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
-        lag: {
-          ...orNull(integer),
-          description: 'The offsets from committedOffset to endOffset, without those of deleted records',
-        },
-        member: orNull(string),
-      }),
-    ),
+    partitions: groupPartitions,
   }),
   DeadLetter: object(
     { ...place, ...all(string, 'position', 'error'), type: orNull(string), attempts: integer },

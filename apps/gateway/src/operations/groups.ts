@@ -4,7 +4,7 @@ import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import { array, done, json, object, ref } from '../json/answer-schemas.js';
-import { parameters, wholeNumber } from '../json/request-schema.js';
+import { flag, parameters, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
@@ -21,8 +21,11 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       route: 'GET /v1/groups',
       pattern: 'groups',
       summary: 'Lists all consumer groups',
+      query: parameters({ partitions: flag("Add each group's committed offset and lag in each partition") }),
       answers: { 200: json('Groups', object({ groups: array(ref('Group')) })) },
-      run: async (_asked, { user }) => ({ json: { groups: await groups.list(user) } satisfies GroupList }),
+      run: async ({ partitions }, { user }) => ({
+        json: { groups: await (partitions ? groups.listWithPartitions(user) : groups.list(user)) } satisfies GroupList,
+      }),
     }),
     operation({
       id: 'getGroup',

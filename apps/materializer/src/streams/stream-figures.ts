@@ -6,7 +6,7 @@ export const streamLagOf = ({ stream, backlog }: HostedPartition): number => bac
 
 /** `partitions` are those of all open versions, the older version first. Each partition counts once, by its newest. */
 export const streamFiguresOf = (
-  { target }: StreamDefinition,
+  { target, chain }: StreamDefinition,
   partitions: readonly HostedPartition[],
   isRejected: boolean,
 ): NonNullable<ProjectionDescription['stream']> => {
@@ -14,6 +14,7 @@ export const streamFiguresOf = (
   const paused = newest.find(({ forwardError }) => forwardError !== null);
   return {
     to: target,
+    lookups: chain.lookupViews,
     lag: isRejected ? null : newest.reduce((sum, hosted) => sum + streamLagOf(hosted), 0),
     lateEvents: newest.reduce((sum, { stream }) => sum + stream!.note.lateEvents, 0),
     problem: paused === undefined ? '' : `partition ${paused.partition}: ${paused.forwardError!.message}`,

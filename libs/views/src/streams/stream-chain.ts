@@ -87,6 +87,11 @@ export class StreamChain {
     this.first = this.flowOf(stream.input, (value, event) => this.give(target.recordOf(value, event), null));
   }
 
+  /** The names of the views that the lookups read. */
+  get lookupViews(): readonly string[] {
+    return [...new Set(this.lookups.map(({ view }) => view))];
+  }
+
   get hasLookups(): boolean {
     return this.lookups.length > 0;
   }

@@ -107,6 +107,8 @@ const derived = message({ isPartitioned: bool, sources: list(derivedSource), pub
 const stream = message({
   /** The topic that it appends to. */
   to: text,
+  /** The views whose rows it looks up. */
+  lookups: list(text),
   /** Committed records of the source whose results have not all reached that topic yet. Null while a version is rejected. */
   lag: optional(u64),
   /** Events that were dropped because their windows were closed. */

@@ -486,7 +486,13 @@ export class ReadPath {
 
   async projections(user: User): Promise<readonly ProjectionDescription[]> {
     user.enter();
-    return withPartials(await this.parts.views.projections()).filter(({ view }) => user.mayKnow(view));
+    return withPartials(await this.parts.views.projections())
+      .filter(({ view }) => user.mayKnow(view))
+      .map(({ stream, ...rest }) =>
+        stream
+          ? { ...rest, stream: { ...stream, lookups: stream.lookups.filter((view) => user.mayKnow(view)) } }
+          : rest,
+      );
   }
 
   private observe(beganMs: number): void {

@@ -1,0 +1,133 @@
+import type { GroupSummary, Topic, View } from '#api';
+import { countText } from '../counts';
+import { byTopic, groupLagOf, groupLagText } from '../group-progress';
+import { troublesOfGroup, troublesOfTopic, troublesOfView, worstFirst, type Trouble } from './troubles';
+
+export type BoxKind = 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
+
+export interface Box {
+  readonly id: string;
+  readonly kind: BoxKind;
+  readonly name: string;
+  /** The path of its page. */
+  readonly path: readonly string[];
+  /** The lag as text; null for a topic without a view, which cannot lag. */
+  readonly lag: string | null;
+  readonly troubles: readonly Trouble[];
+}
+
+export interface Arrow {
+  readonly from: string;
+  readonly to: string;
+  /** Null where the records or rows simply go on. */
+  readonly label: 'expiredTo' | 'publishTo' | 'lookup' | null;
+  /** The keys whose changes `publishTo` has not appended yet. */
+  readonly lag?: number;
+}
+
+export interface Graph {
+  readonly boxes: readonly Box[];
+  readonly arrows: readonly Arrow[];
+}
+
+/** The lists of the REST API, which have only what the user may see. */
+export interface Lists {
+  readonly topics: readonly Topic[];
+  readonly views: readonly View[];
+  readonly groups: readonly GroupSummary[];
+}
+
+export const topicId = (name: string): string => `topic ${name}`;
+export const viewId = (name: string): string => `view ${name}`;
+export const groupId = (name: string): string => `group ${name}`;
+
+const STREAM_PREFIX = /^stream\./;
+
+/** Returns the offsets that a view is behind; null if no host has reported them. */
+export const lagOfView = ({ state, lag, partitions = [], derived, stream }: View): number | null => {
+  if (stream) return stream.lag;
+  if (partitions.length === 0) return null;
+  // Each partition of a derived view reports the lag of all sources, so `lag` would count it several times.
+  if (!derived) return lag ?? null;
+  const isFed = state !== 'halted' && derived.sources.every(({ problem }) => problem === '');
+  return isFed ? derived.sources.reduce((sum, source) => sum + source.lag, 0) : null;
+};
+
+const lagText = (view: View | undefined): string => {
+  const lag = view ? lagOfView(view) : null;
+  return lag === null ? 'unknown' : countText(lag);
+};
+
+/** A topic's own view is a part of the topic's box. */
+const topicBox = (topic: Topic, view: View | undefined): Box => ({
+  id: topicId(topic.name),
+  kind: 'topic',
+  name: topic.name,
+  path: ['topics', topic.name],
+  lag: topic.view.kind === 'none' ? null : lagText(view),
+  troubles: worstFirst([...troublesOfTopic(topic), ...(view ? troublesOfView(view) : [])]),
+});
+
+const viewBox = (view: View): Box => ({
+  id: viewId(view.view),
+  kind: view.derived ? 'derived view' : view.stream ? 'stream' : 'projection',
+  name: view.stream ? view.view.replace(STREAM_PREFIX, '') : view.view,
+  path: ['views', view.view],
+  lag: lagText(view),
+  troubles: troublesOfView(view),
+});
+
+const groupBox = (group: GroupSummary): Box => ({
+  id: groupId(group.group),
+  kind: 'consumer group',
+  name: group.group,
+  path: ['groups', group.group],
+  lag: groupLagText(groupLagOf(group.partitions ?? [])),
+  troubles: troublesOfGroup(group),
+});
+
+const arrowsOfView = ({ view, topic, derived, stream }: View, tableId: (name: string) => string): Arrow[] => {
+  const id = viewId(view);
+  const inputs = derived?.sources.map((it) => (it.kind === 'table' ? tableId(it.view) : topicId(it.topic)));
+  const arrows = (inputs ?? [topicId(topic)]).map((from): Arrow => ({ from, to: id, label: null }));
+  for (const table of stream?.lookups ?? []) arrows.push({ from: tableId(table), to: id, label: 'lookup' });
+  if (stream) arrows.push({ from: id, to: topicId(stream.to), label: null });
+  const published = derived?.publishTo;
+  if (published) arrows.push({ from: id, to: topicId(published.topic), label: 'publishTo', lag: published.lag });
+  return arrows;
+};
+
+export const arrowId = ({ from, to, label }: Arrow): string => JSON.stringify([from, to, label]);
+
+const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
+  [...new Map(items.map((item) => [keyOf(item), item]))].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, item]) => item);
+
+/**
+ * Builds the graph. Its order does not depend on the order of the lists, so that the picture stays still.
+ * An arrow is left out if one of its ends does not exist, or the user may not see it.
+ */
+export const graphOf = ({ topics, views, groups }: Lists): Graph => {
+  const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
+  const computed = views.filter(({ kind }) => kind !== 'map');
+  const boxes = [
+    ...topics.map((topic) => topicBox(topic, maps.get(topic.name))),
+    ...computed.map(viewBox),
+    ...groups.map(groupBox),
+  ];
+  const ids = new Set(boxes.map(({ id }) => id));
+  const tableId = (name: string): string => (ids.has(viewId(name)) ? viewId(name) : topicId(name));
+  const arrows = [
+    ...topics.flatMap(({ name, expiredTo }): Arrow[] =>
+      expiredTo ? [{ from: topicId(name), to: topicId(expiredTo), label: 'expiredTo' }] : [],
+    ),
+    ...computed.flatMap((view) => arrowsOfView(view, tableId)),
+    ...groups.flatMap(({ group, partitions = [] }) =>
+      [...byTopic(partitions).keys()].map((topic): Arrow => ({
+        from: topicId(topic),
+        to: groupId(group),
+        label: null,
+      })),
+    ),
+  ].filter(({ from, to }) => ids.has(from) && ids.has(to));
+  return { boxes: sortedBy(boxes, ({ id }) => id), arrows: sortedBy(arrows, arrowId) };
+};

@@ -1,0 +1,119 @@
+import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { countText, figureText } from '../display';
+import { State } from '../parts/basics';
+import { link } from '../route';
+import { arrowId, type Arrow, type Box, type Graph } from './graph';
+import type { Size, layoutOf } from './layout';
+
+/** The size is fixed, so that no figure and no trouble moves a box. It is also in flow.css. */
+const BOX: Size = { width: 172, height: 66 };
+
+export interface Drawing {
+  readonly layoutOf: typeof layoutOf;
+  readonly isDownward: boolean;
+  rateOf(id: string): number | null;
+}
+
+const arrowText = ({ label, lag }: Arrow): string => `${label}${lag === undefined ? '' : `, lag ${countText(lag)}`}`;
+
+/** Says in words what the arrows of each box show, by the id of the box. */
+const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
+  const names = new Map(boxes.map(({ id, kind, name }) => [id, `${kind} ${name}`]));
+  const texts = new Map<string, string>();
+  const add = (id: string, word: string, other: string, arrow: Arrow): void => {
+    const sentence = `${word} ${names.get(other)}${arrow.label === null ? '' : ` (${arrowText(arrow)})`}.`;
+    texts.set(id, texts.has(id) ? `${texts.get(id)} ${sentence}` : sentence);
+  };
+  for (const arrow of arrows) add(arrow.to, 'From', arrow.from, arrow);
+  for (const arrow of arrows) add(arrow.from, 'To', arrow.to, arrow);
+  return texts;
+};
+
+const BoxItem = ({
+  box: { kind, name, path, lag, troubles },
+  rate,
+  neighbours,
+  corner,
+}: {
+  box: Box;
+  rate: number | null;
+  neighbours: string | undefined;
+  corner?: { readonly x: number; readonly y: number };
+}): JSX.Element => {
+  const worst = troubles.at(0);
+  const figures = [rate === null ? 'rate unknown' : `${figureText(rate)}/s`, ...(lag === null ? [] : [`lag ${lag}`])];
+  return (
+    <li class={`box ${worst?.is ?? ''}`} data-kind={kind} style={corner && { left: corner.x, top: corner.y }}>
+      <a data-row href={link(path)} title={`${name}\n${figures.join(', ')}`}>
+        <small>{kind}</small> <bdi>{name}</bdi>
+      </a>
+      <span class="figures">{figures.join(' · ')}</span>{' '}
+      {worst && (
+        <State is={worst.is}>
+          {worst.title}
+          {troubles.length > 1 && ` +${troubles.length - 1}`}
+        </State>
+      )}{' '}
+      {neighbours && <span class={corner ? 'unseen' : 'neighbours'}>{neighbours}</span>}
+    </li>
+  );
+};
+
+/** Shows boxes in rows, with their arrows in words. */
+export const Boxes = ({ of: graph, rateOf }: { of: Graph; rateOf: Drawing['rateOf'] }): JSX.Element => {
+  const texts = neighbourTexts(graph);
+  return (
+    <ul class="boxes">
+      {graph.boxes.map((box) => (
+        <BoxItem key={box.id} box={box} rate={rateOf(box.id)} neighbours={texts.get(box.id)} />
+      ))}
+    </ul>
+  );
+};
+
+/** Defines the head of all arrows. */
+export const ArrowHead = (): JSX.Element => (
+  <svg class="unseen" aria-hidden="true">
+    <marker id="arrow-head" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="6" markerHeight="6" orient="auto">
+      <path d="M0,0 8,4 0,8z" />
+    </marker>
+  </svg>
+);
+
+/** Draws a connected graph. The boxes are a list of links in the order of the flow, and screen readers get the arrows in words. */
+export const Picture = ({ of: graph, drawing }: { of: Graph; drawing: Drawing }): JSX.Element => {
+  const { isDownward, rateOf } = drawing;
+  const shape = graph.arrows.map(arrowId).join();
+  const { width, height, corners, lines } = useMemo(
+    () => drawing.layoutOf(graph, BOX, isDownward),
+    [shape, isDownward],
+  );
+  const boxes = new Map(graph.boxes.map((box) => [box.id, box]));
+  const texts = neighbourTexts(graph);
+  return (
+    <div class="picture" style={{ width, height }}>
+      <svg width={width} height={height} aria-hidden="true">
+        {graph.arrows.map((arrow) => (
+          <path key={arrowId(arrow)} class={arrow.label ?? ''} d={lines.get(arrowId(arrow))!.path} />
+        ))}
+      </svg>
+      {graph.arrows.map((arrow) => {
+        const { middle } = lines.get(arrowId(arrow))!;
+        return (
+          middle && (
+            <span key={arrowId(arrow)} class="label" aria-hidden="true" style={{ left: middle.x, top: middle.y }}>
+              {arrow.label}
+              {arrow.lag !== undefined && `\nlag ${figureText(arrow.lag)}`}
+            </span>
+          )
+        );
+      })}
+      <ul>
+        {[...corners].map(([id, corner]) => (
+          <BoxItem key={id} box={boxes.get(id)!} rate={rateOf(id)} neighbours={texts.get(id)} corner={corner} />
+        ))}
+      </ul>
+    </div>
+  );
+};

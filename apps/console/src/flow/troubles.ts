@@ -1,0 +1,63 @@
+import type { GroupSummary, Topic, View } from '#api';
+import { countOf } from '../counts';
+import { groupLagOf } from '../group-progress';
+
+/** Something that keeps data from flowing, or from being complete. */
+export interface Trouble {
+  /** `busy` passes by itself, or may be intended. */
+  readonly is: 'bad' | 'busy';
+  /** A few words, which fit a box of the picture. */
+  readonly title: string;
+  /** The reason; empty if the title says all. */
+  readonly detail: string;
+  /** Whether the view's tab `dead-letters` has the particulars. */
+  readonly isListed?: true;
+}
+
+const bad = (title: string, detail = ''): Trouble => ({ is: 'bad', title, detail });
+const busy = (title: string, detail = ''): Trouble => ({ is: 'busy', title, detail });
+
+export const worstFirst = (troubles: readonly Trouble[]): Trouble[] =>
+  troubles.toSorted((a, b) => Number(b.is === 'bad') - Number(a.is === 'bad'));
+
+/** A derived view has one count for the rows of its tables and the events of its topics. */
+const omittedText = ({ derived, deadLetters = 0 }: View): string => {
+  const kinds = new Set(derived?.sources.map(({ kind }) => kind));
+  if (!kinds.has('table')) return countOf(deadLetters, 'skipped event');
+  return kinds.has('events') ? `${deadLetters} left out or skipped` : countOf(deadLetters, 'left-out row');
+};
+
+export const troublesOfView = (view: View): Trouble[] => {
+  const { state, rejection, halted = [], restoring = [], building, derived, stream, deadLetters = 0 } = view;
+  const troubles: Trouble[] = [];
+  const unbuilt = restoring.find(({ problem }) => problem !== null);
+  if (state === 'rejected') troubles.push(bad('rejected', rejection));
+  else if (state === 'halted') troubles.push(bad('halted', halted.at(0)?.reason));
+  else if (unbuilt) troubles.push(bad('cannot be built', `partition ${unbuilt.partition}: ${unbuilt.problem}`));
+  else if (building)
+    troubles.push(busy('being built', `version ${building.version}, ${Math.round(building.percent)} %`));
+  else if (state === 'building' || restoring.length > 0) troubles.push(busy('being built'));
+  if (stream?.problem) troubles.push(bad('paused', stream.problem));
+  for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
+    if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
+  if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));
+  if (deadLetters > 0) troubles.push({ ...bad(omittedText(view)), isListed: true });
+  return worstFirst(troubles);
+};
+
+export const troublesOfTopic = ({ partitions, nextPartitions }: Topic): Trouble[] => {
+  const silent = partitions.filter(({ commitOffset }) => commitOffset === null).length;
+  const leaderless = partitions.filter(({ leader }) => leader === 0).length;
+  const troubles: Trouble[] = [];
+  if (leaderless > 0) troubles.push(bad('no leader', `in ${countOf(leaderless, 'partition')}`));
+  else if (silent > 0) troubles.push(bad('no answer', `from ${countOf(silent, 'partition')}`));
+  if (nextPartitions !== undefined) troubles.push(busy('being split', `into ${nextPartitions} partitions`));
+  return troubles;
+};
+
+export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary): Trouble[] => {
+  if (state === 'rebalancing') return [busy('rebalancing')];
+  if (state !== 'empty') return [];
+  const { offsets } = groupLagOf(partitions);
+  return [offsets ? bad('no members', `its lag is ${countOf(offsets, 'offset')}`) : busy('no members')];
+};

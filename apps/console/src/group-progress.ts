@@ -1,0 +1,31 @@
+import type { PartitionProgress } from '#api';
+import { countText } from './counts';
+
+/** The lag of a group in some partitions. */
+export interface GroupLag {
+  /** The sum over the partitions whose lag is known; null if there is none. */
+  readonly offsets: number | null;
+  /** Whether a partition is missing from the sum: it does not answer, or the group has committed nothing in it. */
+  readonly isPartial: boolean;
+}
+
+export const groupLagOf = (partitions: readonly PartitionProgress[]): GroupLag => {
+  const known = partitions.flatMap(({ lag }) => lag ?? []);
+  return {
+    offsets: known.length === 0 ? null : known.reduce((sum, lag) => sum + lag, 0),
+    isPartial: known.length < partitions.length,
+  };
+};
+
+export const groupLagText = ({ offsets, isPartial }: GroupLag): string =>
+  offsets === null ? 'unknown' : `${isPartial ? 'at least ' : ''}${countText(offsets)}`;
+
+/** Returns a group's partitions by the name of their topic. */
+export const byTopic = (partitions: readonly PartitionProgress[]): Map<string, PartitionProgress[]> => {
+  const topics = new Map<string, PartitionProgress[]>();
+  for (const place of partitions) {
+    if (!topics.has(place.topic)) topics.set(place.topic, []);
+    topics.get(place.topic)!.push(place);
+  }
+  return topics;
+};
