@@ -2,6 +2,8 @@ import { computed, signal } from '@preact/signals';
 import type { Cluster, Topic, View } from '#api';
 import { Problem, getJson } from './api';
 import { sizeText } from './display';
+import { topicId } from './flow/graph';
+import { Rates, positionsOf } from './flow/rates';
 
 export interface Check {
   readonly name: string;
@@ -43,27 +45,17 @@ const POLL_MS = 2000;
 const POLL_PAUSE_FACTOR = 5;
 const RATES_KEPT = 60;
 
-/** Returns the sum of the topic's commit offsets, or the previous sum while one of them is unknown. */
-const sumOfCommitOffsets = ({ name, partitions }: Topic): number =>
-  partitions.some(({ commitOffset }) => commitOffset === null)
-    ? (lastSample?.offsets.get(name) ?? 0)
-    : partitions.reduce((sum, { commitOffset }) => sum + commitOffset!, 0);
-let lastSample: { readonly at: number; readonly offsets: ReadonlyMap<string, number> } | null = null;
+/** The growth of the offsets of topics and views, by the id of their box in the flow. */
+export const offsetRates = new Rates();
 
-const measure = (list: readonly Topic[]): void => {
-  const at = performance.now();
-  const offsets = new Map(list.map((topic) => [topic.name, sumOfCommitOffsets(topic)]));
-  if (lastSample !== null) {
-    const seconds = Math.max(0.5, (at - lastSample.at) / 1000);
-    const last = lastSample.offsets;
-    rates.value = new Map(
-      list.map(({ name }) => {
-        const rate = Math.max(0, (offsets.get(name)! - (last.get(name) ?? offsets.get(name)!)) / seconds);
-        return [name, [...(rates.value.get(name) ?? []), Math.round(rate)].slice(-RATES_KEPT)];
-      }),
-    );
-  }
-  lastSample = { at, offsets };
+const measure = (list: readonly Topic[] | null, described: readonly View[] | null): void => {
+  offsetRates.add(positionsOf(list ?? [], described ?? []), performance.now());
+  rates.value = new Map(
+    list?.map(({ name }) => {
+      const rate = offsetRates.of(topicId(name));
+      return [name, rate === null ? [] : [...(rates.value.get(name) ?? []), rate].slice(-RATES_KEPT)];
+    }),
+  );
 };
 
 /** Polls the cluster once. A resource that fails, or that the user may not read, does not affect the other resources. */
@@ -78,7 +70,6 @@ export const refresh = async (): Promise<void> => {
   };
   await Promise.all([
     part<{ topics: Topic[] }>('topics', (data) => {
-      measure(data.topics);
       topics.value = [...data.topics].sort((a, b) => (a.name < b.name ? -1 : 1));
     }),
     part<{ views: View[] }>('views', (data) => {
@@ -93,6 +84,7 @@ export const refresh = async (): Promise<void> => {
       .then((data: { checks?: Check[] }) => (checks.value = data.checks ?? null))
       .catch(() => undefined),
   ]);
+  measure(failed.topics ? null : topics.value, failed.views ? null : views.value);
   problems.value = failed;
 };
 
@@ -106,8 +98,6 @@ export const startPolling = (): void => {
   };
   void run();
   document.addEventListener('visibilitychange', () => {
-    if (document.hidden) return;
-    lastSample = null;
-    void refresh();
+    if (!document.hidden) void refresh();
   });
 };

@@ -1,15 +1,15 @@
 import type { PartitionProgress } from '#api';
 import { countText } from './counts';
 
-/** The lag of a group in some partitions. */
-export interface GroupLag {
+/** A lag in offsets, summed over partitions. */
+export interface Lag {
   /** The sum over the partitions whose lag is known; null if there is none. */
   readonly offsets: number | null;
   /** Whether a partition is missing from the sum: it does not answer, or the group has committed nothing in it. */
   readonly isPartial: boolean;
 }
 
-export const groupLagOf = (partitions: readonly PartitionProgress[]): GroupLag => {
+export const groupLagOf = (partitions: readonly PartitionProgress[]): Lag => {
   const known = partitions.flatMap(({ lag }) => lag ?? []);
   return {
     offsets: known.length === 0 ? null : known.reduce((sum, lag) => sum + lag, 0),
@@ -17,7 +17,7 @@ export const groupLagOf = (partitions: readonly PartitionProgress[]): GroupLag =
   };
 };
 
-export const groupLagText = ({ offsets, isPartial }: GroupLag): string =>
+export const groupLagText = ({ offsets, isPartial }: Lag): string =>
   offsets === null ? 'unknown' : `${isPartial ? 'at least ' : ''}${countText(offsets)}`;
 
 /** Returns a group's partitions by the name of their topic. */

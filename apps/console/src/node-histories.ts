@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
 import type { Cluster, NodeHistory } from '#api';
 import { Problem, request } from './api';
-import { cluster, problems, rates } from './cluster-state';
+import { cluster, problems, rates, topics, views } from './cluster-state';
 import { mergeHistories } from './history';
 import { useLoaded, type Loaded } from './loaded';
 
@@ -62,15 +62,21 @@ export const useHistories = (query: string | null): Loaded<Histories | null> => 
 
 /**
  * Returns a function that gives a topic's records per second, newest last; the list is empty while nothing is known. They are the samples
- * of the charts. Users who may not see those get the growth of the topic's offsets.
+ * of the charts, which count what clients write. A topic that the cluster itself writes to has the growth of its offsets instead, and so
+ * have all topics for a user who may not see the charts.
  */
 export const useRates = (): ((topic: string) => readonly number[]) => {
   const { data } = useHistories('name=recordsIn');
   const history = useMemo(() => mergeHistories(data?.nodes ?? []), [data]);
-  if (!mayMonitor()) return (topic) => rates.value.get(topic) ?? [];
+  const targets = new Set([
+    ...(topics.value ?? []).map(({ expiredTo }) => expiredTo),
+    ...(views.value ?? []).map(({ stream, derived }) => stream?.to ?? derived?.publishTo?.topic),
+  ]);
   return (topic) =>
-    history
-      .values({ name: 'recordsIn', of: topic })
-      .slice(-SPARKLINE_VALUES)
-      .map((value) => value ?? 0);
+    !mayMonitor() || targets.has(topic)
+      ? (rates.value.get(topic) ?? [])
+      : history
+          .values({ name: 'recordsIn', of: topic })
+          .slice(-SPARKLINE_VALUES)
+          .map((value) => value ?? 0);
 };

@@ -432,7 +432,7 @@ withBrowser('the console', () => {
 
   test('is not green while a view has dead letters, leads to their list, and discards them after asking', async () => {
     const page = await open('');
-    await page.getByRole('link', { name: /^pieces leaves out \d+$/ }).waitFor();
+    await page.getByRole('link', { name: /^pieces: \d+ skipped events?$/ }).waitFor();
     expect(await page.getByRole('region', { name: 'Now' }).locator('.good').count()).toBe(0);
     await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Views' }).click();
     await page.locator('a[href="#/views/pieces/dead-letters"]').click();

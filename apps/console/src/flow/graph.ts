@@ -1,6 +1,5 @@
-import type { GroupSummary, Topic, View } from '#api';
-import { countText } from '../counts';
-import { byTopic, groupLagOf, groupLagText } from '../group-progress';
+import type { Cluster, GroupSummary, Topic, View } from '#api';
+import { byTopic, groupLagOf, type Lag } from '../group-progress';
 import { troublesOfGroup, troublesOfTopic, troublesOfView, worstFirst, type Trouble } from './troubles';
 
 export type BoxKind = 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
@@ -11,8 +10,8 @@ export interface Box {
   readonly name: string;
   /** The path of its page. */
   readonly path: readonly string[];
-  /** The lag as text; null for a topic without a view, which cannot lag. */
-  readonly lag: string | null;
+  /** Null for a topic without a view, which cannot lag. */
+  readonly lag: Lag | null;
   readonly troubles: readonly Trouble[];
 }
 
@@ -35,6 +34,7 @@ export interface Lists {
   readonly topics: readonly Topic[];
   readonly views: readonly View[];
   readonly groups: readonly GroupSummary[];
+  readonly problems: Cluster['problems'];
 }
 
 export const topicId = (name: string): string => `topic ${name}`;
@@ -53,28 +53,25 @@ export const lagOfView = ({ state, lag, partitions = [], derived, stream }: View
   return isFed ? derived.sources.reduce((sum, source) => sum + source.lag, 0) : null;
 };
 
-const lagText = (view: View | undefined): string => {
-  const lag = view ? lagOfView(view) : null;
-  return lag === null ? 'unknown' : countText(lag);
-};
+const wholeLag = (view: View | undefined): Lag => ({ offsets: view ? lagOfView(view) : null, isPartial: false });
 
 /** A topic's own view is a part of the topic's box. */
-const topicBox = (topic: Topic, view: View | undefined): Box => ({
+const topicBox = (topic: Topic, view: View | undefined, problems: Lists['problems']): Box => ({
   id: topicId(topic.name),
   kind: 'topic',
   name: topic.name,
   path: ['topics', topic.name],
-  lag: topic.view.kind === 'none' ? null : lagText(view),
-  troubles: worstFirst([...troublesOfTopic(topic), ...(view ? troublesOfView(view) : [])]),
+  lag: topic.view.kind === 'none' ? null : wholeLag(view),
+  troubles: worstFirst([...troublesOfTopic(topic), ...(view ? troublesOfView(view, problems) : [])]),
 });
 
-const viewBox = (view: View): Box => ({
+const viewBox = (view: View, problems: Lists['problems']): Box => ({
   id: viewId(view.view),
   kind: view.derived ? 'derived view' : view.stream ? 'stream' : 'projection',
   name: view.stream ? view.view.replace(STREAM_PREFIX, '') : view.view,
   path: ['views', view.view],
-  lag: lagText(view),
-  troubles: troublesOfView(view),
+  lag: wholeLag(view),
+  troubles: troublesOfView(view, problems),
 });
 
 const groupBox = (group: GroupSummary): Box => ({
@@ -82,7 +79,7 @@ const groupBox = (group: GroupSummary): Box => ({
   kind: 'consumer group',
   name: group.group,
   path: ['groups', group.group],
-  lag: groupLagText(groupLagOf(group.partitions ?? [])),
+  lag: groupLagOf(group.partitions ?? []),
   troubles: troublesOfGroup(group),
 });
 
@@ -106,12 +103,12 @@ const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
  * Builds the graph. Its order does not depend on the order of the lists, so that the picture stays still.
  * An arrow is left out if one of its ends does not exist, or the user may not see it.
  */
-export const graphOf = ({ topics, views, groups }: Lists): Graph => {
+export const graphOf = ({ topics, views, groups, problems }: Lists): Graph => {
   const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
   const computed = views.filter(({ kind }) => kind !== 'map');
   const boxes = [
-    ...topics.map((topic) => topicBox(topic, maps.get(topic.name))),
-    ...computed.map(viewBox),
+    ...topics.map((topic) => topicBox(topic, maps.get(topic.name), problems)),
+    ...computed.map((view) => viewBox(view, problems)),
     ...groups.map(groupBox),
   ];
   const ids = new Set(boxes.map(({ id }) => id));

@@ -4,16 +4,15 @@ import { countText, figureText } from '../display';
 import { State } from '../parts/basics';
 import { link } from '../route';
 import { arrowId, type Arrow, type Box, type Graph } from './graph';
-import type { Size, layoutOf } from './layout';
+import type { Point, Size, layoutOf } from './layout';
 
 /** The size is fixed, so that no figure and no trouble moves a box. It is also in flow.css. */
-const BOX: Size = { width: 172, height: 66 };
+const BOX: Size = { width: 172, height: 70 };
 
-export interface Drawing {
-  readonly layoutOf: typeof layoutOf;
-  readonly isDownward: boolean;
-  rateOf(id: string): number | null;
-}
+/** Returns the offsets per second of a box; null while that is unknown. */
+type RateOf = (id: string) => number | null;
+
+const placed = ({ x, y }: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` });
 
 const arrowText = ({ label, lag }: Arrow): string => `${label}${lag === undefined ? '' : `, lag ${countText(lag)}`}`;
 
@@ -30,6 +29,13 @@ const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
   return texts;
 };
 
+const figuresText = (lag: Box['lag'], rate: number | null): string => {
+  const rateText = rate === null ? 'rate unknown' : `${figureText(rate)}/s`;
+  if (lag === null) return rateText;
+  if (lag.offsets === null) return rate === null ? 'lag and rate unknown' : `lag unknown · ${rateText}`;
+  return `lag ${lag.isPartial ? '≥ ' : ''}${figureText(lag.offsets)} · ${rateText}`;
+};
+
 const BoxItem = ({
   box: { kind, name, path, lag, troubles },
   rate,
@@ -39,16 +45,16 @@ const BoxItem = ({
   box: Box;
   rate: number | null;
   neighbours: string | undefined;
-  corner?: { readonly x: number; readonly y: number };
+  corner?: Point;
 }): JSX.Element => {
   const worst = troubles.at(0);
-  const figures = [rate === null ? 'rate unknown' : `${figureText(rate)}/s`, ...(lag === null ? [] : [`lag ${lag}`])];
+  const figures = figuresText(lag, rate);
   return (
-    <li class={`box ${worst?.is ?? ''}`} data-kind={kind} style={corner && { left: corner.x, top: corner.y }}>
-      <a data-row href={link(path)} title={`${name}\n${figures.join(', ')}`}>
+    <li class={`box ${worst?.is ?? ''}`} data-kind={kind} style={corner && placed(corner)}>
+      <a data-row href={link(path)} title={name}>
         <small>{kind}</small> <bdi>{name}</bdi>
       </a>
-      <span class="figures">{figures.join(' · ')}</span>{' '}
+      <span class="figures">{figures}</span>{' '}
       {worst && (
         <State is={worst.is}>
           {worst.title}
@@ -61,7 +67,7 @@ const BoxItem = ({
 };
 
 /** Shows boxes in rows, with their arrows in words. */
-export const Boxes = ({ of: graph, rateOf }: { of: Graph; rateOf: Drawing['rateOf'] }): JSX.Element => {
+export const Boxes = ({ of: graph, rateOf }: { of: Graph; rateOf: RateOf }): JSX.Element => {
   const texts = neighbourTexts(graph);
   return (
     <ul class="boxes">
@@ -82,17 +88,21 @@ export const ArrowHead = (): JSX.Element => (
 );
 
 /** Draws a connected graph. The boxes are a list of links in the order of the flow, and screen readers get the arrows in words. */
-export const Picture = ({ of: graph, drawing }: { of: Graph; drawing: Drawing }): JSX.Element => {
-  const { isDownward, rateOf } = drawing;
+export const Picture = ({
+  of: graph,
+  rateOf,
+  layOut,
+}: {
+  of: Graph;
+  rateOf: RateOf;
+  layOut: typeof layoutOf;
+}): JSX.Element => {
   const shape = graph.arrows.map(arrowId).join();
-  const { width, height, corners, lines } = useMemo(
-    () => drawing.layoutOf(graph, BOX, isDownward),
-    [shape, isDownward],
-  );
+  const { width, height, corners, lines } = useMemo(() => layOut(graph, BOX), [shape]);
   const boxes = new Map(graph.boxes.map((box) => [box.id, box]));
   const texts = neighbourTexts(graph);
   return (
-    <div class="picture" style={{ width, height }}>
+    <div class="picture" style={{ width: `${width}px`, height: `${height}px` }}>
       <svg width={width} height={height} aria-hidden="true">
         {graph.arrows.map((arrow) => (
           <path key={arrowId(arrow)} class={arrow.label ?? ''} d={lines.get(arrowId(arrow))!.path} />
@@ -102,7 +112,7 @@ export const Picture = ({ of: graph, drawing }: { of: Graph; drawing: Drawing })
         const { middle } = lines.get(arrowId(arrow))!;
         return (
           middle && (
-            <span key={arrowId(arrow)} class="label" aria-hidden="true" style={{ left: middle.x, top: middle.y }}>
+            <span key={arrowId(arrow)} class="label" aria-hidden="true" style={placed(middle)}>
               {arrow.label}
               {arrow.lag !== undefined && `\nlag ${figureText(arrow.lag)}`}
             </span>

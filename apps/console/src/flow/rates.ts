@@ -83,6 +83,8 @@ export class Rates {
     const samples = this.samples.get(id) ?? [];
     const [first, last] = [samples.at(0), samples.at(-1)];
     if (!first || !last || last.atMs - first.atMs < SPAN_MS_MIN) return null;
-    return ((last.offsets - first.offsets) * 1000) / (last.atMs - first.atMs);
+    const rate = ((last.offsets - first.offsets) * 1000) / (last.atMs - first.atMs);
+    // A few records in ten seconds do not justify a third digit.
+    return rate < 10 ? Number(rate.toPrecision(2)) : rate;
   }
 }

@@ -1,4 +1,4 @@
-import type { GroupSummary, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { groupLagOf } from '../group-progress';
 
@@ -27,7 +27,12 @@ const omittedText = ({ derived, deadLetters = 0 }: View): string => {
   return kinds.has('events') ? `${deadLetters} left out or skipped` : countOf(deadLetters, 'left-out row');
 };
 
-export const troublesOfView = (view: View): Trouble[] => {
+/** Only the cluster's status knows that a view waits for memory, its archive or the topic of `expiredTo`, and names the view in its text. */
+const stallOf = ({ view }: View, ofCluster: Cluster['problems']): string | undefined =>
+  ofCluster.find(({ code, detail }) => code === 'view-stalled' && /\bview ([\w.-]+)/.exec(detail)?.[1] === view)
+    ?.detail;
+
+export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trouble[] => {
   const { state, rejection, halted = [], restoring = [], building, derived, stream, deadLetters = 0 } = view;
   const troubles: Trouble[] = [];
   const unbuilt = restoring.find(({ problem }) => problem !== null);
@@ -37,7 +42,8 @@ export const troublesOfView = (view: View): Trouble[] => {
   else if (building)
     troubles.push(busy('being built', `version ${building.version}, ${Math.round(building.percent)} %`));
   else if (state === 'building' || restoring.length > 0) troubles.push(busy('being built'));
-  if (stream?.problem) troubles.push(bad('paused', stream.problem));
+  const stall = stream?.problem || stallOf(view, ofCluster);
+  if (stall) troubles.push(bad('paused', stall));
   for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
     if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
   if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));

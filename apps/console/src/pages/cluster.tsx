@@ -4,6 +4,7 @@ import type { Cluster, ClusterNode } from '#api';
 import { send } from '../api';
 import { cluster, problems, refresh, topics } from '../cluster-state';
 import { NODE_CHARTS } from '../charts-of-pages';
+import { numberText } from '../counts';
 import { countText, dateText, sizeText } from '../display';
 import { Command, Confirm, Problems, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
@@ -157,7 +158,7 @@ const Copies = ({
           <th>
             {topic.name}/{partition}
           </th>
-          <td class="number">{countText(ends?.[partition]?.commitOffset ?? 0)}</td>
+          <td class="number">{numberText(ends?.[partition]?.commitOffset)}</td>
           {nodes.map(({ id, state }) => (
             <td key={id}>
               {leader === id ? (

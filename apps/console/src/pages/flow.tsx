@@ -1,32 +1,19 @@
-import { effect, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { cluster, problems, topics, views } from '../cluster-state';
+import { cluster, offsetRates, problems, topics, views } from '../cluster-state';
 import { countOf } from '../counts';
 import { graphOf, type Box } from '../flow/graph';
 import { ArrowHead, Boxes, Picture } from '../flow/picture';
-import { Rates, positionsOf, positionsOfGroups } from '../flow/rates';
+import { Rates, positionsOfGroups } from '../flow/rates';
 import { around, partsOf } from '../flow/subgraphs';
 import { useLoaded } from '../loaded';
-import { ErrorNotice, Problems } from '../parts/basics';
+import { ErrorNotice } from '../parts/basics';
 import { go, link, linkWith, route } from '../route';
 import { useGroups } from './groups';
 import '../style/flow.css';
 
 /** A part with more boxes is listed, since its layout would block the page for seconds. */
 const DRAWN_BOXES_MAX = 400;
-
-const narrowScreen = matchMedia('(max-width: 600px)');
-const isNarrow = signal(narrowScreen.matches);
-narrowScreen.addEventListener('change', ({ matches }) => (isNarrow.value = matches));
-
-/** Every poll is sampled, also on other pages, so that this one opens with its rates. A list that has failed gives none. */
-const rates = new Rates();
-effect(() => {
-  const failed = problems.value;
-  const positions = positionsOf((!failed.topics && topics.peek()) || [], (!failed.views && views.peek()) || []);
-  rates.add(positions, performance.now());
-});
 
 const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
   <>
@@ -37,7 +24,8 @@ const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
           <a href={link(isListed ? [...path, 'dead-letters'] : path)}>
             <bdi>{name}</bdi>
           </a>
-          : <b>{title}</b> {detail}
+          : <b>{title}</b>
+          {detail && ` · ${detail}`}
         </p>
       )),
     )}
@@ -57,15 +45,20 @@ export const Flow = (): JSX.Element => {
   // A picture that was drawn before all lists had come would move when they come.
   const isLoaded = topics.value && (views.value ?? failed.views) && (groups.data ?? groups.problem);
   const graph = around(
-    graphOf({ topics: topics.value ?? [], views: views.value ?? [], groups: groups.data ?? [] }),
+    graphOf({
+      topics: topics.value ?? [],
+      views: views.value ?? [],
+      groups: groups.data ?? [],
+      problems: cluster.value?.problems ?? [],
+    }),
     text,
   );
   const { parts, alone } = partsOf(graph);
-  const rateOf = (id: string): number | null => rates.of(id) ?? groupRates.of(id);
-  const drawing = library.data && { layoutOf: library.data.layoutOf, isDownward: isNarrow.value, rateOf };
-  const ofCluster = cluster.value?.problems ?? [];
+  const rateOf = (id: string): number | null => offsetRates.of(id) ?? groupRates.of(id);
+  const layOut = library.data?.layoutOf;
+  const isList = route.value.query.has('list');
   const troubles = graph.boxes.flatMap((box) => box.troubles);
-  const problemCount = troubles.filter(({ is }) => is === 'bad').length + ofCluster.length;
+  const problemCount = troubles.filter(({ is }) => is === 'bad').length;
   return (
     <>
       <h1>Flow</h1>
@@ -82,6 +75,13 @@ export const Flow = (): JSX.Element => {
           value={text}
           onInput={({ currentTarget }) => go(linkWith({ q: currentTarget.value }), { replace: true })}
         />
+        <button
+          type="button"
+          class="quiet"
+          onClick={() => go(linkWith({ list: isList ? null : 1 }), { replace: true })}
+        >
+          {isList ? 'As a picture' : 'As a list'}
+        </button>
         {isLoaded && problemCount > 0 && (
           <button type="button" class="danger" onClick={() => document.getElementById('flow-problems')?.focus()}>
             {countOf(problemCount, 'problem')}
@@ -101,21 +101,23 @@ export const Flow = (): JSX.Element => {
           )}
         </p>
       )}
-      {isLoaded && (drawing ?? library.problem) && (
+      {isLoaded && (layOut ?? library.problem) && (
         <>
           <ArrowHead />
           {parts.length > 0 && (
-            <div class="scroll flow" tabIndex={0} role="region" aria-label="Flow">
-              {parts.map((part) =>
-                drawing && part.boxes.length <= DRAWN_BOXES_MAX ? (
-                  <Picture key={part.boxes[0].id} of={part} drawing={drawing} />
-                ) : (
-                  <div key={part.boxes[0].id}>
-                    {drawing && <p class="muted">This part is too large to draw. Type a name to see its flow.</p>}
+            <div class="scroll" tabIndex={0} role="region" aria-label="Flow">
+              {parts.map((part) => {
+                const key = part.boxes[0].id;
+                if (isList || !layOut) return <Boxes key={key} of={part} rateOf={rateOf} />;
+                if (part.boxes.length <= DRAWN_BOXES_MAX)
+                  return <Picture key={key} of={part} rateOf={rateOf} layOut={layOut} />;
+                return (
+                  <div key={key}>
+                    <p class="muted">This part is too large to draw. Type a name to see its flow.</p>
                     <Boxes of={part} rateOf={rateOf} />
                   </div>
-                ),
-              )}
+                );
+              })}
             </div>
           )}
           {alone.boxes.length > 0 && (
@@ -124,11 +126,10 @@ export const Flow = (): JSX.Element => {
               <Boxes of={alone} rateOf={rateOf} />
             </section>
           )}
-          {troubles.length + ofCluster.length > 0 && (
+          {troubles.length > 0 && (
             <section id="flow-problems" class="troubles" tabIndex={-1} aria-label="Problems">
               <h2>Problems</h2>
               <Troubles of={graph.boxes} />
-              <Problems of={ofCluster} />
             </section>
           )}
         </>

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { GroupList, GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
-import { countText } from '../display';
+import { countText, numberText } from '../counts';
 import { byTopic, groupLagOf, groupLagText } from '../group-progress';
 import { useLoaded, type Loaded } from '../loaded';
 import { Confirm, State, ErrorNotice, Table } from '../parts/basics';
@@ -15,8 +15,6 @@ import { OffsetDialog } from './offset-dialog';
 const REFRESH_MS = 2000;
 const STATES = { empty: 'busy', rebalancing: 'busy', stable: 'good' } as const;
 const NAMES = { empty: 'no members', rebalancing: 'rebalancing', stable: 'stable' } as const;
-
-const numberText = (value: number | null): string => (value === null ? '–' : countText(value));
 
 /** Keeps the list of groups loaded, with their offsets. */
 export const useGroups = (): Loaded<readonly GroupSummary[]> =>

@@ -4,15 +4,17 @@ import type { Topic } from '#api';
 import { getJson, keyPath, send } from '../api';
 import { keyOfText } from '../bytes';
 import { OVERVIEW_CHARTS } from '../charts-of-pages';
-import { checks, cluster, diskText, problems, refresh, topics, views } from '../cluster-state';
-import { countText, figureText } from '../display';
+import { cluster, diskText, problems, refresh, topics, views } from '../cluster-state';
+import { countText, numberText } from '../counts';
+import { figureText } from '../display';
+import { lagOfView } from '../flow/graph';
 import { mergeHistories, type SeriesName } from '../history';
 import { mayMonitor, useHistories, useRates } from '../node-histories';
-import { Command, Dialog, Problems, State, ErrorNotice, Trend, Table } from '../parts/basics';
+import { Command, Dialog, Problems, ErrorNotice, Trend, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
-import { deadLettersLink } from './dead-letters';
+import { Readiness } from './readiness';
 
 const { origin, hostname, port } = location;
 
@@ -67,43 +69,6 @@ const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
   );
 };
 
-/** Shows the node's checks. A ready node is not green while a view leaves something out. */
-const Readiness = (): JSX.Element | null => {
-  if (!checks.value) return null;
-  const failed = checks.value.filter(({ ok }) => !ok);
-  const leaving = (views.value ?? []).filter(({ deadLetters = 0 }) => deadLetters > 0);
-  if (failed.length > 0)
-    return (
-      <div>
-        <b>
-          <State is="bad">{failed.length === 1 ? 'One check fails' : `${failed.length} checks fail`}</State>
-        </b>
-        {failed.map(({ name, detail }) => (
-          <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>
-        ))}
-      </div>
-    );
-  if (leaving.length > 0)
-    return (
-      <div>
-        <b>
-          <State is="bad">Ready, with dead letters</State>
-        </b>
-        {leaving.map(({ view, deadLetters = 0 }) => (
-          <a key={view} href={deadLettersLink(view)}>{`${view} leaves out ${countText(deadLetters)}`}</a>
-        ))}
-      </div>
-    );
-  return (
-    <div>
-      <b>
-        <State is="good">Ready</State>
-      </b>
-      {`all ${checks.value.length} checks pass`}
-    </div>
-  );
-};
-
 export const Overview = (): JSX.Element => {
   const [connecting, setConnecting] = useState(false);
   const write = useWrite();
@@ -123,7 +88,7 @@ export const Overview = (): JSX.Element => {
     const value = history.values({ name }).at(-1) ?? null;
     return value === null ? '–' : figureText(value);
   };
-  const entries = (views.value ?? []).reduce((sum, view) => sum + (view.entries ?? 0), 0);
+  const entries = views.value?.reduce((sum, view) => sum + (view.entries ?? 0), 0);
   const viewOf = (name: string) => views.value?.find(({ view, kind }) => view === name && kind === 'map');
   return (
     <>
@@ -132,7 +97,7 @@ export const Overview = (): JSX.Element => {
       <section class="facts" aria-label="Now">
         <Readiness />
         <div>
-          <b>{countText(entries)}</b> entries in views
+          <b>{numberText(entries)}</b> entries in views
         </div>
         {mayMonitor() && (
           <>
@@ -149,7 +114,8 @@ export const Overview = (): JSX.Element => {
       <Charts of={OVERVIEW_CHARTS} histories={histories} />
       <p class="lead">
         Records are appended to <b>topics</b>, and stay in order. Each topic has a <b>view</b> of the same name: the
-        current value of every key, until it expires. Click a topic for its log, or its entries for the view.
+        current value of every key, until it expires. Click a topic for its log, or its entries for the view.{' '}
+        <a href={link(['flow'])}>Flow</a> shows where the records go.
       </p>
       <section class="actions" aria-label="First steps">
         <button
@@ -203,9 +169,13 @@ export const Overview = (): JSX.Element => {
                 <Trend values={ratesOf(topic.name)} />
               </td>
               <td class="number">
-                {view ? <a href={link(['views', topic.name])}>{countText(view.entries ?? 0)}</a> : 'no view'}
+                {topic.view.kind === 'none' ? (
+                  'no view'
+                ) : (
+                  <a href={link(['views', topic.name])}>{view ? countText(view.entries ?? 0) : 'unknown'}</a>
+                )}
               </td>
-              <td class="number">{countText(view?.lag ?? 0)}</td>
+              <td class="number">{numberText(view && lagOfView(view))}</td>
               <td>{leaders.map((leader) => (leader === 0 ? 'none' : leader)).join(' ')}</td>
             </tr>
           );
