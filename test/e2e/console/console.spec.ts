@@ -30,13 +30,17 @@ const CAPACITY = { free: 2 ** 30, size: 2 ** 34 };
 /** The most Tab presses that any important control may need. */
 const TABS_MAX = 20;
 const FIRST_LOAD_MAX = { js: 80_000, css: 10_000 };
+/** The script that only the page Flow loads. */
+const FLOW_BYTES_MAX = 25_000;
 
 test('the gzipped JavaScript and CSS of the console stay within their size limits', () => {
   const folder = new URL('../../../dist/console/assets/', import.meta.url);
   const bytes = { js: 0, css: 0 };
   for (const name of readdirSync(folder)) {
     const kind = name.split('.').at(-1) as keyof typeof bytes;
-    if (kind in bytes) bytes[kind] += gzipSync(readFileSync(new URL(name, folder))).length;
+    const { length } = gzipSync(readFileSync(new URL(name, folder)));
+    if (/^flow-chart-.*\.js$/.test(name)) expect(length).toBeLessThan(FLOW_BYTES_MAX);
+    else if (kind in bytes) bytes[kind] += length;
   }
   expect(bytes.js).toBeGreaterThan(10_000);
   expect(bytes.js).toBeLessThan(FIRST_LOAD_MAX.js);
@@ -75,6 +79,7 @@ withBrowser('the console', () => {
   const key = Buffer.from('order-77').toString('base64url');
   const pages = {
     overview: '',
+    flow: '#/flow',
     topics: '#/topics',
     log: '#/topics/orders?q=key:order-77&columns=qty&open=POSITION',
     partitions: '#/topics/orders/partitions',
@@ -118,7 +123,7 @@ withBrowser('the console', () => {
       const hash = address.replace('POSITION', `${partition}:${offset}`);
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}`);
       await page
-        .locator(hash.includes('=') ? 'aside pre' : 'main :is(tbody tr, dl, pre, p button)')
+        .locator(hash.includes('=') ? 'aside pre' : 'main :is(tbody tr, dl, pre, p button, .box)')
         .first()
         .waitFor();
       await expectAccessibleTree(page, name, name === 'overview' ? 'body' : 'main');

@@ -4,7 +4,7 @@ import { countText, figureText } from '../display';
 import { State } from '../parts/basics';
 import { link } from '../route';
 import { arrowId, type Arrow, type Box, type Graph } from './graph';
-import type { Point, Size, layoutOf } from './layout';
+import { layoutOf, type Point, type Size } from './layout';
 
 /** The size is fixed, so that no figure and no trouble moves a box. It is also in flow.css. */
 const BOX: Size = { width: 172, height: 70 };
@@ -20,12 +20,17 @@ const arrowText = ({ label, lag }: Arrow): string => `${label}${lag === undefine
 const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
   const names = new Map(boxes.map(({ id, kind, name }) => [id, `${kind} ${name}`]));
   const texts = new Map<string, string>();
-  const add = (id: string, word: string, other: string, arrow: Arrow): void => {
-    const sentence = `${word} ${names.get(other)}${arrow.label === null ? '' : ` (${arrowText(arrow)})`}.`;
-    texts.set(id, texts.has(id) ? `${texts.get(id)} ${sentence}` : sentence);
-  };
-  for (const arrow of arrows) add(arrow.to, 'From', arrow.from, arrow);
-  for (const arrow of arrows) add(arrow.from, 'To', arrow.to, arrow);
+  for (const [word, own, other] of [
+    ['From', 'to', 'from'],
+    ['To', 'from', 'to'],
+  ] as const) {
+    const lists = new Map<string, string>();
+    for (const arrow of arrows) {
+      const item = `${names.get(arrow[other])}${arrow.label === null ? '' : ` (${arrowText(arrow)})`}`;
+      lists.set(arrow[own], lists.has(arrow[own]) ? `${lists.get(arrow[own])}, ${item}` : item);
+    }
+    for (const [id, list] of lists) texts.set(id, `${texts.get(id) ?? ''} ${word} ${list}.`.trim());
+  }
   return texts;
 };
 
@@ -88,17 +93,9 @@ export const ArrowHead = (): JSX.Element => (
 );
 
 /** Draws a connected graph. The boxes are a list of links in the order of the flow, and screen readers get the arrows in words. */
-export const Picture = ({
-  of: graph,
-  rateOf,
-  layOut,
-}: {
-  of: Graph;
-  rateOf: RateOf;
-  layOut: typeof layoutOf;
-}): JSX.Element => {
+export const Picture = ({ of: graph, rateOf }: { of: Graph; rateOf: RateOf }): JSX.Element => {
   const shape = graph.arrows.map(arrowId).join();
-  const { width, height, corners, lines } = useMemo(() => layOut(graph, BOX), [shape]);
+  const { width, height, corners, lines } = useMemo(() => layoutOf(graph, BOX), [shape]);
   const boxes = new Map(graph.boxes.map((box) => [box.id, box]));
   const texts = neighbourTexts(graph);
   return (

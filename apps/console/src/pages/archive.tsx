@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { ArchivePage, ArchivedEntry } from '#api';
+import type { ArchivePage, ArchivedEntry, View } from '#api';
 import { getJson } from '../api';
 import { keyOf, keyOfText, keyText } from '../bytes';
 import { views } from '../cluster-state';
@@ -20,9 +20,31 @@ const REFRESH_MS = 3000;
 const placeOf = ({ partition, offset, key, keyBase64 }: ArchivedEntry): string =>
   `${partition}:${offset} ${key ?? keyBase64}`;
 
+/** `view` is undefined unless the view of that name has an archive. */
+const Empty = ({ name, view }: { name: string | null; view: View | undefined }): JSX.Element => {
+  if (view === undefined)
+    return (
+      <div class="empty">
+        <p>
+          {name === null ? 'No view has an archive yet' : 'This view has no archive'}: what expires is gone. A topic
+          gets one when it is created:
+        </p>
+        <Command text="npx tideline topic create sessions --archive" />
+      </div>
+    );
+  // Only a topic's own view takes writes.
+  if (view.kind !== 'map') return <p class="empty">No entry has expired in this period.</p>;
+  return (
+    <div class="empty">
+      <p>No entry has expired in this period. Entries come here when they expire:</p>
+      <Command text={`curl -X PUT '${location.origin}/v1/views/${name}/entries/brief?ttl=5s' -d 'soon gone'`} />
+    </div>
+  );
+};
+
 export const Archive = (): JSX.Element => {
   const { query } = route.value;
-  const archiving = (views.value ?? []).filter(({ settings, kind }) => settings?.archive || kind === 'projection');
+  const archiving = (views.value ?? []).filter(({ settings, archive }) => settings?.archive ?? archive);
   const name = query.get('view') ?? archiving[0]?.view ?? null;
   const key = query.get('key');
   const [cursors, setCursors] = useState<readonly string[]>([]);
@@ -67,7 +89,7 @@ export const Archive = (): JSX.Element => {
       <div class="bar">
         <label>
           view{' '}
-          <select value={name ?? ''} onChange={set('view')}>
+          <select value={name ?? ''} disabled={name === null} onChange={set('view')}>
             {[...new Set([...archiving.map(({ view }) => view), ...(name === null ? [] : [name])])].map((each) => (
               <option key={each}>{each}</option>
             ))}
@@ -111,22 +133,7 @@ export const Archive = (): JSX.Element => {
           </button>
         </p>
       )}
-      {data && data.entries.length === 0 && (
-        <div class="empty">
-          <p>
-            {archiving.some(({ view }) => view === name)
-              ? 'No entry has expired in this period. Entries come here when they expire:'
-              : `${name === null ? 'No view has an archive yet' : 'This view has no archive'}: what expires is gone. A topic gets one when it is created:`}
-          </p>
-          <Command
-            text={
-              archiving.some(({ view }) => view === name)
-                ? `curl -X PUT '${location.origin}/v1/views/${name}/entries/brief?ttl=5s' -d 'soon gone'`
-                : 'npx tideline topic create sessions --archive'
-            }
-          />
-        </div>
-      )}
+      {data?.entries.length === 0 && <Empty name={name} view={archiving.find(({ view }) => view === name)} />}
       {data && data.entries.length > 0 && (
         <Table label="Archived entries" columns={['Key', 'Value', 'Removed at', 'Why', 'Written by']}>
           {data.entries.map((entry) => {

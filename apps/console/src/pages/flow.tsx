@@ -1,64 +1,10 @@
 import type { JSX } from 'preact';
-import { useMemo } from 'preact/hooks';
-import { cluster, offsetRates, problems, topics, views } from '../cluster-state';
-import { countOf } from '../counts';
-import { graphOf, type Box } from '../flow/graph';
-import { ArrowHead, Boxes, Picture } from '../flow/picture';
-import { Rates, positionsOfGroups } from '../flow/rates';
-import { around, partsOf } from '../flow/subgraphs';
 import { useLoaded } from '../loaded';
 import { ErrorNotice } from '../parts/basics';
-import { go, link, linkWith, route } from '../route';
-import { useGroups } from './groups';
-import '../style/flow.css';
 
-/** A part with more boxes is listed, since its layout would block the page for seconds. */
-const DRAWN_BOXES_MAX = 400;
-
-const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
-  <>
-    {boxes.flatMap(({ id, kind, name, path, troubles }) =>
-      troubles.map(({ is, title, detail, isListed }, i) => (
-        <p key={`${i} ${id}`} class={`notice ${is}`}>
-          {kind}{' '}
-          <a href={link(isListed ? [...path, 'dead-letters'] : path)}>
-            <bdi>{name}</bdi>
-          </a>
-          : <b>{title}</b>
-          {detail && ` · ${detail}`}
-        </p>
-      )),
-    )}
-  </>
-);
-
+/** Only this page loads the chart and its layout library. */
 export const Flow = (): JSX.Element => {
-  const library = useLoaded('layout', () => import('../flow/layout'));
-  const groups = useGroups();
-  const groupRates = useMemo(() => new Rates(), []);
-  useMemo(
-    () => groupRates.add(positionsOfGroups((!groups.problem && groups.data) || []), performance.now()),
-    [groups.data, groups.problem],
-  );
-  const text = route.value.query.get('q') ?? '';
-  const failed = problems.value;
-  // A picture that was drawn before all lists had come would move when they come.
-  const isLoaded = topics.value && (views.value ?? failed.views) && (groups.data ?? groups.problem);
-  const graph = around(
-    graphOf({
-      topics: topics.value ?? [],
-      views: views.value ?? [],
-      groups: groups.data ?? [],
-      problems: cluster.value?.problems ?? [],
-    }),
-    text,
-  );
-  const { parts, alone } = partsOf(graph);
-  const rateOf = (id: string): number | null => offsetRates.of(id) ?? groupRates.of(id);
-  const layOut = library.data?.layoutOf;
-  const isList = route.value.query.has('list');
-  const troubles = graph.boxes.flatMap((box) => box.troubles);
-  const problemCount = troubles.filter(({ is }) => is === 'bad').length;
+  const { data: loaded, problem } = useLoaded('flow', () => import('../flow/flow-chart'));
   return (
     <>
       <h1>Flow</h1>
@@ -66,74 +12,8 @@ export const Flow = (): JSX.Element => {
         How data move from topics to views and consumers. Rates and lags count offsets, which include a few internal
         records.
       </p>
-      <div class="bar flow-bar">
-        <input
-          type="search"
-          data-filter
-          aria-label="Only what flows through"
-          placeholder="Only what flows through…"
-          value={text}
-          onInput={({ currentTarget }) => go(linkWith({ q: currentTarget.value }), { replace: true })}
-        />
-        <button
-          type="button"
-          class="quiet"
-          onClick={() => go(linkWith({ list: isList ? null : 1 }), { replace: true })}
-        >
-          {isList ? 'As a picture' : 'As a list'}
-        </button>
-        {isLoaded && problemCount > 0 && (
-          <button type="button" class="danger" onClick={() => document.getElementById('flow-problems')?.focus()}>
-            {countOf(problemCount, 'problem')}
-          </button>
-        )}
-      </div>
-      <ErrorNotice problem={failed.topics ?? failed.views ?? groups.problem ?? library.problem} />
-      {!isLoaded && !failed.topics && <p class="end late">Reading…</p>}
-      {isLoaded && graph.boxes.length === 0 && (
-        <p class="empty">
-          {text.trim() === '' ? (
-            <>
-              There is no topic yet. <a href={link(['topics'], { new: 1 })}>New topic</a>
-            </>
-          ) : (
-            'No name contains this text.'
-          )}
-        </p>
-      )}
-      {isLoaded && (layOut ?? library.problem) && (
-        <>
-          <ArrowHead />
-          {parts.length > 0 && (
-            <div class="scroll" tabIndex={0} role="region" aria-label="Flow">
-              {parts.map((part) => {
-                const key = part.boxes[0].id;
-                if (isList || !layOut) return <Boxes key={key} of={part} rateOf={rateOf} />;
-                if (part.boxes.length <= DRAWN_BOXES_MAX)
-                  return <Picture key={key} of={part} rateOf={rateOf} layOut={layOut} />;
-                return (
-                  <div key={key}>
-                    <p class="muted">This part is too large to draw. Type a name to see its flow.</p>
-                    <Boxes of={part} rateOf={rateOf} />
-                  </div>
-                );
-              })}
-            </div>
-          )}
-          {alone.boxes.length > 0 && (
-            <section aria-label="Not connected">
-              <h2>Not connected</h2>
-              <Boxes of={alone} rateOf={rateOf} />
-            </section>
-          )}
-          {troubles.length > 0 && (
-            <section id="flow-problems" class="troubles" tabIndex={-1} aria-label="Problems">
-              <h2>Problems</h2>
-              <Troubles of={graph.boxes} />
-            </section>
-          )}
-        </>
-      )}
+      <ErrorNotice problem={problem} />
+      {loaded && <loaded.FlowChart />}
     </>
   );
 };

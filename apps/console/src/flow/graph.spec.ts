@@ -1,0 +1,237 @@
+import { describe, expect, test } from '@jest/globals';
+import fc from 'fast-check';
+import type { GroupSummary, PartitionProgress, Topic, View } from '#api';
+import { arrowId, graphOf, type Arrow, type Graph, type Lists } from './graph';
+import { layoutOf } from './layout';
+import { Rates, positionsOf, positionsOfGroups } from './rates';
+import { around, partsOf } from './subgraphs';
+
+const topic = (name: string, more: object = {}, ends: readonly (number | null)[] = [10]): Topic =>
+  ({
+    name,
+    view: { kind: 'map' },
+    partitions: ends.map((commitOffset, partition) => ({ partition, leader: 1, commitOffset })),
+    ...more,
+  }) as unknown as Topic;
+
+const view = (name: string, source: string, more: Partial<View> = {}): View => ({
+  view: name,
+  topic: source,
+  kind: name === source ? 'map' : 'projection',
+  lag: 0,
+  partitions: [{ partition: 0, offset: 10, commitOffset: 10 }],
+  ...more,
+});
+
+const source = (kind: 'table' | 'events', name: string, of: string, lag = 0, problem = '') => ({
+  kind,
+  view: name,
+  topic: of,
+  lag,
+  problem,
+});
+const stream = (to: string, more: object = {}) => ({ to, lookups: [], lag: 0, lateEvents: 0, problem: '', ...more });
+const place = (name: string, partition: number, lag: number | null): PartitionProgress => ({
+  topic: name,
+  partition,
+  lag,
+  committedOffset: lag === null ? null : 10 - lag,
+  endOffset: 10,
+  member: null,
+});
+const group = (name: string, partitions: readonly PartitionProgress[], members = 1): GroupSummary => ({
+  group: name,
+  state: members > 0 ? 'stable' : 'empty',
+  protocol: null,
+  members,
+  partitions,
+});
+
+const graph = (lists: Partial<Lists>): Graph => graphOf({ topics: [], views: [], groups: [], problems: [], ...lists });
+const arrowsOf = ({ arrows }: Graph): string[] =>
+  arrows.map(({ from, to, label }) => `${from} > ${to}${label ? ` (${label})` : ''}`);
+const idsOf = ({ boxes }: Graph): string[] => boxes.map(({ id }) => id);
+const boxOf = (one: View, problems: Lists['problems'] = []) => graph({ views: [one], problems }).boxes[0];
+
+const SHOP = {
+  topics: [
+    ...['orders', 'customers', 'big', 'changes', 'abandoned', 'idle'].map((name) => topic(name)),
+    topic('carts', { expiredTo: 'abandoned' }),
+  ],
+  views: [
+    view('orders', 'orders'),
+    view('customers', 'customers'),
+    view('states', 'orders'),
+    view('stream.big', 'orders', { stream: stream('big', { lookups: ['customers'] }) }),
+    view('counts', 'orders', { derived: { sources: [source('events', '__tideline.counts.1.0', 'orders')] } }),
+    view('named', 'orders', {
+      derived: {
+        sources: [source('table', 'states', 'orders', 2), source('table', 'customers', 'customers', 3)],
+        publishTo: { topic: 'changes', lag: 4, problem: '' },
+      },
+    }),
+  ],
+  groups: [group('abandoned', [place('abandoned', 0, 1), place('abandoned', 1, 2)])],
+};
+
+describe('the graph', () => {
+  test("has an arrow for each way of the data, and no box for a topic's own view or a hidden one", () => {
+    expect(arrowsOf(graph(SHOP))).toEqual([
+      'topic abandoned > group abandoned',
+      'topic carts > topic abandoned (expiredTo)',
+      'topic customers > view named',
+      'topic customers > view stream.big (lookup)',
+      'topic orders > view counts',
+      'topic orders > view states',
+      'topic orders > view stream.big',
+      'view named > topic changes (publishTo)',
+      'view states > view named',
+      'view stream.big > topic big',
+    ]);
+    const others = graph(SHOP).boxes.filter(({ kind }) => kind !== 'topic');
+    expect(others.map(({ kind, name, path, lag }) => [kind, name, path.join('/'), lag?.offsets])).toEqual([
+      ['consumer group', 'abandoned', 'groups/abandoned', 3],
+      ['derived view', 'counts', 'views/counts', 0],
+      ['derived view', 'named', 'views/named', 5],
+      ['projection', 'states', 'views/states', 0],
+      ['stream', 'big', 'views/stream.big', 0],
+    ]);
+  });
+
+  test('does not depend on the order of the lists', () => {
+    expect(graph({ ...SHOP, topics: SHOP.topics.toReversed(), views: SHOP.views.toReversed() })).toEqual(graph(SHOP));
+  });
+
+  test('has no arrow to a topic or view that the lists lack', () => {
+    const seen = graph({
+      topics: [topic('orders')],
+      views: SHOP.views.filter(({ view: name }) => name === 'stream.big'),
+    });
+    expect(idsOf(seen)).toEqual(['topic orders', 'view stream.big']);
+    expect(arrowsOf(seen)).toEqual(['topic orders > view stream.big']);
+  });
+
+  test('gives no lag of 0 where the lag is unknown', () => {
+    const { boxes } = graph({
+      topics: [topic('unreported'), topic('viewless', { view: { kind: 'none' } })],
+      views: [
+        view('a-unhosted', 'x', { partitions: [] }),
+        view('b-rejected', 'x', { stream: stream('y', { lag: null }) }),
+        view('c-cut-off', 'x', { derived: { sources: [source('table', 'x', 'x', 0, 'no host')] } }),
+      ],
+      groups: [group('new', [place('x', 0, null)]), group('partly', [place('x', 0, 4), place('x', 1, null)])],
+    });
+    expect(boxes.map(({ lag }) => lag && lag.offsets)).toEqual([null, 4, null, null, null, null, null]);
+    expect(boxes[1].lag?.isPartial).toBe(true);
+    expect(boxes[3].lag).toBeNull();
+  });
+
+  test.each<[string, Partial<View>]>([
+    ['rejected', { state: 'rejected', rejection: 'no source' }],
+    ['halted', { state: 'halted', halted: [{ partition: 0, offset: 3, reason: 'thrown' }] }],
+    ['cannot be built', { restoring: [{ partition: 0, problem: 'no log' }] }],
+    ['being built', { restoring: [{ partition: 0, problem: null }] }],
+    ['paused', { state: 'building', stream: stream('y', { problem: 'no topic y' }) }],
+    ['1 skipped event', { deadLetters: 1 }],
+    ['2 skipped events', { deadLetters: 2, derived: { sources: [source('events', 'hidden', 'x')] } }],
+    ['2 left-out rows', { deadLetters: 2, derived: { sources: [source('table', 'x', 'x')] } }],
+    ['source interrupted', { derived: { sources: [source('table', 'x', 'x', 0, 'no host')] } }],
+    ['cannot publish', { derived: { sources: [], publishTo: { topic: 'y', lag: 1, problem: 'full' } } }],
+  ])('says first that a view is or has: %s', (title, more) => {
+    expect(boxOf(view('v', 'x', more)).troubles[0].title).toBe(title);
+  });
+
+  test("takes a stall from the cluster's status, for the view that it names", () => {
+    const problems = [
+      { code: 'view-stalled', detail: 'nodes 1, 2: view totals.a@1, partition 0: it waits for view totals' },
+    ];
+    expect(boxOf(view('totals.a', 'x'), problems).troubles).toMatchObject([{ is: 'bad', title: 'paused' }]);
+    expect(boxOf(view('totals', 'x'), problems).troubles).toEqual([]);
+  });
+
+  test('names a silent topic, and a group without members, which is bad only while records wait', () => {
+    const groups = [group('done', [place('x', 0, 0)], 0), group('stopped', [place('x', 0, 2)], 0)];
+    const { boxes } = graph({ topics: [topic('x', {}, [1, null])], groups });
+    expect(boxes.map(({ troubles: [{ is, title }] }) => `${is} ${title}`)).toEqual([
+      'busy no members',
+      'bad no members',
+      'bad no answer',
+    ]);
+  });
+
+  test('falls into connected parts, and can be narrowed to what flows through a name', () => {
+    const { parts, alone } = partsOf(graph(SHOP));
+    expect(parts.map(({ boxes }) => boxes.length)).toEqual([8, 3]);
+    expect(idsOf(alone)).toEqual(['topic idle']);
+    expect(idsOf(around(graph(SHOP), ' STATES'))).toEqual([
+      'topic changes',
+      'topic orders',
+      'view named',
+      'view states',
+    ]);
+    expect(partsOf(graph({}))).toEqual({ parts: [], alone: { boxes: [], arrows: [] } });
+  });
+});
+
+test('the layout places any graph without overlap, also with circles, parallel arrows and odd names', () => {
+  const NAMES = ['__proto__', 'constructor', '\u0001', '', '1', 'a', 'b', 'c', 'd', 'e'];
+  const size = { width: 172, height: 70 };
+  const name = fc.constantFrom(...NAMES);
+  const arrow = fc.record<Arrow>({ from: name, to: name, label: fc.constantFrom(null, 'lookup', 'publishTo') });
+  fc.assert(
+    fc.property(fc.uniqueArray(arrow, { selector: arrowId, maxLength: 20, size: 'max' }), (arrows) => {
+      const boxes = NAMES.map((id) => ({ id, kind: 'topic' as const, name: id, path: [], lag: null, troubles: [] }));
+      const { width, height, corners, lines } = layoutOf({ boxes, arrows }, size);
+      const places = [...corners.values()];
+      expect(places).toHaveLength(NAMES.length);
+      const isInside = ({ x, y }: { x: number; y: number }): boolean =>
+        x >= 0 && y >= 0 && x + size.width <= width && y + size.height <= height;
+      expect(places.filter((corner) => !isInside(corner))).toEqual([]);
+      const overlaps = places.filter((a) =>
+        places.some((b) => a !== b && Math.abs(a.x - b.x) < size.width && Math.abs(a.y - b.y) < size.height),
+      );
+      expect(overlaps).toEqual([]);
+      for (const each of arrows) expect(lines.get(arrowId(each))!.path).toMatch(/^M[-\d.,C ]+$/);
+    }),
+    { numRuns: 50 },
+  );
+});
+
+describe('a rate', () => {
+  /** Returns the rate after each poll of a topic, given as its time and the ends of its partitions. */
+  const ratesAfter = (...polls: readonly (readonly [number, ...(number | null)[]])[]): (number | null)[] => {
+    const rates = new Rates();
+    return polls.map(([seconds, ...ends]) => {
+      rates.add(positionsOf([topic('t', {}, ends)], []), seconds * 1000);
+      return rates.of('topic t');
+    });
+  };
+
+  test('is unknown at first, and then the growth of the last ten seconds', () => {
+    expect(ratesAfter([0, 0], [0.1, 1], [2, 20], [10, 20], [20, 20])).toEqual([null, null, 10, 2, 0]);
+  });
+
+  test('is unknown after a silent partition, a split, a topic that was made anew, or a long pause', () => {
+    expect(ratesAfter([0, 5, 5], [2, 5, null], [4, 900, 5], [6, 902, 5])).toEqual([null, null, null, 1]);
+    expect(ratesAfter([0, 500], [2, 500, 500])).toEqual([null, null]);
+    expect(ratesAfter([0, 500], [2, 1])).toEqual([null, null]);
+    expect(ratesAfter([0, 1], [600, 900])).toEqual([null, null]);
+  });
+
+  test('of a view or a group is what it gets through, not what its source gets', () => {
+    const rates = new Rates();
+    for (const [atMs, end, lag] of [
+      [0, 100, 0],
+      [2000, 200, 80],
+    ]) {
+      const partitions = [{ partition: 0, offset: end, commitOffset: end }];
+      const views = [
+        view('derived', 't', { derived: { sources: [source('table', 't', 't', lag)] } }),
+        view('stream.s', 't', { partitions, stream: stream('u', { lag }) }),
+      ];
+      const groups = [group('g', [{ ...place('t', 0, lag), committedOffset: end - lag }, place('t', 1, null)])];
+      rates.add(new Map([...positionsOf([topic('t', {}, [end])], views), ...positionsOfGroups(groups)]), atMs);
+    }
+    expect(['topic t', 'view derived', 'view stream.s', 'group g'].map((id) => rates.of(id))).toEqual([50, 10, 10, 10]);
+  });
+});
