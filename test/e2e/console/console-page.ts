@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect } from '@jest/globals';
 import { chromium, type Browser, type Page } from 'playwright-core';
+import type { Cluster } from '#api';
 import { startNodeProcess } from '../../support/test-process.js';
 
 const BROWSERS = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
@@ -53,6 +54,15 @@ export const lookAgain = (page: Page): Promise<unknown> =>
 
 const programOf = (name: string): string =>
   fileURLToPath(new URL(`../../../dist/test/e2e/console/${name}.js`, import.meta.url));
+
+/** Keeps only the problems of views in the cluster's status, since a nearly full disk of the test's machine is a problem too. */
+export const withoutMachineProblems = (page: Page): Promise<unknown> =>
+  page.route('**/v1/cluster', async (route) => {
+    const cluster = (await (await route.fetch()).json()) as Cluster;
+    await route.fulfill({
+      json: { ...cluster, problems: cluster.problems.filter(({ code }) => code.startsWith('view-')) },
+    });
+  });
 
 export interface Console {
   /** http://127.0.0.1:PORT */

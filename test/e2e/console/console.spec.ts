@@ -11,6 +11,7 @@ import {
   lookAgain,
   startConsole,
   withBrowser,
+  withoutMachineProblems,
   type Console,
 } from './console-page.js';
 
@@ -437,6 +438,7 @@ withBrowser('the console', () => {
 
   test('is not green while a view has dead letters, leads to their list, and discards them after asking', async () => {
     const page = await open('');
+    await withoutMachineProblems(page);
     await page.getByRole('link', { name: /^pieces: \d+ skipped events?$/ }).waitFor();
     expect(await page.getByRole('region', { name: 'Now' }).locator('.good').count()).toBe(0);
     await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Views' }).click();

@@ -1,7 +1,15 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Locator, Page } from 'playwright-core';
 import type { GroupList, TopicList, ViewList } from '#api';
-import { TEST_TIMEOUT_MS, expectSoon, lookAgain, startConsole, withBrowser, type Console } from './console-page.js';
+import {
+  TEST_TIMEOUT_MS,
+  expectSoon,
+  lookAgain,
+  startConsole,
+  withBrowser,
+  withoutMachineProblems,
+  type Console,
+} from './console-page.js';
 
 jest.setTimeout(TEST_TIMEOUT_MS);
 
@@ -59,6 +67,7 @@ withBrowser('the flow of the data', () => {
 
   test('stays still while a rate and a left-out row appear, and Overview is not green until the row is corrected', async () => {
     const page = await console.open('#/flow');
+    await withoutMachineProblems(page);
     await page.setViewportSize({ width: 400, height: 800 });
     const revenue = boxOf(page, 'derived view revenue');
     await revenue.waitFor();

@@ -4,7 +4,6 @@
   - text: view
   - combobox "view":
     - option "sessions" [selected]
-    - option "pieces"
   - searchbox "Key"
   - text: from
   - textbox "from":

@@ -4,16 +4,22 @@
   - region "Groups":
     - table:
       - rowgroup:
-        - row "Group State Members Assignor":
+        - row "Group Lag Topics State Members Assignor":
           - columnheader "Group"
+          - columnheader "Lag"
+          - columnheader "Topics"
           - columnheader "State"
           - columnheader "Members"
           - columnheader "Assignor"
       - rowgroup:
-        - row "billing no members # –":
-          - cell "billing":
+        - row "billing # orders no members # –":
+          - rowheader "billing":
             - link "billing":
               - /url: "#/groups/billing"
+          - cell "#"
+          - cell "orders":
+            - link "orders":
+              - /url: "#/topics/orders"
           - cell "no members"
           - cell "#"
           - cell "–"

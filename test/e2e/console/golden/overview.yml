@@ -12,6 +12,8 @@
 - navigation "Pages":
   - link "Overview":
     - /url: "#/"
+  - link "Flow":
+    - /url: "#/flow"
   - link "Topics":
     - /url: "#/topics"
   - link "Views":
@@ -29,8 +31,8 @@
 - main:
   - heading "Overview" [level=1]
   - region "Now":
-    - text: Ready, with dead letters
-    - link "pieces leaves out #":
+    - text: Ready, with problems
+    - 'link "pieces: # skipped event"':
       - /url: "#/views/pieces/dead-letters"
     - text: # entries in views – records/s – highest lag of a view
   - region "The last hour":
@@ -44,7 +46,11 @@
     - figure "Expired/s entries –"
     - figure "Memory used –"
     - figure "Disk free –"
-  - paragraph: "Records are appended to topics, and stay in order. Each topic has a view of the same name: the current value of every key, until it expires. Click a topic for its log, or its entries for the view."
+  - paragraph:
+    - text: "Records are appended to topics, and stay in order. Each topic has a view of the same name: the current value of every key, until it expires. Click a topic for its log, or its entries for the view."
+    - link "Flow":
+      - /url: "#/flow"
+    - text: shows where the records go.
   - region "First steps":
     - button "Write an entry that expires in # s"
     - button "Load sample orders"
