@@ -127,7 +127,7 @@ withBrowser('the flow of the data', () => {
     topics = Array.from({ length: 300 }, (_, i) => ({ ...topic, name: `t${i}`, expiredTo: targetOf(i) }));
     await lookAgain(page);
     await expectSoon(() => page.locator('.picture .box').count(), 200);
-    expect(await page.getByRole('region', { name: 'Not connected' }).locator('.box').count()).toBe(100);
+    expect(await page.getByRole('region', { name: 'Without arrows' }).locator('.box').count()).toBe(100);
     expect(await page.locator('.box .figures', { hasText: /^lag (unknown|and rate unknown)/ }).count()).toBe(300);
   });
 

@@ -112,8 +112,8 @@ export const FlowChart = (): JSX.Element => {
             </div>
           )}
           {alone.boxes.length > 0 && (
-            <section aria-label="Not connected">
-              <h2>Not connected</h2>
+            <section aria-label="Without arrows">
+              <h2>Without arrows</h2>
               <Boxes of={alone} rateOf={rateOf} />
             </section>
           )}

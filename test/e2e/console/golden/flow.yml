@@ -18,8 +18,8 @@
         - link "consumer group billing":
           - /url: "#/groups/billing"
         - text: lag # · #/s no members From topic orders.
-  - region "Not connected":
-    - heading "Not connected" [level=2]
+  - region "Without arrows":
+    - heading "Without arrows" [level=2]
     - list:
       - listitem:
         - link "topic default":
