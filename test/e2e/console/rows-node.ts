@@ -40,7 +40,7 @@ const named = table(states)
     ({ customer }) => customer,
     (order, row) => ({ ...order, ...row }),
   )
-  .view({ name: 'named', version: 1 });
+  .view({ name: 'named', version: 1, partitioned: true });
 
 // This program is the node behind rows.spec.ts.
 await startStandalone(process.argv.slice(2), { views: [orders, customers, states, counted, copied, named] });

@@ -20,7 +20,7 @@ const small = table(items)
     if (n >= 2495) throw new RangeError('too large');
     return { n };
   })
-  .view({ name: 'small', version: 1 });
+  .view({ name: 'small', version: 1, partitioned: true });
 
 let node: TestNode;
 const call = async (path: string, body?: object): Promise<any> => {

@@ -46,11 +46,17 @@ test(
 
     jest.spyOn(console, 'log').mockImplementation(() => undefined);
     const section = readFileSync(MANUAL, 'utf8').split('## Fewer partitions')[1];
-    for (const line of section.match(/^tideline .*/gm)!) {
-      const words = line
-        .replace(/ +#.*/, '')
-        .split(' ')
-        .map((word) => (word.includes('.') ? join(folder, word) : word));
+    const ofView = section.match(/^tideline [^#\n]*[^#\s]/gm)!;
+    // The manual gives the commands for a topic's records as changes to those for its view.
+    expect(section).toContain('`export --log` and `import -t carts`');
+    const ofLog = ofView.map((line) =>
+      line
+        .replace(/^tideline export .*/, '$& --log')
+        .replace('--view', '-t')
+        .replaceAll('carts', 'orders'),
+    );
+    for (const line of [...ofView, ...ofLog]) {
+      const words = line.split(' ').map((word) => (word.includes('.') ? join(folder, word) : word));
       await tideline(...words.slice(1));
       expect([line, process.exitCode ?? 0]).toEqual([line, 0]);
     }
