@@ -24,6 +24,15 @@ describe('metrics', () => {
     expect(await metrics.render()).not.toContain('view="v"');
   });
 
+  test('a gauge without labels is absent, and not 0, while its collector sets nothing', async () => {
+    const metrics = new Metrics();
+    let bytes: number | null = null;
+    metrics.collect('tideline_node_disk_free_bytes', (gauge) => bytes !== null && gauge.set({}, bytes));
+    expect(await metrics.render()).not.toMatch(/^tideline_node_disk_free_bytes/m);
+    bytes = 7;
+    expect(await metrics.render()).toMatch(/^tideline_node_disk_free_bytes 7$/m);
+  });
+
   test('the names of counters, and only those, end in _total', () => {
     for (const [name, { type }] of Object.entries(METRICS))
       expect([name, name.endsWith('_total')]).toEqual([name, type === 'counter']);

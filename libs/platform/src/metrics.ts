@@ -220,6 +220,8 @@ export class Metrics {
     return function () {
       if (collectors.length === 0) return;
       this.reset();
+      // A reset leaves a 0 in a gauge without labels, which would report a full disk for a process that has none.
+      if (METRICS[name].type === 'gauge') this.remove({});
       for (const collector of collectors) collector({ set: (labels, value) => this.inc(labels, value) });
     };
   }
