@@ -40,6 +40,9 @@ export const FlowChart = (): JSX.Element => {
   );
   const text = route.value.query.get('q') ?? '';
   const failed = problems.value;
+  const failedLists = [failed.topics && 'topics', failed.views && 'views', groups.problem && 'consumer groups'].filter(
+    Boolean,
+  );
   // A picture that was drawn before all lists had come would move when they come.
   const isLoaded = topics.value && (views.value ?? failed.views) && (groups.data ?? groups.problem);
   const graph = around(
@@ -80,7 +83,9 @@ export const FlowChart = (): JSX.Element => {
           </button>
         )}
       </div>
-      <ErrorNotice problem={failed.topics ?? failed.views ?? groups.problem} />
+      <ErrorNotice problem={failed.topics ?? failed.views ?? groups.problem}>
+        <p>The {failedLists.join(' and the ')} are missing from the picture, or out of date.</p>
+      </ErrorNotice>
       {!isLoaded && !failed.topics && <p class="end late">Reading…</p>}
       {isLoaded && graph.boxes.length === 0 && (
         <p class="empty">

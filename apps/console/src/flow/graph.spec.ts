@@ -126,6 +126,14 @@ describe('the graph', () => {
     expect(boxes[3].lag).toBeNull();
   });
 
+  test('gives no exact lag while a partition of the source is silent, or no host reports on it', () => {
+    const lagOf = (ends: readonly (number | null)[], lag: number) =>
+      graph({ topics: [topic('x', {}, ends)], views: [view('x', 'x', { lag })] }).boxes[0].lag;
+    expect(lagOf([null], 0)?.offsets).toBeNull();
+    expect(lagOf([10, 10], 0)?.offsets).toBeNull();
+    expect(lagOf([10, 10], 3)).toEqual({ offsets: 3, isPartial: true });
+  });
+
   test.each<[string, Partial<View>]>([
     ['rejected', { state: 'rejected', rejection: 'no source' }],
     ['halted', { state: 'halted', halted: [{ partition: 0, offset: 3, reason: 'thrown' }] }],

@@ -53,24 +53,38 @@ export const lagOfView = ({ state, lag, partitions = [], derived, stream }: View
   return isFed ? derived.sources.reduce((sum, source) => sum + source.lag, 0) : null;
 };
 
-const wholeLag = (view: View | undefined): Lag => ({ offsets: view ? lagOfView(view) : null, isPartial: false });
+/** A host knows the end of a log only while the log has a leader, and reports only the partitions that it serves. */
+const shownLag = (view: View | undefined, topics: ReadonlyMap<string, Topic>): Lag => {
+  if (view === undefined) return { offsets: null, isPartial: false };
+  const logs = (view.derived?.sources ?? [view]).flatMap(({ topic }) => topics.get(topic)?.partitions ?? []);
+  const isSilent = logs.some(({ leader, commitOffset }) => leader === 0 || commitOffset === null);
+  const isPartial = isSilent || (!view.derived && (view.partitions?.length ?? 0) < logs.length);
+  const offsets = lagOfView(view);
+  return { offsets: isPartial && offsets === 0 ? null : offsets, isPartial };
+};
+
+/** What the boxes of topics and views need beside their own description. */
+interface Surroundings {
+  readonly topics: ReadonlyMap<string, Topic>;
+  readonly problems: Lists['problems'];
+}
 
 /** A topic's own view is a part of the topic's box. */
-const topicBox = (topic: Topic, view: View | undefined, problems: Lists['problems']): Box => ({
+const topicBox = (topic: Topic, view: View | undefined, { topics, problems }: Surroundings): Box => ({
   id: topicId(topic.name),
   kind: 'topic',
   name: topic.name,
   path: ['topics', topic.name],
-  lag: topic.view.kind === 'none' ? null : wholeLag(view),
+  lag: topic.view.kind === 'none' ? null : shownLag(view, topics),
   troubles: worstFirst([...troublesOfTopic(topic), ...(view ? troublesOfView(view, problems) : [])]),
 });
 
-const viewBox = (view: View, problems: Lists['problems']): Box => ({
+const viewBox = (view: View, { topics, problems }: Surroundings): Box => ({
   id: viewId(view.view),
   kind: view.derived ? 'derived view' : view.stream ? 'stream' : 'projection',
   name: view.stream ? view.view.replace(STREAM_PREFIX, '') : view.view,
   path: ['views', view.view],
-  lag: wholeLag(view),
+  lag: shownLag(view, topics),
   troubles: troublesOfView(view, problems),
 });
 
@@ -106,9 +120,10 @@ const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
 export const graphOf = ({ topics, views, groups, problems }: Lists): Graph => {
   const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
   const computed = views.filter(({ kind }) => kind !== 'map');
+  const surroundings = { topics: new Map(topics.map((topic) => [topic.name, topic])), problems };
   const boxes = [
-    ...topics.map((topic) => topicBox(topic, maps.get(topic.name), problems)),
-    ...computed.map((view) => viewBox(view, problems)),
+    ...topics.map((topic) => topicBox(topic, maps.get(topic.name), surroundings)),
+    ...computed.map((view) => viewBox(view, surroundings)),
     ...groups.map(groupBox),
   ];
   const ids = new Set(boxes.map(({ id }) => id));

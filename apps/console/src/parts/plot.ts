@@ -48,7 +48,7 @@ export class Plot {
       {
         width: place.clientWidth,
         height: HEIGHT,
-        padding: [6, 4, 0, 0],
+        padding: [6, 16, 0, 0],
         legend: { show: false },
         cursor: { y: false, drag: { x: false, y: false }, sync: { key: 'page' }, points: { size: 5 } },
         scales: {
