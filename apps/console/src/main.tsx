@@ -2,6 +2,7 @@ import { effect, signal } from '@preact/signals';
 import { render, type JSX } from 'preact';
 import { getJson, loginNeeded, unreachableSince, user } from './api';
 import { checks, cluster, startPolling, topics } from './cluster-state';
+import { countOf } from './counts';
 import { inUtc, timeText } from './display';
 import { KEYS, listenForKeys } from './keyboard';
 import { distinctProblems } from './left-out';
@@ -85,8 +86,11 @@ const Health = (): JSX.Element => {
   return (
     <a href={link(['cluster'])}>
       <State is={up < nodes.length || problems.length > 0 ? 'bad' : 'good'}>
-        {up} of {nodes.length} {nodes.length === 1 ? 'node' : 'nodes'} up
-        {problems.length > 0 && `, ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}`}
+        {/* A narrow screen has room for one of the two. */}
+        <span class={problems.length > 0 ? 'rare' : ''}>
+          {`${up} of ${countOf(nodes.length, 'node')} up${problems.length > 0 ? ', ' : ''}`}
+        </span>
+        {problems.length > 0 && countOf(problems.length, 'problem')}
       </State>
     </a>
   );

@@ -86,38 +86,40 @@ export const Archive = (): JSX.Element => {
     <>
       <h1>Archive</h1>
       <p class="lead">Entries that expired or were evicted, the newest first.</p>
-      <div class="bar">
-        <label>
-          view{' '}
-          <select value={name ?? ''} disabled={name === null} onChange={set('view')}>
-            {[...new Set([...archiving.map(({ view }) => view), ...(name === null ? [] : [name])])].map((each) => (
-              <option key={each}>{each}</option>
-            ))}
-          </select>
-        </label>
-        <input
-          type="search"
-          data-filter
-          aria-label="Key"
-          placeholder="One key"
-          key={key}
-          defaultValue={key === null ? '' : keyText(key)}
-          onChange={set('key', (text) => (text === '' ? null : keyOfText(text)))}
-        />
-        <label>
-          from{' '}
+      {name !== null && (
+        <div class="bar">
+          <label>
+            view{' '}
+            <select value={name ?? ''} onChange={set('view')}>
+              {[...new Set([...archiving.map(({ view }) => view), ...(name === null ? [] : [name])])].map((each) => (
+                <option key={each}>{each}</option>
+              ))}
+            </select>
+          </label>
           <input
-            type="text"
-            size={16}
-            placeholder="2026-03-01"
-            defaultValue={from ?? ''}
-            onChange={set('from', typedTime)}
+            type="search"
+            data-filter
+            aria-label="Key"
+            placeholder="One key"
+            key={key}
+            defaultValue={key === null ? '' : keyText(key)}
+            onChange={set('key', (text) => (text === '' ? null : keyOfText(text)))}
           />
-        </label>
-        <label>
-          to <input type="text" size={16} placeholder="now" defaultValue={to ?? ''} onChange={set('to', typedTime)} />
-        </label>
-      </div>
+          <label>
+            from{' '}
+            <input
+              type="text"
+              size={16}
+              placeholder="2026-03-01"
+              defaultValue={from ?? ''}
+              onChange={set('from', typedTime)}
+            />
+          </label>
+          <label>
+            to <input type="text" size={16} placeholder="now" defaultValue={to ?? ''} onChange={set('to', typedTime)} />
+          </label>
+        </div>
+      )}
       <ErrorNotice problem={problem} />
       {waiting > 0 && (
         <p>

@@ -9,8 +9,7 @@ export const Flow = (): JSX.Element => {
     <>
       <h1>Flow</h1>
       <p class="lead">
-        How data move from topics to views and consumers. Rates and lags count offsets, which include a few internal
-        records.
+        Rates and lags count offsets. Internal records have offsets too, such as the conditions of a transaction.
       </p>
       <ErrorNotice problem={problem} />
       {loaded && <loaded.FlowChart />}
