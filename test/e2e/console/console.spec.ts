@@ -487,6 +487,7 @@ withBrowser('the console', () => {
     await page.getByRole('link', { name: 'orders' }).waitFor();
     await page.keyboard.press('Control+k');
     await page.keyboard.type('topic orders');
+    expect(await page.getByRole('combobox').inputValue()).toBe('topic orders');
     await page.keyboard.press('Enter');
     await page
       .getByRole('link', { name: /^\d:\d+$/ })

@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../api';
 import type { Commands } from '../commands';
 import { figureText } from '../display';
@@ -148,7 +148,8 @@ export const Dialog = ({
   children: ComponentChildren;
 }): JSX.Element => {
   const element = useRef<HTMLDialogElement>(null);
-  useEffect(() => element.current?.showModal(), []);
+  // An ordinary effect runs a frame later, and the keys typed until then would be lost.
+  useLayoutEffect(() => element.current?.showModal(), []);
   return (
     <dialog ref={element} onClose={onClose} aria-label={title}>
       <header>

@@ -23,6 +23,8 @@ export interface PlotData {
 
 const HEIGHT = 112;
 const AXIS_WIDTH = 50;
+/** Pixels of a time on the axis. */
+const TIME_WIDTH = 34;
 const MINUTE_STEPS = [1, 2, 5, 10, 15, 20, 30, 60].map((minutes) => minutes * 60);
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
@@ -48,7 +50,7 @@ export class Plot {
       {
         width: place.clientWidth,
         height: HEIGHT,
-        padding: [6, 16, 0, 0],
+        padding: [6, 4, 0, 0],
         legend: { show: false },
         cursor: { y: false, drag: { x: false, y: false }, sync: { key: 'page' }, points: { size: 5 } },
         scales: {
@@ -63,7 +65,11 @@ export class Plot {
             space: 56,
             incrs: MINUTE_STEPS,
             grid: { show: false },
-            values: (_, seconds) => seconds.map((each) => timeText(each * 1000)),
+            // A time at the right edge would be cut off.
+            values: (plot, seconds) =>
+              seconds.map((each) =>
+                AXIS_WIDTH + plot.valToPos(each, 'x') > plot.width - TIME_WIDTH / 2 ? '' : timeText(each * 1000),
+              ),
           },
           {
             ...axis,

@@ -1,3 +1,43 @@
 - main:
   - heading "Flow" [level=1]
   - paragraph: Rates and lags count offsets. Internal records have offsets too, such as the conditions of a transaction.
+  - searchbox "Only what flows through"
+  - button "As a list"
+  - button "# problems"
+  - region "Flow":
+    - list:
+      - listitem:
+        - link "topic orders":
+          - /url: "#/topics/orders"
+        - text: lag # · #/s To consumer group billing, projection pieces.
+      - listitem:
+        - link "projection pieces":
+          - /url: "#/views/pieces"
+        - text: lag # · #/s # skipped event From topic orders.
+      - listitem:
+        - link "consumer group billing":
+          - /url: "#/groups/billing"
+        - text: lag # · #/s no members From topic orders.
+  - region "Without arrows":
+    - heading "Without arrows" [level=2]
+    - list:
+      - listitem:
+        - link "topic default":
+          - /url: "#/topics/default"
+        - text: lag # · #/s
+      - listitem:
+        - link "topic sessions":
+          - /url: "#/topics/sessions"
+        - text: lag # · #/s
+  - region "Problems":
+    - heading "Problems" [level=2]
+    - paragraph:
+      - text: consumer group
+      - link "billing":
+        - /url: "#/groups/billing"
+      - text: ": no members · its lag is # offsets"
+    - paragraph:
+      - text: projection
+      - link "pieces":
+        - /url: "#/views/pieces/dead-letters"
+      - text: ": # skipped event"
