@@ -93,7 +93,7 @@ test('dead letters are a problem of a cluster that stays ready, until they are d
   });
   expect(await lettersOf('totals')).toEqual([second]);
   expect((await cli('view', 'discard', 'totals')).exit).toBe(2);
-  expect(await cli('view', 'discard', 'totals', '--all')).toEqual({ printed: 'still listed  0', exit: 0 });
+  expect(await cli('view', 'discard', 'totals', '--all')).toEqual({ printed: 'dead letters left  0', exit: 0 });
   await untilProblems('totals');
   expect(await node.client.view('totals').get('a')).toBe(5);
 });

@@ -221,7 +221,7 @@ describe("a projection in a user's own app", () => {
       expect.objectContaining({ applied: false, error: expect.stringContaining('is no price') }),
       1,
     ]);
-    expect(await cli('replay', 'order-totals', '--all')).toEqual({ printed: 'still listed  2', exit: 1 });
+    expect(await cli('replay', 'order-totals', '--all')).toEqual({ printed: 'dead letters left  2', exit: 1 });
     expect(JSON.parse((await cli('dead-letters', 'order-totals', '-o', 'json')).printed)).toHaveLength(2);
     for (const wrong of [[], ['--all', '--offset', '0:1'], ['--offset', 'first']])
       expect((await cli('replay', 'order-totals', ...wrong)).exit).toBe(2);

@@ -160,7 +160,7 @@ const registerAction = (view: Command, { name: action, description, all, leftNot
       }
       const done = await send<{ deadLetters: number; more: boolean }>(action);
       const left = `${done.deadLetters}${done.more ? ' or more' : ''}`;
-      printObject(format, format === 'json' ? done : { 'still listed': left });
+      printObject(format, format === 'json' ? done : { 'dead letters left': left });
       if (done.deadLetters === 0) return;
       process.exitCode = ExitCode.Failed;
       if (leftNote !== undefined) process.stderr.write(`tideline: ${leftNote}\n`);
