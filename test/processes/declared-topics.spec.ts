@@ -72,6 +72,11 @@ test('nodes with two releases leave the settings as they are, until tideline app
   const unchanged = { partitions: [{}, {}], retention: { ms: 7_200_000 }, expiredTo: 'ended' };
   expect(await runTideline(at('apply', file))).toMatchObject({ code: 0, stdout: 'all topics are as declared\n' });
 
+  expect(await runTideline(['--address', cluster.addresses[1], 'view', 'describe', 'usage'])).toMatchObject({
+    stderr: expect.stringMatching(/^as node 2 sees it; tideline cluster status/),
+  });
+  expect((await runTideline(at('view', 'list', '--json'))).stderr).toMatch(/^as node [123] sees it/);
+
   declare('partitions: 4, retention: { ms: 3_600_000 }, expiredTo: null, view: { maxEntries: 10 }');
   const node = cluster.launcher.processes[2];
   await node.stop();

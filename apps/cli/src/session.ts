@@ -43,19 +43,27 @@ export const formatOf = (command: Command): OutputFormat => {
   return output;
 };
 
-/** Runs a function with a connected client, and closes the client afterwards. */
-export const withClient = async <T>(command: Command, run: (session: Session) => Promise<T>): Promise<T> => {
-  const { address, timeout, tls = false } = globalsOf(command);
+export const addressesOf = (command: Command): string[] =>
+  globalsOf(command)
+    .address.split(',')
+    .map((one) => one.trim());
+
+export const connectTo = (command: Command, addresses: readonly string[]): Promise<TidelineClient> => {
+  const { timeout, tls = false } = globalsOf(command);
   const ms = durationOption('--timeout', timeout);
   const isGiven = command.getOptionValueSourceWithGlobals('timeout') !== 'default';
-  const addresses = address.split(',').map((one) => one.trim());
-  const client = await TidelineClient.connect({
+  return TidelineClient.connect({
     addresses,
     ...(isGiven && { timeoutMs: ms }),
     name: 'tideline cli',
     tls,
     ...credentials(),
   });
+};
+
+/** Runs a function with a connected client, and closes the client afterwards. */
+export const withClient = async <T>(command: Command, run: (session: Session) => Promise<T>): Promise<T> => {
+  const client = await connectTo(command, addressesOf(command));
   try {
     return await run({ client, format: formatOf(command) });
   } finally {

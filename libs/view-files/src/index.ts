@@ -1,1 +1,3 @@
-export { ViewFiles, topicsInFiles } from './view-files.js';
+export { releaseInFiles } from './release.js';
+export { ViewFiles } from './view-files.js';
+export type { ViewStep } from './view-forecast.js';

@@ -3,9 +3,7 @@ import { dirname, join } from 'node:path';
 import type typescript from 'typescript';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
 import {
-  inOrderOfCreation,
   isDeclaredTopic,
-  topicsOf,
   isViewDeclaration,
   viewDefinitionOf,
   type Declarations,
@@ -125,10 +123,6 @@ export class ViewFiles implements Declarations {
     this.watchers.clear();
   }
 }
-
-/** Loads all topics that the files declare, in an order in which they can be created. @throws (rejects) TidelineError `bad-option` */
-export const topicsInFiles = async (path: string): Promise<DeclaredTopic[]> =>
-  inOrderOfCreation(topicsOf(await ViewFiles.open(path)).values());
 
 /** @throws TidelineError `bad-option` */
 const filesAt = (path: string): string[] => {

@@ -108,3 +108,4 @@ export * from './topics/invalid-records.js';
 export { failedConditionText } from './types/conditions.js';
 export type { HashScanItems } from './map/hash-scan.js';
 export type { StoredEntry } from './memory/stored-entry.js';
+export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection/version-remedies.js';

@@ -2,10 +2,12 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { TidelineClient } from '#client';
 import { TidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
+import type { ViewStep } from '#view-files';
 import { confirmByTyping } from '../confirmation.js';
-import { UsageError } from '../exit-code.js';
+import { ExitCode } from '../exit-code.js';
 import { printRows } from '../output.js';
 import { asWrite, withClient } from '../session.js';
+import { terminalText } from '../terminal-text.js';
 import { rowOfStep, stepsFor, type PlannedStep } from '../topic-plan.js';
 import { withSplitProgress } from './split.js';
 
@@ -13,6 +15,13 @@ interface ApplyOptions {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
+
+const isRejected = ({ action }: ViewStep): boolean => action.endsWith('be rejected');
+
+const lineOfStep = ({ view, action, from, to, note }: ViewStep): string => {
+  const versions = from === null || from === to ? `version ${to}` : `version ${from} to ${to}`;
+  return `view ${view}, ${versions}: ${action}${note === null ? '' : `: ${note}`}`;
+};
 
 const confirmLosses = async (steps: readonly PlannedStep[]): Promise<void> => {
   const losing = steps.filter(({ action, note }) => action === 'change' && note !== null);
@@ -46,25 +55,45 @@ const carryOut = async (
 export const registerApplyCommand = (program: Command): void => {
   program
     .command('apply')
-    .description('create the topics that a file declares, and give existing ones their declared settings')
+    .description(
+      'create the topics that a file declares, give existing ones their declared settings, and check its views',
+    )
     .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
-    .option('--dry-run', 'only show the changes')
+    .option('--dry-run', 'only show the changes; the exit code is 1 if a view will or may be rejected')
     .option('-y, --yes', 'skip the confirmation of changes that cannot be undone')
+    .addHelpText(
+      'after',
+      `
+Views change only when the nodes restart with the file. For each view that differs from the served one,
+apply says what that restart will do, and how to avoid a rejection. A view that it cannot compare, for
+example without the right to read it and its topic, is "not checked" and leaves the exit code at 0.
+It runs no migration, and does not notice changed code under the same version.`,
+    )
     .action(async (path: string, { dryRun = false, yes = false }: ApplyOptions, command: Command) => {
-      const { topicsInFiles } = await import('#view-files');
-      const declared = await topicsInFiles(resolve(path));
-      if (declared.length === 0) throw new UsageError(`${path} declares no topic`);
+      const { releaseInFiles } = await import('#view-files');
+      const release = await releaseInFiles(resolve(path));
+      const declared = release.topics;
       await withClient(command, async ({ client, format }) => {
         const { topics } = await client.describe();
         const existing = new Map(topics.map((topic) => [topic.name, topic]));
         const plan = new Map(declared.map((each) => [each.name, stepsFor(each, existing.get(each.name))]));
         const steps = [...plan.values()].flat();
         const say = format === 'json' ? () => undefined : console.log;
-        if (steps.length === 0 && format !== 'json') return say('all topics are as declared');
-        printRows(
-          format,
-          steps.map((step) => (format === 'json' ? { ...step } : rowOfStep(step))),
-        );
+        const views = await release.viewSteps(client);
+        if (views.length > 0) say('when the nodes restart with these declarations:');
+        for (const step of views) say(terminalText(lineOfStep(step)));
+        if (format === 'json')
+          printRows(
+            format,
+            [...steps, ...views].map((step) => ({ ...step })),
+          );
+        else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
+        else say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
+        const rejected = views.filter(isRejected).map(({ view }) => view);
+        if (rejected.length > 0) {
+          process.stderr.write(`tideline: correct these views before the nodes restart: ${rejected.join(', ')}\n`);
+          if (dryRun) process.exitCode = ExitCode.Failed;
+        }
         if (!dryRun) {
           if (!yes) await confirmLosses(steps);
           for (const [name, own] of plan) {

@@ -5,10 +5,14 @@ import { ExitCode, UsageError } from '../exit-code.js';
 import { printObject, printRows } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
+import { viewsOfOneNode } from '../views-of-node.js';
 
 const LIST_LIMIT = '100';
 const LIST_LIMIT_MAX = 1_000_000;
 const PAGE = 1000;
+const ONE_NODE_HELP = `
+Versions and states are those that one node sees, and nodes differ during a deployment. In a cluster of
+several, stderr names the node; --address chooses it.`;
 
 const lagOf = ({ stats, projection }: ViewDescription): number | null =>
   projection?.stream
@@ -211,9 +215,10 @@ export const registerViewCommands = (program: Command): void => {
   view
     .command('list')
     .description('list all views with their kind, version, state, entries, lag and build progress')
+    .addHelpText('after', ONE_NODE_HELP)
     .action(async (_options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
-        const [views, loading] = await Promise.all([client.views(), loadingTexts(command)]);
+        const [views, loading] = await Promise.all([viewsOfOneNode(command, client), loadingTexts(command)]);
         const rows = views.map((each) => rowOf(each, loading.get(each.view)));
         printRows(format, format === 'json' ? views.map(objectOf) : rows);
       });
@@ -221,10 +226,11 @@ export const registerViewCommands = (program: Command): void => {
   view
     .command('describe')
     .description('show a view in detail, including the progress of a version that is being built')
+    .addHelpText('after', ONE_NODE_HELP)
     .argument('<view>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
-        const found = (await client.views()).find((each) => each.view === name);
+        const found = (await viewsOfOneNode(command, client)).find((each) => each.view === name);
         if (found === undefined) {
           process.stderr.write(`tideline: no view is named ${name}\n`);
           process.exitCode = ExitCode.Failed;

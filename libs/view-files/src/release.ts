@@ -1,0 +1,19 @@
+import { inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
+import { ViewFiles } from './view-files.js';
+import { viewStepsFor, type ServingCluster, type ViewStep } from './view-forecast.js';
+
+/** What `tideline apply` needs of a user's files. The command's bundle has other classes than this one, so it gets no definitions. */
+export interface Release {
+  /** All declared topics, in an order in which they can be created. */
+  readonly topics: readonly DeclaredTopic[];
+  viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
+}
+
+/** @throws (rejects) TidelineError `bad-option` */
+export const releaseInFiles = async (path: string): Promise<Release> => {
+  const files = await ViewFiles.open(path);
+  return {
+    topics: inOrderOfCreation(topicsOf(files).values()),
+    viewSteps: (cluster) => viewStepsFor(cluster, files.definitions),
+  };
+};

@@ -1,0 +1,206 @@
+import { birthOf, isErrorCode, layoutOf, ownerOfPartials, type Layout, type Retention } from '#kernel';
+import {
+  PlannedViews,
+  StreamDefinition,
+  mayForget,
+  remedyForForgetting,
+  remedyForGoingBack,
+  type DerivedPlan,
+  type ProjectionDefinition,
+  type ProjectionDescription,
+  type ViewDefinition,
+} from '#views';
+
+interface ViewDescription {
+  readonly view: string;
+  readonly topic: string;
+  readonly stats: { readonly entries: number } | null;
+  readonly projection: ProjectionDescription | null;
+}
+
+interface TopicDescription extends Pick<Layout, 'splits'> {
+  readonly partitions: readonly { readonly partition: number }[];
+  /** 0 for a topic of another Kafka. */
+  readonly copies: number;
+  readonly retention: Retention;
+}
+
+/** The part of TidelineClient that a forecast reads. */
+export interface ServingCluster {
+  views(): Promise<readonly ViewDescription[]>;
+  extent(topic: string, partition?: number): Promise<{ readonly firstOffset: number }>;
+  describeTopic(name: string): Promise<TopicDescription>;
+}
+
+/** The client is in another bundle, so its errors are not of this bundle's class. */
+const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null)?.code;
+
+/** What a restart of the nodes with a file will do to one view. */
+export interface ViewStep {
+  readonly view: string;
+  readonly action:
+    | 'new view'
+    | 'new version'
+    | 'lower version'
+    | 'rebuilt'
+    | 'will be rejected'
+    | 'may be rejected'
+    | 'not checked';
+  /** The version that serves; null if none does, or if that is unknown. */
+  readonly from: number | null;
+  readonly to: number;
+  readonly note: string | null;
+}
+
+/** What stands against a version. Without an action it is only a warning. */
+type Finding = Pick<ViewStep, 'note'> & Partial<Pick<ViewStep, 'action'>>;
+
+const rejected = (isCertain: boolean, note: string): Finding => ({
+  action: isCertain ? 'will be rejected' : 'may be rejected',
+  note,
+});
+
+const hasEntries = ({ stats }: ViewDescription): boolean => (stats?.entries ?? 0) > 0;
+
+/** A description has the number of the rejected version if no other one serves. A version's rejection begins with its number. */
+const isServing = ({ version, rejection }: ProjectionDescription): boolean =>
+  Number(/^version (\d+) /.exec(rejection)?.[1]) !== version;
+
+/** Only the nodes know the form of a stream's states, unless the file also has the served version. */
+const streamFinding = (stream: StreamDefinition, served: ViewDescription, planned: PlannedViews): Finding | null => {
+  const { version } = served.projection!;
+  if (stream.version < version)
+    return rejected(true, `a stream never goes back. Release this code as version ${version + 1}`);
+  const old = planned.projections.find((each) => each.name === stream.name && each.version === version);
+  const problem = stream.migrationProblem(version, old instanceof StreamDefinition ? old.shape : stream.shape);
+  return problem === null ? null : rejected(hasEntries(served), `it ${problem}`);
+};
+
+/** Compares declared views with the served ones. It forecasts what the hosts decide in version-beginning.ts and stream-beginning.ts. */
+class ViewForecast {
+  private served: Promise<readonly ViewDescription[]> | null = null;
+
+  constructor(
+    private readonly client: ServingCluster,
+    private readonly planned: PlannedViews,
+  ) {}
+
+  /** Returns null for a view that stays as it is. */
+  async stepOf(declared: ProjectionDefinition | DerivedPlan): Promise<ViewStep | null> {
+    const { name: view, version: to } = 'definition' in declared ? declared.definition : declared;
+    let from: number | null = null;
+    try {
+      const all = await (this.served ??= this.client.views());
+      const served = all.find((each) => each.view === view && each.projection !== null);
+      if (served === undefined) {
+        await this.assertVisible(view);
+        return { view, action: 'new view', from, to, note: null };
+      }
+      const projection = served.projection!;
+      if (!isServing(projection)) return { view, from, to, ...afterRejection(declared, projection) };
+      from = projection.version;
+      if (to === projection.building?.version) return null;
+      let finding: Finding | null = null;
+      if ('definition' in declared) finding = await this.aggregatesFinding(declared, served);
+      else if (to !== from && declared.topic === served.topic)
+        finding =
+          declared instanceof StreamDefinition
+            ? streamFinding(declared, served, this.planned)
+            : await this.logFinding(declared, from, served);
+      if (to === from && finding === null) return null;
+      const action = to === from ? 'rebuilt' : to > from ? 'new version' : 'lower version';
+      return { view, action, from, to, note: null, ...finding };
+    } catch (error) {
+      if (!isErrorCode(codeOf(error))) throw error;
+      return { view, action: 'not checked', from, to, note: (error as Error).message };
+    }
+  }
+
+  /** The list omits views that the user may not see. A read is refused by the name alone, which tells those from new ones. */
+  private async assertVisible(view: string): Promise<void> {
+    await this.client.extent(view).catch((error: unknown) => {
+      if (codeOf(error) !== 'unknown-topic') throw error;
+    });
+  }
+
+  /** Each aggregate of events has a hidden projection, whose name has the name and version of its view. */
+  private async aggregatesFinding({ sources }: DerivedPlan, served: ViewDescription): Promise<Finding | null> {
+    const before = served.projection!.derived?.sources.filter(({ kind }) => kind === 'events') ?? [];
+    const findings: Finding[] = [];
+    for (const { partials } of sources) {
+      if (partials === null || before.some(({ view }) => view === partials.name)) continue;
+      const predecessor = before
+        .filter(({ topic }) => topic === partials.topic)
+        .map(({ view }) => ownerOfPartials(view))
+        .find((owner) => owner?.view === ownerOfPartials(partials.id)!.view);
+      const finding = predecessor && (await this.logFinding(partials, predecessor.version, served));
+      if (finding) findings.push(finding);
+    }
+    return findings.find(({ action }) => action !== undefined) ?? findings.at(0) ?? null;
+  }
+
+  /** Checks that the log has what a version needs in order to follow version `before`. */
+  private async logFinding(
+    next: ProjectionDefinition,
+    before: number,
+    served: ViewDescription,
+  ): Promise<Finding | null> {
+    const { topic, version, migration } = next;
+    const migratesOther = migration !== null && migration.from.version !== before;
+    if (version >= before && mayForget(next) && !migratesOther) return null;
+    const log = await this.logOf(topic);
+    if (log === 'kept') return null;
+    if (log === 'foreign') return { action: 'not checked', note: `topic ${topic} is of another Kafka` };
+    let why = `it would forget what version ${before} has counted. ${remedyForForgetting(next, before)}`;
+    if (version < before) why = `version ${before} has replaced it. ${remedyForGoingBack(next, before)}`;
+    else if (migratesOther)
+      why = `it migrates from version ${migration.from.version}, whose states the nodes may lack. Migrate from version ${before}`;
+    if (log === 'whole') return { note: `if topic ${topic} is trimmed before the restart, ${why}` };
+    // A predecessor that is empty, or began late, may have counted only events that the log still has.
+    const hasCounted = hasEntries(served) && served.projection!.eventsSince === undefined;
+    return rejected(!mayForget(next) && hasCounted, `topic ${topic} is trimmed, and ${why}`);
+  }
+
+  /** A `kept` log has all its records for ever, and a `whole` one until its retention trims it. */
+  private async logOf(name: string): Promise<'kept' | 'whole' | 'trimmed' | 'foreign'> {
+    // Unlike the description, this request tells a forbidden topic from a missing one.
+    await this.client.extent(name);
+    const topic = await this.client.describeTopic(name);
+    if (topic.copies === 0) return 'foreign';
+    for (const { partition } of topic.partitions) {
+      const { firstOffset } = await this.client.extent(name, partition);
+      if (firstOffset > (birthOf(layoutOf(topic), partition)?.fence ?? 0) + 1) return 'trimmed';
+    }
+    const { retention } = topic;
+    return retention !== 'state' && retention.ms === null && retention.bytes === null ? 'kept' : 'whole';
+  }
+}
+
+/** While no version serves, the nodes do not tell which one came before the rejected one. */
+const afterRejection = (
+  declared: ProjectionDefinition | DerivedPlan,
+  { version, rejection }: ProjectionDescription,
+): Required<Finding> => {
+  const own = 'definition' in declared ? declared.sources.flatMap(({ partials }) => partials ?? []) : [declared];
+  const isUnmended = own.some((each) => each.version === version && !mayForget(each));
+  return isUnmended && rejection.includes(' would forget ')
+    ? { action: 'will be rejected', note: rejection }
+    : { action: 'not checked', note: `no version serves, because ${rejection}` };
+};
+
+/** Returns a step for each view that a restart with these declarations changes. @throws (rejects) TidelineError `bad-option` */
+export const viewStepsFor = async (
+  client: ServingCluster,
+  definitions: readonly ViewDefinition[],
+): Promise<ViewStep[]> => {
+  const planned = new PlannedViews(definitions);
+  const { projections, derived } = planned;
+  const newest = projections.filter(
+    ({ name, version }) => !projections.some((other) => other.name === name && other.version > version),
+  );
+  const forecast = new ViewForecast(client, planned);
+  const steps: (ViewStep | null)[] = [];
+  for (const declared of [...newest, ...[...derived.values()].map(([plan]) => plan)])
+    steps.push(await forecast.stepOf(declared));
+  return steps.filter((step) => step !== null);
+};
