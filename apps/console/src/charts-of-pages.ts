@@ -39,7 +39,10 @@ const chartsWith = (special: Chart): readonly Chart[] => [
   { title: 'Disk', areBytes: true, lines: [{ name: 'diskFree', label: 'free' }] },
 ];
 
-export const OVERVIEW_CHARTS = chartsWith({ title: 'Expired/s', lines: [{ name: 'expired', label: 'entries' }] });
+export const OVERVIEW_CHARTS = chartsWith({
+  title: 'Expired/s',
+  lines: [{ name: 'expiredInTopics', label: 'in topics' }],
+});
 export const NODE_CHARTS = chartsWith({ title: 'Partitions', lines: [{ name: 'leaders', label: 'led' }] });
 
 const lag = (line: Chart['lines'][number]): Chart => ({ title: 'Lag', lines: [line] });

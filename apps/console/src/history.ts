@@ -12,7 +12,7 @@ const COMBINE = {
   readP99: 'highest',
   viewLag: 'highest',
   groupLag: 'highest',
-  expired: 'sum',
+  expiredInTopics: 'sum',
   leaders: 'sum',
   memory: 'sum',
   diskFree: 'lowest',

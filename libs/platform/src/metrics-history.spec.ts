@@ -40,6 +40,26 @@ describe('the metrics history', () => {
     expect(valuesOf('recordsIn', 'users')).toEqual([null, null, 1]);
   });
 
+  test("expired entries of users' topics count only on the leader, and only from when it leads", async () => {
+    const expired = metrics.counter('tideline_view_expired_total');
+    const lead = (topic: string, partition: string, value: number): void =>
+      metrics.gauge('tideline_raft_is_leader').set({ topic, partition }, value);
+    const expire = (): void => {
+      for (const view of ['due', '__groups', 'stream.visits@1'])
+        for (const partition of ['0', '1']) expired.inc({ view, partition }, 20);
+    };
+    lead('due', '0', 1);
+    lead('due', '1', 0);
+    lead('__groups', '0', 1);
+    expire();
+    await step();
+    lead('due', '1', 1);
+    expire();
+    await step();
+    expect(valuesOf('expiredInTopics')).toEqual([2, 4]);
+    expect(valuesOf('expired')).toEqual([12, 12]);
+  });
+
   test('a gauge is summed over the labels that have no series of their own', async () => {
     const lag = metrics.gauge('tideline_view_lag_records');
     lag.set({ view: 'orders', partition: '0' }, 3);

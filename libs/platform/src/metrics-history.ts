@@ -10,9 +10,14 @@ export const HISTORY_VALUES = 360;
 export const HISTORY_SERIES_MAX = 1000;
 /** Looking for the series of deleted topics reads every series, so it is done once a minute. */
 const FORGET_EVERY_STEPS = 6;
+/** The names of the cluster's own topics begin with this. */
+const INTERNAL_PREFIX = '__';
 
-/** value: the metric's value. rate: its growth per second. p50, p99: percentiles in ms of the observations since the last step. */
-type Reading = 'value' | 'rate' | 'p50' | 'p99';
+/**
+ * value: the metric's value. rate: its growth per second. p50, p99: percentiles in ms of the observations since the last step.
+ * ledRate: the rate in the users' topics whose partitions this node leads, so that a sum over nodes counts each partition once.
+ */
+type Reading = 'value' | 'rate' | 'ledRate' | 'p50' | 'p99';
 
 interface SeriesSpec {
   readonly metric: MetricName;
@@ -39,6 +44,7 @@ export const HISTORY = {
   viewLag: { metric: 'tideline_view_lag_records', as: 'value', by: 'view', together: 'highest' },
   groupLag: { metric: 'tideline_consumergroup_lag', as: 'value', by: 'group', together: 'highest' },
   expired: { metric: 'tideline_view_expired_total', as: 'rate' },
+  expiredInTopics: { metric: 'tideline_view_expired_total', as: 'ledRate' },
   leaders: { metric: 'tideline_raft_is_leader', as: 'value' },
   memory: { metric: 'tideline_node_memory_bytes', as: 'value' },
   diskFree: { metric: 'tideline_node_disk_free_bytes', as: 'value' },
@@ -95,6 +101,8 @@ export class MetricsHistory {
   private readonly rings = new Map<string, Ring>();
   private readonly totalsBefore = new Map<string, number>();
   private readonly bucketsBefore = new Map<string, Buckets>();
+  /** The last totals of the metrics that are read as `ledRate`, by view and partition. */
+  private readonly partitionTotalsBefore = new Map<HistoryName, ReadonlyMap<string, number>>();
   /** Values taken so far of each series; the next one is written at this number modulo HISTORY_VALUES. */
   private taken = 0;
   private lastMs: number | null = null;
@@ -130,6 +138,8 @@ export class MetricsHistory {
     for (const [name, spec] of Object.entries(HISTORY) as [HistoryName, SeriesSpec][]) {
       const taken = samples.get(spec.metric)!;
       if (spec.as === 'p50' || spec.as === 'p99') this.put(name, null, at, this.percentile(name, taken, spec.as));
+      else if (spec.as === 'ledRate')
+        this.put(name, null, at, this.ledGrowth(name, taken, samples.get(HISTORY.leaders.metric)!) / seconds);
       else
         for (const [of, total] of totalsOf(taken, spec.by))
           this.put(name, of, at, spec.as === 'value' ? total : this.growth(`${name} ${of}`, total) / seconds);
@@ -183,6 +193,21 @@ export class MetricsHistory {
     const before = this.totalsBefore.get(key) ?? 0;
     this.totalsBefore.set(key, total);
     return total >= before ? total - before : total;
+  }
+
+  /** Returns NaN if the process has no views or no partitions. A topic's own view has the topic's name. */
+  private ledGrowth(name: HistoryName, samples: readonly Sample[], leaders: readonly Sample[]): number {
+    const before = this.partitionTotalsBefore.get(name);
+    const totals = new Map(samples.map(({ labels, value }) => [`${labels['view']}/${labels['partition']}`, value]));
+    this.partitionTotalsBefore.set(name, totals);
+    let growth = samples.length > 0 && leaders.length > 0 ? 0 : NaN;
+    for (const { labels, value: isLeader } of leaders) {
+      const key = `${labels['topic']}/${labels['partition']}`;
+      if (!isLeader || key.startsWith(INTERNAL_PREFIX)) continue;
+      const [total, old] = [totals.get(key) ?? 0, before?.get(key) ?? 0];
+      growth += total >= old ? total - old : total;
+    }
+    return growth;
   }
 
   /** Returns the percentile in milliseconds, or NaN if nothing was observed. */

@@ -43,7 +43,7 @@
     - figure "Writes, ms p# – p# –"
     - figure "Reads, ms p# – p# –"
     - figure "Lag views – groups –"
-    - figure "Expired/s entries –"
+    - figure "Expired/s in topics –"
     - figure "Memory used –"
     - figure "Disk free –"
   - paragraph:
