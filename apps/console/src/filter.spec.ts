@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { difference } from './difference';
 import { timeOf } from './time-field';
-import { parseFilter } from './filter';
+import { parseFilter, unknownFields } from './filter';
 
 const emptyFilter = { key: null, keyPrefix: null, type: null, contains: null, where: null };
 
@@ -33,4 +33,9 @@ test.each([
 test('a diff marks lines as same, removed or added', () => {
   const marked = difference('a\nb\nc\nd', 'a\nx\nc\nd\ne').map(({ kind, text }) => `${kind} ${text}`);
   expect(marked).toEqual(['same a', 'removed b', 'added x', 'same c', 'same d', 'added e']);
+});
+
+test('a field is unknown unless it is a known one, a part of one, or holds one', () => {
+  const where = 'staus=open staus!=x to.city=Oslo to.cty=Oslo to!=null lines.0.qty>1 "a=b"="c d"';
+  expect(unknownFields(where, ['status', 'to.city', 'lines', '"a=b"'])).toEqual(['staus', 'to.cty']);
 });

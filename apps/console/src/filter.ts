@@ -17,7 +17,8 @@ const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const TOKEN = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
 const PLAIN_NAME = /[\p{L}\p{M}\p{N}_$-]+/u;
 const NAME = new RegExp(`${PLAIN_NAME.source}|${QUOTED.source}`, 'gu');
-const CONDITION = new RegExp(`^(?:${NAME.source})(?:\\.(?:${NAME.source}))*(!=|[<>]=?|=).`, 'u');
+const FIELD = new RegExp(`^(?:${NAME.source})(?:\\.(?:${NAME.source}))*`, 'u');
+const CONDITION = new RegExp(`${FIELD.source}(!=|[<>]=?|=).`, 'u');
 const COLUMN = new RegExp(`(?:[^,"]|${QUOTED.source})+`, 'g');
 
 const unquoted = (text: string): string =>
@@ -66,4 +67,13 @@ export const memberAt = (value: unknown, path: readonly string[]): unknown => {
     at = (at as Record<string, unknown>)[name];
   }
   return at;
+};
+
+/** Returns the fields of conditions that are neither among the known fields, nor inside or around one. */
+export const unknownFields = (where: string | null, known: readonly string[]): string[] => {
+  const paths = known.map(pathOf);
+  const isKnown = (path: readonly string[]): boolean =>
+    paths.some((other) => path.every((name, i) => i >= other.length || name === other[i]));
+  const fields = (where?.match(TOKEN) ?? []).map((condition) => FIELD.exec(condition)?.[0] ?? '');
+  return [...new Set(fields)].filter((field) => !isKnown(pathOf(field)));
 };

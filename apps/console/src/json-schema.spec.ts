@@ -32,3 +32,15 @@ test('a schema that contains itself has a finite shape and skeleton', () => {
   expect(JSON.parse(skeletonOf(schema))).toEqual({ tree: { children: [] } });
   expect(shapeOf(schema).replace(/\s+/g, ' ')).toBe('{ tree: { children: [any, …] } }');
 });
+
+test('a shape has patterns, steps and the lengths of lists', () => {
+  const schema = z.object({
+    card: z.string().regex(/^C\d+$/),
+    both: z.string().regex(/a/).regex(/b/),
+    cents: z.number().multipleOf(5),
+    tags: z.array(z.string()).max(3),
+  });
+  expect(shapeOf(described(schema)).replace(/\s+/g, ' ')).toBe(
+    '{ card: string (matches /^C\\d+$/) both: string (matches /a/, matches /b/) cents: number (multiple of 5) tags: [string, …] (length ≤ 3) }',
+  );
+});

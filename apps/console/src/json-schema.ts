@@ -22,6 +22,10 @@ export interface JsonSchema {
   readonly exclusiveMaximum?: number;
   readonly minLength?: number;
   readonly maxLength?: number;
+  readonly pattern?: string;
+  readonly multipleOf?: number;
+  readonly minItems?: number;
+  readonly maxItems?: number;
   readonly definitions?: Readonly<Record<string, JsonSchema>>;
 }
 
@@ -94,7 +98,26 @@ const BOUNDS = [
   ['exclusiveMaximum', '<'],
   ['minLength', 'length ≥'],
   ['maxLength', 'length ≤'],
+  ['minItems', 'length ≥'],
+  ['maxItems', 'length ≤'],
+  ['multipleOf', 'multiple of'],
 ] as const;
+
+/** The patterns of these formats are long, and say no more than their names. */
+const NAMED_FORMATS = /^(email|uuid|date|time|date-time|duration|ipv[46])$/;
+
+const limitsText = (schema: JsonSchema): string => {
+  const { format, pattern, allOf = [] } = schema;
+  // The bounds of a safe integer are implied.
+  const bounds = BOUNDS.filter(([name]) => Math.abs(schema[name] ?? Infinity) < Number.MAX_SAFE_INTEGER);
+  const patterns = [pattern, ...allOf.map((each) => each.pattern)].filter((each) => each !== undefined);
+  const limits = [
+    format ?? [],
+    bounds.map(([name, sign]) => `${sign} ${schema[name]}`),
+    patterns.slice(NAMED_FORMATS.test(format ?? '') ? 1 : 0).map((each) => `matches /${each}/`),
+  ].flat();
+  return limits.length === 0 ? '' : ` (${limits.join(', ')})`;
+};
 
 const shape = (part: Part, indent: string): string => {
   const { schema } = part;
@@ -107,7 +130,8 @@ const shape = (part: Part, indent: string): string => {
       schema.allOf.map((each) => partOf(each, part)),
       ' & ',
     );
-  if (schema.type === 'array') return `[${all(itemsOf(part), ', ')}${Array.isArray(schema.items) ? '' : ', …'}]`;
+  if (schema.type === 'array')
+    return `[${all(itemsOf(part), ', ')}${Array.isArray(schema.items) ? '' : ', …'}]${limitsText(schema)}`;
   if (schema.type === 'object') {
     const inner = `${indent}  `;
     const lines = membersOf(part).map(
@@ -117,10 +141,7 @@ const shape = (part: Part, indent: string): string => {
       lines.push(`any name: ${shape(partOf(schema.additionalProperties, part), inner)}`);
     return lines.length === 0 ? '{}' : `{\n${lines.map((line) => `${inner}${line}\n`).join('')}${indent}}`;
   }
-  // The bounds of a safe integer are implied.
-  const bounds = BOUNDS.filter(([name]) => Math.abs(schema[name] ?? Infinity) < Number.MAX_SAFE_INTEGER);
-  const limits = [schema.format ?? [], bounds.map(([name, sign]) => `${sign} ${schema[name]}`)].flat().join(', ');
-  return `${String(schema.type ?? 'any')}${limits && ` (${limits})`}`;
+  return `${String(schema.type ?? 'any')}${limitsText(schema)}`;
 };
 
 /** Describes a schema in a notation like TypeScript's. */

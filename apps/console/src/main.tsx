@@ -14,6 +14,7 @@ import { Login } from './pages/login';
 import { Overview } from './pages/overview';
 import { DeadLettersPage } from './pages/dead-letters';
 import { Projections } from './pages/projections';
+import { failedChecksText } from './pages/readiness';
 import { Snapshots } from './pages/snapshots';
 import { TopicPage, Topics } from './pages/topics';
 import { Users } from './pages/users';
@@ -77,7 +78,9 @@ const Health = (): JSX.Element => {
   if (failed > 0 && up === nodes.length)
     return (
       <a href={link([])}>
-        <State is="bad">{failed === 1 ? 'One check fails' : `${failed} checks fail`}</State>
+        <State is="bad">
+          {problems.length > 0 ? countOf(problems.length, 'cluster problem') : failedChecksText(failed)}
+        </State>
       </a>
     );
   // A user without the right to see the cluster still learns whether it answers.
@@ -90,7 +93,7 @@ const Health = (): JSX.Element => {
         <span class={problems.length > 0 ? 'rare' : ''}>
           {`${up} of ${countOf(nodes.length, 'node')} up${problems.length > 0 ? ', ' : ''}`}
         </span>
-        {problems.length > 0 && countOf(problems.length, 'problem')}
+        {problems.length > 0 && countOf(problems.length, 'cluster problem')}
       </State>
     </a>
   );

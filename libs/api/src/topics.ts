@@ -52,5 +52,11 @@ export interface RecordsCheck {
   /** Whether the topic is declared. */
   readonly checked: boolean;
   /** The first record that does not fit. */
-  readonly misfit: { readonly index: number; readonly field: string | null; readonly detail: string } | null;
+  readonly misfit: {
+    readonly index: number;
+    readonly field: string | null;
+    readonly detail: string;
+    /** The validator's first complaints about the value. */
+    readonly issues: readonly { readonly field: string | null; readonly problem: string }[];
+  } | null;
 }

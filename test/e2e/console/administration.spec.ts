@@ -1,6 +1,14 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { KafkajsProducers } from '../transactions/kafkajs-producers.js';
-import { TEST_TIMEOUT_MS, expectSoon, lookAgain, startConsole, withBrowser, type Console } from './console-page.js';
+import {
+  TEST_TIMEOUT_MS,
+  expectSoon,
+  lookAgain,
+  startConsole,
+  withBrowser,
+  withoutMachineProblems,
+  type Console,
+} from './console-page.js';
 
 jest.setTimeout(TEST_TIMEOUT_MS);
 
@@ -100,12 +108,40 @@ withBrowser('the console for operators', () => {
 
   test('turns its header when a check fails', async () => {
     const page = await console.open('#/topics');
+    await withoutMachineProblems(page);
     await page.getByRole('banner').getByText('1 of 1 node up').waitFor();
     const checks = [{ name: 'catalog', ok: false, detail: 'the database does not answer' }];
     await page.route('**/readyz?verbose', (route) => route.fulfill({ status: 503, json: { checks } }));
     await lookAgain(page);
     await page.getByRole('banner').getByRole('link', { name: 'One check fails' }).click();
     await page.getByText('catalog: the database does not answer').waitFor();
+  });
+
+  test('counts the problems that it lists, says each once, and puts the code before the text', async () => {
+    const page = await console.open('');
+    const detail = 'view stats is not hosted; give it a migration';
+    const problems = [
+      { code: 'view-rejected', detail: `node 1: ${detail}` },
+      { code: 'topic-differs', detail: 'run tideline apply FILE' },
+    ];
+    const status = (await (await console.call('GET', '/v1/cluster')).json()) as object;
+    const checks = [{ name: 'projections', ok: false, detail }];
+    await page.route('**/readyz?verbose', (route) => route.fulfill({ status: 503, json: { checks } }));
+    await page.route('**/v1/cluster', (route) => route.fulfill({ json: { ...status, problems } }));
+    await lookAgain(page);
+    await page.getByText('projections: fails for a problem below').waitFor();
+    expect(await page.getByText('2 cluster problems').count()).toBe(2);
+    expect(await page.getByText(detail).count()).toBe(1);
+    await page.getByText('Problem topic-differs: run tideline apply FILE', { exact: true }).waitFor();
+  });
+
+  test('does not break a line inside an option of a command', async () => {
+    const page = await console.open('#/archive?view=default');
+    const option = page.locator('.command').getByText('--archive', { exact: true });
+    for (let width = 300; width <= 420; width += 12) {
+      await page.setViewportSize({ width, height: 800 });
+      expect(await option.evaluate((it) => it.getClientRects().length)).toBe(1);
+    }
   });
 
   test("shows a topic's size on disk, and changes only the settings that were edited", async () => {

@@ -71,13 +71,18 @@ withBrowser('the flow of the data', () => {
     await page.setViewportSize({ width: 400, height: 800 });
     const revenue = boxOf(page, 'derived view revenue');
     await revenue.waitFor();
+    // A narrow screen begins with the list, which needs no scrolling sideways.
+    const region = page.getByRole('region', { name: 'Flow' });
+    expect(await region.evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
+    await page.getByRole('button', { name: 'As a picture' }).click();
+    await page.locator('.picture').first().waitFor();
     const before = await placesOf(page);
     await put('o2', 'many');
     await revenue.getByText('1 left-out row').waitFor();
     await revenue.getByText(/^lag 0 · (0\.|[1-9])[\d.]*\/s$/).waitFor();
     expect(await placesOf(page)).toEqual(before);
     expect(await page.evaluate("document.querySelector('main').scrollWidth")).toBe(400);
-    await page.getByRole('button', { name: '2 problems' }).click();
+    await page.getByRole('button', { name: '2 red boxes' }).click();
     expect(await page.locator(':focus').getByRole('link', { name: 'revenue' }).getAttribute('href')).toBe(
       '#/views/revenue/dead-letters',
     );
@@ -110,6 +115,23 @@ withBrowser('the flow of the data', () => {
       async () => (await cells.allTextContents()).slice(0, 3),
       [`${lag}`, `carts lag 0customers lag ${lag}`, 'no members'],
     );
+    await page.getByText(/Records wait for billing\. .*@OnRecord/).waitFor();
+  });
+
+  test("says that it is measuring a group's rate until it has one", async () => {
+    const page = await console.open('#/users');
+    await page.evaluate('performance.now = () => 0; 0');
+    await page.getByRole('link', { name: 'Flow' }).click();
+    const billing = boxOf(page, 'consumer group billing');
+    await billing.getByText('measuring…').waitFor();
+    await page.evaluate('delete performance.now');
+    await billing.getByText('· 0/s').waitFor();
+  });
+
+  test('has no line beside the lag of a view that has just been listed', async () => {
+    const page = await console.open('#/views');
+    await page.getByRole('row', { name: /^revenue/ }).waitFor();
+    expect(await page.locator('.spark').count()).toBe(0);
   });
 
   test('shows no topics, and hundreds whose views have not reported', async () => {

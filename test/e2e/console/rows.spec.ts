@@ -76,11 +76,16 @@ withBrowser("the console's rows and forms", () => {
     expect((await runCopied(page)).match(/o\d{4}/g)).toEqual(['o1496', 'o1498']);
   });
 
+  test('names the columns when a filter has a field that none of them has', async () => {
+    const page = await console.open('#/views/named?q=cnets=5');
+    await page.getByText('No known column is named cnets. Known columns: customer, cents, initial.').waitFor();
+  });
+
   test('says how far a long search has come, and goes on when asked', async () => {
     const page = await console.open('#/views');
     // The first three pages end as if their time had run out.
     let pages = 0;
-    await page.route('**/entries?*', (route) =>
+    await page.route('**/entries?*where=*', (route) =>
       ++pages > 3 ? route.continue() : route.fulfill({ json: { entries: [], cursor: inUrl('o1489'), searched: 9000 } }),
     );
     await page.evaluate("location.hash = '#/views/states?q=cents>1498'");
@@ -118,6 +123,11 @@ withBrowser("the console's rows and forms", () => {
     await click(page, 'Save');
     await page.getByRole('alert').getByText('field name: Too small').waitFor();
     await expect(read('/v1/views/customers/entries/cy')).rejects.toThrow('unknown-entry');
+    await value.fill('{"name":"","from":"a","to":"b"}');
+    await expectSoon(
+      async () => (await page.getByRole('alert').textContent())?.match(/field \w+/g)?.join(),
+      'field name,field from,field to',
+    );
     await value.fill('{"name":"Cy","from":5}');
     await click(page, 'Save');
     await click(page, 'Edit');

@@ -105,7 +105,12 @@ test('a check names the first record that does not fit, and appends nothing', as
   const records = [1, -1].map((n) => ({ key: 'checked', value: { n } }));
   expect(await call('topics/items/records/check', { records })).toEqual({
     checked: true,
-    misfit: { index: 1, field: 'n', detail: 'topic items, key "checked", field n: is negative' },
+    misfit: {
+      index: 1,
+      field: 'n',
+      detail: 'topic items, key "checked", field n: is negative',
+      issues: [{ field: 'n', problem: 'is negative' }],
+    },
   });
   expect(await call('topics/items/records/check', { records: [records[0]] })).toEqual({ checked: true, misfit: null });
   expect(await call('topics/default/records/check', { records })).toEqual({ checked: false, misfit: null });

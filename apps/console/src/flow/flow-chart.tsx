@@ -1,18 +1,23 @@
+import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { cluster, offsetRates, problems, topics, views } from '../cluster-state';
-import { countOf } from '../counts';
 import { graphOf, type Box } from './graph';
-import { ArrowHead, Boxes, Picture } from './picture';
+import { ArrowHead, Boxes, Picture, type RateOf } from './picture';
 import { Rates, positionsOfGroups } from './rates';
 import { around, partsOf } from './subgraphs';
 import { ErrorNotice } from '../parts/basics';
 import { go, link, linkWith, route } from '../route';
-import { useGroups } from '../pages/groups';
+import { stuckGroups, useGroups } from '../pages/groups';
 import '../style/flow.css';
 
 /** A part with more boxes is listed, since its layout would block the page for seconds. */
 const DRAWN_BOXES_MAX = 400;
+
+/** A narrow screen would hide most of the picture, so it begins with the list. The width is also in small-screens.css. */
+const narrowScreen = matchMedia('(max-width: 600px)');
+const isNarrow = signal(narrowScreen.matches);
+narrowScreen.addEventListener('change', ({ matches }) => (isNarrow.value = matches));
 
 const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
   <>
@@ -51,14 +56,17 @@ export const FlowChart = (): JSX.Element => {
       views: views.value ?? [],
       groups: groups.data ?? [],
       problems: cluster.value?.problems ?? [],
+      stuck: stuckGroups,
     }),
     text,
   );
   const { parts, alone } = partsOf(graph);
-  const rateOf = (id: string): number | null => offsetRates.of(id) ?? groupRates.of(id);
-  const isList = route.value.query.has('list');
+  const rateOf: RateOf = (id) =>
+    offsetRates.of(id) ?? groupRates.of(id) ?? (offsetRates.has(id) || groupRates.has(id) ? 'measuring' : null);
+  const { query } = route.value;
+  const isList = query.has('list') || (isNarrow.value && !query.has('picture'));
   const troubles = graph.boxes.flatMap((box) => box.troubles);
-  const problemCount = troubles.filter(({ is }) => is === 'bad').length;
+  const redCount = graph.boxes.filter((box) => box.troubles.some(({ is }) => is === 'bad')).length;
   return (
     <>
       <div class="bar flow-bar">
@@ -73,13 +81,15 @@ export const FlowChart = (): JSX.Element => {
         <button
           type="button"
           class="quiet"
-          onClick={() => go(linkWith({ list: isList ? null : 1 }), { replace: true })}
+          onClick={() =>
+            go(linkWith({ list: isList ? null : 1, picture: isList && isNarrow.value ? 1 : null }), { replace: true })
+          }
         >
           {isList ? 'As a picture' : 'As a list'}
         </button>
-        {isLoaded && problemCount > 0 && (
+        {isLoaded && redCount > 0 && (
           <button type="button" class="danger" onClick={() => document.getElementById('flow-problems')?.focus()}>
-            {countOf(problemCount, 'problem')}
+            {redCount === 1 ? '1 red box' : `${redCount} red boxes`}
           </button>
         )}
       </div>

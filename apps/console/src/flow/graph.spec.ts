@@ -167,6 +167,14 @@ describe('the graph', () => {
     ]);
   });
 
+  test('names a group with members that does not move, and the likely cause', () => {
+    const groups = [group('mailer', [place('x', 0, 2)], 1)];
+    expect(graph({ groups }).boxes[0].troubles).toEqual([]);
+    expect(graph({ groups, stuck: new Set(['mailer']) }).boxes[0].troubles).toEqual([
+      { is: 'bad', title: 'not moving', detail: expect.stringContaining('@OnRecord') },
+    ]);
+  });
+
   test('falls into connected parts, and can be narrowed to what flows through a name', () => {
     const { parts, alone } = partsOf(graph(SHOP));
     expect(parts.map(({ boxes }) => boxes.length)).toEqual([8, 3]);

@@ -9,8 +9,9 @@ import { layoutOf, type Point, type Size } from './layout';
 /** The size is fixed, so that no figure and no trouble moves a box. It is also in flow.css. */
 const BOX: Size = { width: 172, height: 70 };
 
-/** Returns the offsets per second of a box; null while that is unknown. */
-type RateOf = (id: string) => number | null;
+/** Offsets per second. It is `measuring` until a second sample has come, and null if the offsets are unknown. */
+type Rate = number | 'measuring' | null;
+export type RateOf = (id: string) => Rate;
 
 const placed = ({ x, y }: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` });
 
@@ -34,8 +35,8 @@ const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
   return texts;
 };
 
-const figuresText = (lag: Box['lag'], rate: number | null): string => {
-  const rateText = rate === null ? 'rate unknown' : `${figureText(rate)}/s`;
+const figuresText = (lag: Box['lag'], rate: Rate): string => {
+  const rateText = typeof rate === 'number' ? `${figureText(rate)}/s` : rate ? 'measuring…' : 'rate unknown';
   if (lag === null) return rateText;
   if (lag.offsets === null) return rate === null ? 'lag and rate unknown' : `lag unknown · ${rateText}`;
   return `lag ${lag.isPartial ? '≥ ' : ''}${figureText(lag.offsets)} · ${rateText}`;
@@ -48,7 +49,7 @@ const BoxItem = ({
   corner,
 }: {
   box: Box;
-  rate: number | null;
+  rate: Rate;
   neighbours: string | undefined;
   corner?: Point;
 }): JSX.Element => {

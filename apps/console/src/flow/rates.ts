@@ -78,6 +78,11 @@ export class Rates {
     }
   }
 
+  /** Tells whether the last poll had a position of the box. */
+  has(id: string): boolean {
+    return this.samples.has(id);
+  }
+
   /** Returns offsets per second; null while that is unknown. */
   of(id: string): number | null {
     const samples = this.samples.get(id) ?? [];

@@ -1,6 +1,7 @@
 import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { groupLagOf } from '../group-progress';
+import { STUCK_HINT } from '../stuck-groups';
 
 /** Something that keeps data from flowing, or from being complete. */
 export interface Trouble {
@@ -61,9 +62,12 @@ export const troublesOfTopic = ({ partitions, nextPartitions }: Topic): Trouble[
   return troubles;
 };
 
-export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary): Trouble[] => {
-  if (state === 'rebalancing') return [busy('rebalancing')];
-  if (state !== 'empty') return [];
+export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary, isStuck: boolean): Trouble[] => {
   const { offsets } = groupLagOf(partitions);
-  return [offsets ? bad('no members', `its lag is ${countOf(offsets, 'offset')}`) : busy('no members')];
+  if (offsets && (isStuck || state === 'empty'))
+    return [
+      bad(state === 'empty' ? 'no members' : 'not moving', `its lag is ${countOf(offsets, 'offset')}. ${STUCK_HINT}`),
+    ];
+  if (state === 'rebalancing') return [busy('rebalancing')];
+  return state === 'empty' ? [busy('no members')] : [];
 };

@@ -29,7 +29,7 @@ const Empty = ({ name, view }: { name: string | null; view: View | undefined }):
           {name === null ? 'No view has an archive yet' : 'This view has no archive'}: what expires is gone. A topic
           gets one when it is created:
         </p>
-        <Command text="npx tideline topic create sessions --archive" />
+        <Command text="npx tideline topic create carts --archive" />
       </div>
     );
   // Only a topic's own view takes writes.

@@ -10,17 +10,44 @@ import { Confirm, State, ErrorNotice, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
+import { STUCK_HINT, StuckGroups } from '../stuck-groups';
 import { OffsetDialog } from './offset-dialog';
 
 const REFRESH_MS = 2000;
 const STATES = { empty: 'busy', rebalancing: 'busy', stable: 'good' } as const;
 const NAMES = { empty: 'no members', rebalancing: 'rebalancing', stable: 'stable' } as const;
 
+/** It outlives a page, so that the next page need not watch the groups anew. */
+export const stuckGroups = new StuckGroups();
+
+/** Explains the lag of those groups that do not reduce it. A group without members does not have to be watched first. */
+const NotMoving = ({
+  of: groups,
+}: {
+  of: readonly Pick<GroupSummary, 'group' | 'state' | 'partitions'>[];
+}): JSX.Element | null => {
+  const names = groups
+    .filter(
+      ({ group, state, partitions = [] }) =>
+        stuckGroups.has(group) || (state === 'empty' && groupLagOf(partitions).offsets),
+    )
+    .map(({ group }) => group);
+  return names.length === 0 ? null : (
+    <p class="notice bad">
+      <b>Not moving</b> Records wait for <bdi>{names.join(', ')}</bdi>. {STUCK_HINT}
+    </p>
+  );
+};
+
 /** Keeps the list of groups loaded, with their offsets. */
 export const useGroups = (): Loaded<readonly GroupSummary[]> =>
   useLoaded(
     'groups',
-    async (signal) => (await getJson<GroupList>('/v1/groups?partitions=true', signal)).data.groups,
+    async (signal) => {
+      const { groups } = (await getJson<GroupList>('/v1/groups?partitions=true', signal)).data;
+      stuckGroups.add(groups, performance.now());
+      return groups;
+    },
     REFRESH_MS,
   );
 
@@ -47,6 +74,7 @@ export const Groups = (): JSX.Element => {
       <h1>Groups</h1>
       <p class="lead">The consumers of a group share a topic’s partitions, and resume at its committed offsets.</p>
       <ErrorNotice problem={problem} />
+      <NotMoving of={data ?? []} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
         <Table
@@ -119,7 +147,11 @@ const Reset = ({ path, topics, onDone }: { path: string; topics: readonly string
 
 export const GroupPage = ({ name }: { name: string }): JSX.Element => {
   const path = `/v1/groups/${encodeURIComponent(name)}`;
-  const load = async (signal: AbortSignal) => (await getJson<GroupProgress>(path, signal)).data;
+  const load = async (signal: AbortSignal): Promise<GroupProgress> => {
+    const { data: progress } = await getJson<GroupProgress>(path, signal);
+    stuckGroups.add([progress], performance.now());
+    return progress;
+  };
   const { data, problem, reload } = useLoaded(path, load, REFRESH_MS);
   const [setting, setSetting] = useState<PartitionProgress | null>(null);
   const members = new Map(data?.members.map((member) => [member.id, `${member.clientId} on ${member.clientHost}`]));
@@ -137,6 +169,7 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
             <State is={STATES[data.state]}>{NAMES[data.state]}</State> · current lag{' '}
             {groupLagText(groupLagOf(data.partitions))}
           </p>
+          <NotMoving of={[data]} />
           <Charts of={groupCharts(name)} />
           {data.state !== 'empty' ? (
             <p class="muted">To set an offset or skip a record, stop the group’s consumers first.</p>

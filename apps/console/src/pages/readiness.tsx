@@ -1,12 +1,22 @@
 import type { ComponentChildren, JSX } from 'preact';
+import type { Cluster } from '#api';
 import { unreachableSince } from '../api';
-import { checks, cluster, problems, views } from '../cluster-state';
+import { checks, cluster, problems, views, type Check } from '../cluster-state';
 import { countOf } from '../counts';
 import { troublesOfView } from '../flow/troubles';
+import { distinctProblems } from '../left-out';
 import { State } from '../parts/basics';
 import { link } from '../route';
 
 const TROUBLES_SHOWN = 3;
+
+export const failedChecksText = (count: number): string => (count === 1 ? 'One check fails' : `${count} checks fail`);
+
+/** A check joins its faults with semicolons. Those that the cluster's problems repeat are left to that list. */
+const checkText = ({ name, detail = 'fails' }: Check, listed: Cluster['problems']): string => {
+  const own = detail.split('; ').filter((fault) => !listed.some((problem) => problem.detail.includes(fault)));
+  return `This node’s check ${name}: ${own.join('; ') || 'fails for a problem below'}`;
+};
 
 const Verdict = ({
   is,
@@ -30,11 +40,16 @@ export const Readiness = (): JSX.Element | null => {
   if (unreachableSince.value !== null) return <Verdict is="bad" title="No answer" />;
   if (!checks.value) return null;
   const failed = checks.value.filter(({ ok }) => !ok);
+  const ofCluster = cluster.value?.problems ?? [];
+  const listed = distinctProblems(ofCluster);
   if (failed.length > 0)
     return (
-      <Verdict is="bad" title={failed.length === 1 ? 'One check fails' : `${failed.length} checks fail`}>
-        {failed.map(({ name, detail }) => (
-          <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>
+      <Verdict
+        is="bad"
+        title={listed.length > 0 ? countOf(listed.length, 'cluster problem') : failedChecksText(failed.length)}
+      >
+        {failed.map((check) => (
+          <span key={check.name}>{checkText(check, listed)}</span>
         ))}
       </Verdict>
     );
@@ -45,7 +60,6 @@ export const Readiness = (): JSX.Element | null => {
       </Verdict>
     );
   if (views.value === null) return null;
-  const ofCluster = cluster.value?.problems ?? [];
   const troubles = views.value.flatMap((view) =>
     troublesOfView(view, ofCluster).flatMap((trouble) =>
       trouble.is === 'bad' ? [{ ...trouble, view: view.view }] : [],
@@ -58,7 +72,7 @@ export const Readiness = (): JSX.Element | null => {
           <a key={i} href={isListed ? link(['views', view, 'dead-letters']) : link(['flow'])}>{`${view}: ${title}`}</a>
         ))}
         {troubles.length > TROUBLES_SHOWN && (
-          <a href={link(['flow'])}>{countOf(troubles.length - TROUBLES_SHOWN, 'more problem')}</a>
+          <a href={link(['flow'])}>{`${troubles.length - TROUBLES_SHOWN} more in Flow`}</a>
         )}
         {troubles.length === 0 && 'they are listed below'}
       </Verdict>

@@ -21,6 +21,7 @@ import { ListEnd, SearchProgress } from './entry-list-end';
 import { EntryPanel } from './entry-panel';
 import { EntryTable } from './entry-table';
 import { IndexFields, indexQueryOf } from './index-fields';
+import { UnknownFields } from './unknown-fields';
 import { ViewTabs } from './view-tabs';
 
 const change = (query: Parameters<typeof linkWith>[0]): void => go(linkWith(query), { replace: true });
@@ -127,6 +128,9 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
         </p>
       )}
       {isFiltered(asked) && list.problem === null && <SearchProgress list={list} query={asked} />}
+      {where !== null && entries.length === 0 && list.searched > 0 && (
+        <UnknownFields view={name} where={where} declared={all} />
+      )}
       {order === 'expiry' && entries.length >= SORTED_MAX && (
         <p class="muted">Of the first {countText(SORTED_MAX)} keys. The beginning of a key shows others.</p>
       )}

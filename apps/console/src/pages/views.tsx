@@ -8,6 +8,12 @@ import { DeadLetterCount } from './dead-letters';
 import { VIEW_STATES } from './projections';
 import { Sources } from './view-sources';
 
+const LINE_VALUES_MIN = 15;
+
+/** The line of a view that has not lagged, or that has few samples, would look like a minus sign before the number. */
+const RecentLags = ({ of: values }: { of: readonly number[] }): JSX.Element | null =>
+  values.length >= LINE_VALUES_MIN && values.some((lag) => lag > 0) ? <Sparkline values={values} /> : null;
+
 export const Views = (): JSX.Element => (
   <>
     <h1>Views</h1>
@@ -43,7 +49,7 @@ export const Views = (): JSX.Element => (
           <td class="number">{countText(view.entries ?? 0)}</td>
           <td class="number">{sizeText(view.bytes ?? 0)}</td>
           <td class="number">
-            <Sparkline values={lags.value.get(view.view) ?? []} /> {countText(view.lag ?? 0)}
+            <RecentLags of={lags.value.get(view.view) ?? []} /> {countText(view.lag ?? 0)}
           </td>
           <td class="number">
             <DeadLetterCount of={view} />

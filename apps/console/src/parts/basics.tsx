@@ -7,6 +7,8 @@ import { LEFT_OUT_CODE, distinctProblems } from '../left-out';
 import { link } from '../route';
 
 const COPIED_MS = 1500;
+/** A browser would break a line after the hyphens of an option. The length is bounded, so that it fits a narrow screen. */
+const OPTION = /(?<=\s)(--?[a-zA-Z][\w-]{0,23})/;
 const ABORT_COMMAND = 'tideline transaction abort ';
 
 export const Copy = ({
@@ -55,7 +57,7 @@ export const CopyAs = ({ of: { curl, tideline, typescript } }: { of: Commands })
 export const Command = ({ text, name = 'Command' }: { text: string; name?: string }): JSX.Element => (
   <div class="command">
     <pre tabIndex={0} aria-label={name}>
-      {text}
+      {text.split(OPTION).map((part, i) => (i % 2 === 0 ? part : <span class="option">{part}</span>))}
     </pre>
     <Copy text={text}>Copy</Copy>
   </div>
@@ -76,7 +78,7 @@ export const ErrorNotice = ({
 }): JSX.Element | null =>
   problem && (
     <div class="notice bad" role="alert">
-      <b>{errorTitle(problem)}</b> {problem.message} <code>{problem.code}</code>
+      <b>{errorTitle(problem)}</b> <code>{problem.code}</code>: {problem.message}
       {children}
     </div>
   );
@@ -92,19 +94,19 @@ export const Problems = ({
       if (code === LEFT_OUT_CODE)
         return (
           <p class="notice bad" key={code}>
-            <b>Problem</b> Views lack what their code has failed on. <a href={link(['projections'])}>Computed views</a>{' '}
-            lists each skipped event and left-out row. <code>{code}</code>
+            <b>Problem</b> <code>{code}</code>: Views lack what their code has failed on.{' '}
+            <a href={link(['projections'])}>Computed views</a> lists each skipped event and left-out row.
           </p>
         );
       // The command has a user's text, whose spaces a paragraph would collapse.
       const at = code === 'transaction-open' ? detail.indexOf(ABORT_COMMAND) : -1;
       return at < 0 ? (
         <p class="notice bad" key={detail}>
-          <b>Problem</b> {detail} <code>{code}</code>
+          <b>Problem</b> <code>{code}</code>: {detail}
         </p>
       ) : (
         <div class="notice bad" key={detail}>
-          <b>Problem</b> <code>{code}</code> {detail.slice(0, at)}
+          <b>Problem</b> <code>{code}</code>: {detail.slice(0, at)}
           <Command text={detail.slice(at)} name="Command that aborts the transaction" />
         </div>
       );

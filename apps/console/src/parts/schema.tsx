@@ -56,9 +56,14 @@ export const useSchemaCheck = (topic: string, typed: string | null = null): Sche
       const { misfit } = await send<RecordsCheck>('POST', path, body, { 'content-type': 'application/json' });
       show(
         misfit && (
-          <p class="notice bad" role="alert">
+          <div class="notice bad" role="alert">
             <b>Does not fit the schema</b> {misfit.detail}
-          </p>
+            {misfit.issues
+              .filter(({ field, problem }) => field !== misfit.field || !misfit.detail.endsWith(problem))
+              .map(({ field, problem }, i) => (
+                <div key={i}>{field === null ? problem : `field ${field}: ${problem}`}</div>
+              ))}
+          </div>
         ),
       );
       return misfit === null;

@@ -1,11 +1,14 @@
 import { Type } from 'typebox';
 import type { RecordsCheck, TopicSchemas } from '#api';
 import { isTidelineError } from '#kernel';
-import { checkWrite, type Schema } from '#views';
+import { checkWrite, misfitsOfValue, type Schema } from '#views';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { allowRecords } from '../service/writes/allowed-records.js';
 import { operation } from './operation.js';
+
+/** The most complaints of a validator that a check returns. */
+const ISSUES_MAX = 20;
 
 /** Returns null if the validator cannot describe the schema. Without its option, zod refuses a schema that has any custom part. */
 const jsonSchemaOf = (schema: Schema): object | null => {
@@ -57,7 +60,20 @@ export const schemaOperations = ({ declared, topics }: GatewayServices) => [
     answers: {
       200: json(
         'Whether the topic is declared, and the first record that does not fit',
-        object({ checked: boolean, misfit: orNull(object({ index: integer, field: orNull(string), detail: string })) }),
+        object({
+          checked: boolean,
+          misfit: orNull(
+            object({
+              index: integer,
+              field: orNull(string),
+              detail: string,
+              issues: {
+                ...array(object({ field: orNull(string), problem: string })),
+                description: `The validator's first ${ISSUES_MAX} complaints about the value`,
+              },
+            }),
+          ),
+        }),
       ),
     },
     run: async ({ topic, records }, { user }) => {
@@ -71,7 +87,9 @@ export const schemaOperations = ({ declared, topics }: GatewayServices) => [
           checkWrite(found, record);
         } catch (error) {
           if (!isTidelineError(error, 'invalid-value')) throw error;
-          const misfit = { index, field: error.details['field'] as string | null, detail: error.message };
+          const { type = null, value } = record;
+          const issues = value ? misfitsOfValue(found, type, Buffer.from(value), ISSUES_MAX) : [];
+          const misfit = { index, field: error.details['field'] as string | null, detail: error.message, issues };
           return { json: { checked: true, misfit } satisfies RecordsCheck };
         }
       }

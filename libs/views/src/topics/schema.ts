@@ -61,3 +61,15 @@ export const validate = (schema: Schema, value: unknown): { readonly value: unkn
     return { field: null, problem: `the schema has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}` };
   }
 };
+
+/** Returns the validator's first `max` complaints about a value. It has none if the schema is asynchronous or throws, which `validate` reports. */
+export const misfitsOf = (schema: Schema, value: unknown, max: number): Misfit[] => {
+  try {
+    const result = schema['~standard'].validate(value);
+    if (!('then' in result)) return result.issues?.slice(0, max).map(misfitOf) ?? [];
+    result.catch(() => undefined);
+    return [];
+  } catch {
+    return [];
+  }
+};

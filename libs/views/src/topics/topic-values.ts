@@ -1,6 +1,6 @@
 import { TidelineError } from '#kernel';
 import { parseJson } from '../types/json/json-text.js';
-import { validate, type Misfit } from './schema.js';
+import { misfitsOf, validate, type Misfit } from './schema.js';
 import { schemaOf, type DeclaredTopic } from './topic.js';
 
 /** The record that a value belongs to, as errors name it. */
@@ -51,4 +51,11 @@ export const parsedValue = (declared: DeclaredTopic, record: RecordName, bytes: 
   const json = parseJson(bytes);
   if ('problem' in json) throw invalidValue(declared, record, { field: null, problem: `the value ${json.problem}` });
   return checkedValue(declared, record, json.value);
+};
+
+/** Lists up to `max` reasons why a record's bytes do not fit their schema; none if they are no JSON, or if no schema has the type. */
+export const misfitsOfValue = (declared: DeclaredTopic, type: string | null, bytes: Buffer, max: number): Misfit[] => {
+  const schema = schemaOf(declared, type);
+  const json = parseJson(bytes);
+  return schema === undefined || 'problem' in json ? [] : misfitsOf(schema, json.value, max);
 };

@@ -3,7 +3,7 @@
   - paragraph: Rates and lags count offsets. Internal records have offsets too, such as the conditions of a transaction.
   - searchbox "Only what flows through"
   - button "As a list"
-  - button "# problems"
+  - button "# red boxes"
   - region "Flow":
     - list:
       - listitem:
@@ -35,7 +35,7 @@
       - text: consumer group
       - link "billing":
         - /url: "#/groups/billing"
-      - text: ": no members · its lag is # offsets"
+      - text: ": no members · its lag is # offsets. The consumers are stopped, are slow, or fail on a record. A failing @OnRecord handler leaves the group between attempts, and only the application’s log has the cause."
     - paragraph:
       - text: projection
       - link "pieces":
