@@ -1,6 +1,6 @@
 import type { CommandLog } from '#command-log';
 import { TidelineError, viewNameOf, type Clock } from '#kernel';
-import { lastingRefusal, type PartitionHealth, type ViewStats } from '#views';
+import { lastingRefusal, versionRejection, type PartitionHealth, type ViewStats } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
 import { derivedGaugesOf, derivedStatsOf } from './derived/derived-reports.js';
@@ -61,6 +61,18 @@ export class HostedViews extends Map<string, HostedView> {
     const problem = start.health?.problem;
     if (start.lacksSource) throw lastingRefusal(problem!);
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
+  }
+
+  /** Returns the error for a reader that understands only later versions than this host serves, or null. */
+  outdatedFor(name: string, partition: number, versionMin = 0): TidelineError | null {
+    const derived = this.derived.byName.get(name);
+    const served = derived ? derived.serving(partition)?.placement.plan : this.projected.serving(name);
+    const version = served?.definition?.version ?? Infinity;
+    if (version >= versionMin) return null;
+    const needed = `it needs version ${versionMin} of view ${name}, which`;
+    const refusal = derived?.refusal ?? this.projected.refusalOf(name);
+    if (refusal !== '') return versionRejection(`${needed} is rejected: ${refusal}`);
+    return new TidelineError('not-ready', `${needed} is still at version ${version}`);
   }
 
   /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */

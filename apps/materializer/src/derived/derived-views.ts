@@ -116,6 +116,8 @@ export class DerivedViews {
   feed(request: FeedRequest): Observable<ReleasedChunk> {
     const feedHost = { share: this.options.share, memory: this.feedMemory };
     return defer(() => {
+      const outdated = this.host.hosted.outdatedFor(request.view, request.partition, request.versionMin);
+      if (outdated !== null) throw outdated;
       const hosted = this.host.hosted.partition(request.view, request.partition);
       if (hosted.shared === null) assertCount(request.view, request.partitions, hosted.view.partitions);
       return feedPartition(hosted, request, feedHost);

@@ -1,6 +1,14 @@
 import type { LogTopic, Target } from '#command-log';
-import { NO_OFFSET, TidelineError, asOffset, toTidelineError, type Offset, type Scheduler } from '#kernel';
-import type { SourcePartition } from '#views';
+import {
+  NO_OFFSET,
+  TidelineError,
+  asOffset,
+  toTidelineError,
+  viewVersionOf,
+  type Offset,
+  type Scheduler,
+} from '#kernel';
+import { isRejection, type PlannedSource, type SourcePartition } from '#views';
 import { Subject, defer, repeat, retry, takeUntil, tap, type Observable } from 'rxjs';
 import { after } from '../partition/scheduled.js';
 import type { ReleasedChunk } from './partition-feed.js';
@@ -12,6 +20,12 @@ const RETRY_MS_MAX = 500;
 const NEAREST_ATTEMPTS = 4;
 /** Checks in a row at which a host was behind a barrier and sent nothing, before another host is asked. */
 const STALLED_CHECKS_MAX = 2;
+
+/** A host of 0.3.0 sends any version. Without its end, such a run is never published. @throws TidelineError `not-ready` */
+const assertVersion = ({ end }: ReleasedChunk, { view, versionMin }: PlannedSource): void => {
+  if (end !== null && viewVersionOf(end.view) < versionMin)
+    throw new TidelineError('not-ready', `it needs version ${versionMin} of view ${view}`);
+};
 
 /** The reading end of one feed. After a failure it asks any host that has reached its offset, and gets all entries again. */
 export class FeedReader {
@@ -60,15 +74,19 @@ export class FeedReader {
       return hosts.feed(this.host, {
         ...request,
         readsCollections: planned.partials === null,
+        versionMin: planned.versionMin,
         partitions: this.topic.partitions,
         minOffset: this.isShared ? NO_OFFSET : this.offset,
       });
     }).pipe(
       takeUntil(this.changesOfHost),
+      tap((chunk) => assertVersion(chunk, planned)),
       tap({
         next: (chunk) => this.take(chunk),
         error: (thrown) => {
-          this.problem = toTidelineError(thrown);
+          // This host's rejection stays the reason while the others only lack the version.
+          const isKept = this.host !== HERE && this.problem !== null && isRejection(this.problem);
+          if (!isKept) this.problem = toTidelineError(thrown);
           this.failures++;
         },
       }),

@@ -251,6 +251,11 @@ export class ProjectionVersions {
     return view?.rejection ? lastingRefusal(`view ${name} is not hosted: ${view.rejection}`) : null;
   }
 
+  /** Returns why the projection's newest version cannot begin; empty if it can. */
+  refusalOf(name: string): string {
+    return this.views.find((each) => each.name === name)?.refusal ?? '';
+  }
+
   /** Whether this version is open only to hold the log. */
   isRefused(hosted: HostedView): boolean {
     return this.views.some((view) => view.newest === hosted && view.refusal !== '');

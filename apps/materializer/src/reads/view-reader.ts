@@ -215,7 +215,9 @@ export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
   }
 
   getMany(request: RequestOf<'getMany'>): ReturnType<ViewQuery['getMany']> {
-    return this.readAt(request, (hosted) => foundAt(hosted, request));
+    const { view, partition, versionMin } = request;
+    const outdated = versionMin === undefined ? null : this.hosted.outdatedFor(view, partition, versionMin);
+    return outdated === null ? this.readAt(request, (hosted) => foundAt(hosted, request)) : Promise.reject(outdated);
   }
 
   getNow(request: Omit<RequestOf<'get'>, 'timeoutMs'>): ReturnType<NonNullable<ViewQuery['getNow']>> {

@@ -42,7 +42,7 @@ export class TableRows {
   }
 
   /** Returns the text of each key's row, or null. @throws (rejects) TidelineError, with the view's name */
-  async read({ view, keys }: WantedRows): Promise<(string | null)[]> {
+  async read({ view, versionMin, keys }: WantedRows): Promise<(string | null)[]> {
     const { directory, points } = this;
     const deadlineMs = points.deadlineMs(undefined);
     try {
@@ -56,7 +56,7 @@ export class TableRows {
         const rows = new Map<Buffer, string | null>();
         const reads = [...new Set(partitions)].map((partition) => {
           const own = keys.filter((_, i) => partitions[i] === partition);
-          return this.readInto(rows, readable, { partition, keys: own, deadlineMs });
+          return this.readInto(rows, readable, { partition, versionMin, keys: own, deadlineMs });
         });
         await Promise.all(reads);
         return keys.map((key) => rows.get(key)!);
@@ -70,13 +70,13 @@ export class TableRows {
   private async readInto(
     rows: Map<Buffer, string | null>,
     { view, topic }: ReadableView,
-    asked: { readonly partition: number; readonly keys: readonly Buffer[]; readonly deadlineMs: number },
+    asked: Omit<WantedRows, 'view'> & { readonly partition: number; readonly deadlineMs: number },
   ): Promise<void> {
-    const { partition, deadlineMs } = asked;
+    const { partition, versionMin, deadlineMs } = asked;
     const at = await this.points.pointFor(topic, partition, LINEARIZABLE, deadlineMs);
     // A host answers for as many keys as fit into one answer.
     for (let { keys } = asked; keys.length > 0; keys = keys.filter((key) => !rows.has(key))) {
-      const request = { view, partition, at, keys, bytesMax: ANSWER_BYTES_MAX, timeoutMs: HOST_MS };
+      const request = { view, partition, versionMin, at, keys, bytesMax: ANSWER_BYTES_MAX, timeoutMs: HOST_MS };
       const { found } = await this.ask({ topic: topic.name, partition }, viewServiceV1.getMany, request, () =>
         this.here.getMany(request),
       );

@@ -85,6 +85,8 @@ export interface PlannedSource {
   readonly topic: string | null;
   /** Null for a table. */
   readonly partials: PartialAggregates | null;
+  /** The lowest version whose entries the chain understands; 0: any. */
+  readonly versionMin: number;
 }
 
 /**
@@ -110,7 +112,8 @@ export class DerivedPlan {
     this.isPartitioned = definition.step.options.partitioned === true;
     this.publishTo = definition.step.options.publishTo ?? null;
     this.visitView(definition.step, []);
-    this.id = this.viewIds.join(' ');
+    const needed = this.sources.flatMap(({ view, versionMin }) => (versionMin > 0 ? `${view}@${versionMin}` : []));
+    this.id = [...this.viewIds, ...needed].join(' ');
   }
 
   /** Returns the derived view that a table's name stands for, and any other step as it is. */
@@ -139,17 +142,21 @@ export class DerivedPlan {
       if (step.kind === 'view') return this.visitView(step, [...path, view]);
       if (seen.has(step)) return;
       seen.add(step);
-      if (step.kind === 'table') this.add({ view: step.view, topic: this.views.topicOf(step.view), partials: null });
-      else if (step.kind === 'aggregate' && eventsOf(step) !== null) {
+      if (step.kind === 'table') {
+        const { view: source, versionMin = 0 } = step;
+        this.add({ view: source, topic: this.views.topicOf(source), partials: null, versionMin });
+      } else if (step.kind === 'aggregate' && eventsOf(step) !== null) {
         const partials = this.views.partialsOf(step, view);
-        this.add({ view: partials.id, topic: partials.topic, partials });
+        this.add({ view: partials.id, topic: partials.topic, partials, versionMin: 0 });
       } else for (const input of inputsOf(step)) visit(input);
     };
     visit(view.input);
   }
 
   private add(source: PlannedSource): void {
-    if (!this.sources.some(({ view }) => view === source.view)) this.sources.push(source);
+    const at = this.sources.findIndex(({ view }) => view === source.view);
+    if (at < 0) this.sources.push(source);
+    else if (source.versionMin > this.sources[at].versionMin) this.sources[at] = source;
   }
 }
 

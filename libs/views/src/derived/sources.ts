@@ -1,5 +1,5 @@
 import { TidelineError } from '#kernel';
-import { isView, nameOfView, type ViewType } from '../projection/definition.js';
+import { isView, nameOfView, versionOfView, type ViewType } from '../projection/definition.js';
 import type { OutputOf, Schema } from '../topics/schema.js';
 import { checkedValue } from '../topics/topic-values.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
@@ -11,6 +11,7 @@ import { Table, isDerivedView, type DerivedView } from './table.js';
 export function table<Value extends Schema>(topic: ValueTopic<Value>): Table<OutputOf<Value>>;
 /**
  * The JSON entries of a topic's own view, a projection or a derived view. Redis's hashes, lists and sets are read as for `expiredTo`.
+ * The table of a class or fold waits until that version serves, or a later one. That of a name takes any version.
  *
  * - A whole number whose digits a double would change becomes a text. `min` and `max` order such texts as numbers, and `sum` refuses them.
  * - A key that is not UTF-8 becomes a text that stands for its bytes, and is stored and published unchanged; see `bytesOfKey`.
@@ -22,7 +23,8 @@ export function table<Row>(
 ): Table<Row>;
 export function table(source: string | DeclaredTopic | DerivedView<unknown> | ViewType): Table<unknown> {
   if (isDerivedView(source)) return new Table(source.step);
-  if (!isDeclaredTopic(source)) return new Table({ kind: 'table', view: isView(source) ? nameOfView(source) : source });
+  if (isView(source)) return new Table({ kind: 'table', view: nameOfView(source), versionMin: versionOfView(source) });
+  if (!isDeclaredTopic(source)) return new Table({ kind: 'table', view: source });
   const { name } = source;
   if (source.kind === 'events')
     throw new TidelineError('bad-option', `topic ${name} declares events: read it with events(…), or fold it`);

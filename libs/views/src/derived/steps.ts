@@ -15,6 +15,8 @@ export type RowFunction<Result = unknown> = (row: unknown, context: unknown) => 
 export interface TableStep {
   readonly kind: 'table';
   readonly view: string;
+  /** The projection's version, if the chain names it by its class or fold. Earlier versions may have states of another form. */
+  readonly versionMin?: number;
   /** The topic's declaration, if the chain names it by that. A later step parses the rows. */
   readonly declared?: DeclaredTopic;
 }

@@ -28,7 +28,7 @@ export class TopicDifferences implements FeedSource {
     topic: string,
     partition: number,
   ) {
-    this.planned = { view: topic, topic: null, partials: null };
+    this.planned = { view: topic, topic: null, partials: null, versionMin: 0 };
     this.input = new SourcePartition(this, partition);
   }
 

@@ -180,6 +180,9 @@ export const emptyView = (options: ViewOptions, type?: string): ViewType => {
 /** Returns the name that a class has as a view. @throws TidelineError `bad-option` */
 export const nameOfView = (type: ViewType): string => markedOptionsOf(type).name;
 
+/** @throws TidelineError `bad-option` */
+export const versionOfView = (type: ViewType): number => markedOptionsOf(type).version;
+
 const markedOptionsOf = (type: ViewType): ViewOptions => {
   const options = optionsOf.get(type);
   if (options !== undefined) return options;

@@ -41,6 +41,8 @@ export interface DueState {
 
 export interface WantedRows {
   readonly view: string;
+  /** The lowest version whose rows the lookup understands; 0: any. */
+  readonly versionMin: number;
   readonly keys: readonly Buffer[];
 }
 
@@ -65,6 +67,13 @@ const NO_HEADERS = Object.freeze({});
 export const viewOfLookup = ({ other }: LookupStep): string => {
   const { first } = rowStepsOf(other);
   return first.kind === 'view' ? first.options.name : (first as Extract<ChainStep, { kind: 'table' }>).view;
+};
+
+const versionOfLookup = ({ other }: LookupStep): number => {
+  const { first } = rowStepsOf(other);
+  return first.kind === 'view'
+    ? first.options.version
+    : ((first as Extract<ChainStep, { kind: 'table' }>).versionMin ?? 0);
 };
 
 /** Runs the calls of a stream. Its methods are pure and throw nothing: the fields below only gather the outcome of the current call. */
@@ -133,7 +142,10 @@ export class StreamChain {
       const keys = new Map<string, Buffer>();
       for (const { key } of keyed.flatMap((each) => (typeof each === 'string' ? [] : each)))
         if (key !== null) keys.set(key.toString('latin1'), key);
-      const texts = keys.size === 0 ? [] : yield { view: lookup.view, keys: [...keys.values()] };
+      const texts =
+        keys.size === 0
+          ? []
+          : yield { view: lookup.view, versionMin: versionOfLookup(lookup.step), keys: [...keys.values()] };
       const rows = new Map([...keys.keys()].map((key, i) => [key, texts[i]]));
       results = keyed.map((each) => (typeof each === 'string' ? each : this.combine(lookup, each, rows)));
     }

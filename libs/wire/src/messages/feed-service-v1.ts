@@ -18,6 +18,7 @@ import {
 } from '../codec.js';
 import { requestCall, streamCall } from '../service-call.js';
 import { statedPartitions } from './entry-v1.js';
+import { versionMin } from './view-service-v1.js';
 
 /** The calls between the hosts of derived views and of their sources, version 1; part of a materializer's service. */
 
@@ -65,7 +66,7 @@ const feedFields = message({
 /** True asks for hashes, lists and sets as JSON. A reader of 0.3.0 must get the same from hosts of both releases, and does not ask. */
 const readsCollections = optionalField(LEVEL_OF.derivedRules, 'readsCollections', bool);
 
-const feedRequest = joined(joined(feedFields, statedPartitions), readsCollections);
+const feedRequest = joined(joined(feedFields, statedPartitions), joined(readsCollections, versionMin));
 export type FeedRequest = Decoded<typeof feedRequest>;
 
 /** `inputs` identifies the view's code and the positions of its sources. Equal inputs must give equal digests. */

@@ -110,6 +110,9 @@ const ofMap = { view: text, partition: varint, topicId: text, timeoutMs: u32 };
 const effect = message({ value: optional(bytes), contentType: optional(text), dataType: optional(text) });
 export type Effect = Decoded<typeof effect>;
 
+/** A host that serves an earlier version of the view refuses with `not-ready`. */
+export const versionMin = optionalField(LEVEL_OF.streams, 'versionMin', varint);
+
 /** A host answers for one partition, or for all its partitions if the request names none. */
 export const viewServiceV1 = {
   get: requestCall(0x0301, key, message({ entry: optional(entry), position })),
@@ -123,7 +126,11 @@ export const viewServiceV1 = {
     message({ entry: optional(entry), removed: optional(removedEntry), position }),
   ),
   /** Once the answer reaches `bytesMax`, the remaining keys are marked as not answered. */
-  getMany: requestCall(0x0306, message({ ...viewRead, bytesMax: u32, keys: list(bytes) }), foundTogether),
+  getMany: requestCall(
+    0x0306,
+    joined(message({ ...viewRead, bytesMax: u32, keys: list(bytes) }), versionMin),
+    foundTogether,
+  ),
   scan: requestCall(0x0302, message({ ...viewRead, prefix: bytes, ...pageRange }), page),
   /** Returns the results of a batch's records in order, once applied. A record without an op gives ok. Errors: `result-evicted` */
   results: requestCall(
