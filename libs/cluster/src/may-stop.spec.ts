@@ -53,7 +53,7 @@ test.each<[string, number, Situation, string[]]>([
     'only it has not halted',
     1,
     { views: { 2: HALTED, 3: HALTED } },
-    ['orders/0: view orders has halted on the other hosts'],
+    ['orders/0: view orders has halted on the other hosts, so give one of those the new code first'],
   ],
   ['one other host builds the view', 1, { views: { 2: { state: 'building' } } }, []],
   [

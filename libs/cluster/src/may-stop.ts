@@ -51,7 +51,8 @@ export const decideStop = (id: NodeId, { metadata, configuration, earlier, beats
     }
     const missing = missingView(reported, partition, { from: id, remaining }, 'serves');
     if (missing === null) continue;
-    if (missing.stuck === 'halted') reasons.add(name, `view ${missing.view} has halted on the other hosts`);
+    if (missing.stuck === 'halted')
+      reasons.add(name, `view ${missing.view} has halted on the other hosts, so give one of those the new code first`);
     else if (missing.stuck !== null && remaining.every((node) => beats.has(node)))
       unavailable.add(name, `only node ${id} has view ${missing.view}`);
     else

@@ -266,7 +266,7 @@ export class VersionBeginning {
     return versionRejection(
       `version ${version} would forget what ${earlier} has counted, because topic ${topic} ` +
         `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ` +
-        `Nothing is lost yet, and ${earlier} serves whenever it is registered. ${waysOn}`,
+        `Nothing is lost yet, and ${earlier} goes on serving if --views exports it too. ${waysOn}`,
     );
   }
 }

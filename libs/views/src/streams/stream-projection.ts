@@ -77,7 +77,9 @@ export class StreamProjection extends Projection {
 
   giveWayTo(version: number): void {
     this.hasGivenWay = true;
-    this.stop(`version ${version} goes on from here, and this node does not run it`);
+    this.stop(
+      `version ${version} has taken over here. That is expected in a rolling restart, and ends when this node runs it too`,
+    );
   }
 
   /** Sends nothing for earlier offsets. They only make the states. */
