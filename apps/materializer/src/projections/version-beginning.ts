@@ -7,7 +7,6 @@ import {
   asOffset,
   assertLevel,
   birthOf,
-  ownerOfPartials,
   viewNameOf,
   viewVersionOf,
   type Layout,
@@ -21,6 +20,9 @@ import {
   noteStart,
   startOf,
   versionRejection,
+  mayForget,
+  remedyForForgetting,
+  remedyForGoingBack,
   type MapViewOptions,
   type ProjectionDefinition,
 } from '#views';
@@ -191,9 +193,8 @@ export class VersionBeginning {
     const own = versions.filter(({ id }) => id === definition.id);
     const predecessors = this.predecessorsAmong(versions);
     for (const { offset } of own) if (await history.logHas(offset + 1)) return null;
-    const mayForget = definition.from !== null || migration !== null;
     const hasSnapshots = own.some((each) => each.hasSnapshots);
-    if (last?.stage === 'final' || (!mayForget && !definition.isDraft && hasSnapshots)) {
+    if (last?.stage === 'final' || (!mayForget(this.definition) && !definition.isDraft && hasSnapshots)) {
       const later = predecessors.map(viewVersionOf).find((version) => version > definition.version);
       if (later !== undefined) throw this.replacedBy(later);
       return null;
@@ -212,7 +213,7 @@ export class VersionBeginning {
     const firstOffset = asOffset(readsAll ? 1 : Math.max(extent.firstOffset, ownStart));
     const hasMigrated = last?.migrates === true;
     if (!hasMigrated && firstOffset === (last?.firstOffset ?? 1)) return null;
-    if (!mayForget && !readsAll) {
+    if (!mayForget(this.definition) && !readsAll) {
       for (const id of predecessors)
         if (await this.hasCountedMore(id, extent, birth !== null)) throw this.wouldForget(id, firstOffset);
       // Without its predecessor, nothing tells which events the migrated states had counted.
@@ -245,28 +246,23 @@ export class VersionBeginning {
   }
 
   private replacedBy(later: number): TidelineError {
-    const { id, version, topic } = this.definition;
+    const { version, topic } = this.definition;
     return versionRejection(
       `version ${version} was replaced by version ${later}, and topic ${topic} is trimmed. Deploying version ${later} again restores service. ` +
-        `To go back to this code, release it as version ${later + 1} with ${ownerOfPartials(id) === null ? 'migrate' : "from: 'retained', which drops the trimmed events"}`,
+        remedyForGoingBack(this.definition, later),
     );
   }
 
   private wouldForget(predecessor: string, firstOffset: Offset): TidelineError {
-    const { id, version, topic } = this.definition;
+    const { version, topic } = this.definition;
     const retention = this.options.host.cluster?.describe().topics.find(({ name }) => name === topic)?.retention;
     const before = viewVersionOf(predecessor);
     if (before > version) return this.replacedBy(before);
     const earlier = before === version ? 'its earlier code' : `version ${before}`;
-    const retained = "give it from: 'retained', which counts only the retained events and drops the rest for good";
-    const waysOn =
-      ownerOfPartials(id) === null
-        ? `Carry the states over with migrate: { from: the class or fold of version ${before}, state: (old) => next }, or ${retained}`
-        : `As migrate, which carries states over, is for projections only, ${retained}`;
     return versionRejection(
       `version ${version} would forget what ${earlier} has counted, because topic ${topic} ` +
         `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ` +
-        `Nothing is lost yet, and ${earlier} goes on serving if --views exports it too. ${waysOn}`,
+        `Nothing is lost yet, and ${earlier} goes on serving if --views exports it too. ${remedyForForgetting(this.definition, before)}`,
     );
   }
 }
