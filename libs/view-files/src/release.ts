@@ -2,7 +2,7 @@ import { inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
 import { ViewFiles } from './view-files.js';
 import { viewStepsFor, type ServingCluster, type ViewStep } from './view-forecast.js';
 
-/** What `tideline apply` needs of a user's files. The command's bundle has other classes than this one, so it gets no definitions. */
+/** `tideline apply` reads a user's files through this interface. It gets no view definitions, because its bundle has its own classes. */
 export interface Release {
   /** All declared topics, in an order in which they can be created. */
   readonly topics: readonly DeclaredTopic[];

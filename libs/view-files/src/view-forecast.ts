@@ -35,7 +35,7 @@ export interface ServingCluster {
 /** The client is in another bundle, so its errors are not of this bundle's class. */
 const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null)?.code;
 
-/** What a restart of the nodes with a file will do to one view. */
+/** A step predicts how one view changes when the nodes restart with the new declarations. */
 export interface ViewStep {
   readonly view: string;
   readonly action:
@@ -52,7 +52,7 @@ export interface ViewStep {
   readonly note: string | null;
 }
 
-/** What stands against a version. Without an action it is only a warning. */
+/** A finding is a reason why a version may be rejected. Without an action it is only a warning. */
 type Finding = Pick<ViewStep, 'note'> & Partial<Pick<ViewStep, 'action'>>;
 
 const rejected = (isCertain: boolean, note: string): Finding => ({

@@ -65,7 +65,7 @@ const shownLag = (view: View | undefined, topics: ReadonlyMap<string, Topic>): L
   return { offsets: isPartial && offsets === 0 ? null : offsets, isPartial };
 };
 
-/** What the boxes of topics and views need beside their own description. */
+/** A box takes these facts about the cluster in addition to the description of its own topic or view. */
 interface Surroundings {
   readonly topics: ReadonlyMap<string, Topic>;
   readonly problems: Lists['problems'];

@@ -8,7 +8,7 @@ export interface Position {
   readonly terms: string;
 }
 
-/** By the id of a box; null while a position is unknown. */
+/** Maps the id of each box to its position, or to null while that is unknown. */
 export type Positions = ReadonlyMap<string, Position | null>;
 
 const sumOf = (offsets: readonly (number | null)[], terms: string): Position | null =>
