@@ -20,6 +20,8 @@ export interface MemoryNetworkOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
+  /** Gives each machine its own scheduler, so that the connections of a paused machine stand still. Default: `scheduler`. */
+  schedulerOf?(machine: string): Scheduler;
 }
 
 /** Network conditions. A change applies to bytes that are sent afterwards. */
@@ -64,7 +66,7 @@ class Pipe {
     if (this.dead || this.finishing) return;
     // The bytes are copied, as by the kernel, because the receiver may modify them.
     const bytes = Buffer.concat(pieces);
-    const { clock, scheduler } = this.network.options;
+    const { clock, scheduler } = this.network.environmentOf(this.from);
     this.lastDueMs = Math.max(this.lastDueMs, clock.monotonicMs() + this.network.drawDelayMs());
     this.chunks.push({ bytes, dueMs: this.lastDueMs });
     this.bytes += bytes.length;
@@ -81,7 +83,7 @@ class Pipe {
   /** Schedules the next delivery. It is called again whenever a pause, cut or clog may have ended. */
   readonly run = (): void => {
     if (this.timer || this.dead || this.paused || this.network.isCut(this.from, this.to)) return;
-    const { clock, scheduler } = this.network.options;
+    const { clock, scheduler } = this.network.environmentOf(this.to);
     const wait = (this.chunks.length > 0 ? this.chunks[0].dueMs : this.lastDueMs) - clock.monotonicMs();
     if (this.chunks.length === 0 && !this.finishing) return;
     const clogMs = this.network.clogMs(this.from, this.to);
@@ -171,8 +173,8 @@ class MemoryLink implements ByteLink {
   /** Closes both ends with an error. Bytes in flight are lost. */
   reset(): void {
     for (const pipe of [this.in!, this.out!]) pipe.dead = true;
-    const { scheduler } = this.network.options;
-    for (const link of this.network.endsOf(this)) scheduler.defer(() => link.broken());
+    const { network } = this;
+    for (const link of network.endsOf(this)) network.environmentOf(link.machine).scheduler.defer(() => link.broken());
   }
 
   broken(): void {
@@ -219,12 +221,20 @@ export class MemoryNetwork {
   private readonly cuts = new Set<string>();
   private readonly clogs = new Map<string, number>();
   private readonly pipes = new Set<Pipe>();
-  private readonly wheel: DeadlineWheel;
+  private readonly environments = new Map<Scheduler, ConnectionEnvironment>();
   private lastConnectionId = 0;
   private lastPort = 20_000;
 
-  constructor(readonly options: MemoryNetworkOptions) {
-    this.wheel = new DeadlineWheel(options.clock, options.scheduler);
+  constructor(readonly options: MemoryNetworkOptions) {}
+
+  environmentOf(machine: string): ConnectionEnvironment {
+    const { clock } = this.options;
+    const scheduler = this.options.schedulerOf?.(machine) ?? this.options.scheduler;
+    if (!this.environments.has(scheduler)) {
+      const wheel = new DeadlineWheel(clock, scheduler);
+      this.environments.set(scheduler, { clock, scheduler, wheel, flushLater: (flush) => scheduler.defer(flush) });
+    }
+    return this.environments.get(scheduler)!;
   }
 
   /** The transport of one machine. Addresses are those it listens on; a dialling machine is known by its name. */
@@ -280,12 +290,22 @@ export class MemoryNetwork {
 
   /** Removes the machine's listeners and resets its connections. */
   crash(machine: string): void {
+    this.stopListening(machine);
+    for (const link of this.links.keys()) if (link.machine === machine) link.reset();
+  }
+
+  /** Closes the machine's sockets as the end of a process does: what was sent still arrives, and a cut hides the end from the peers. */
+  exit(machine: string): void {
+    this.stopListening(machine);
+    for (const link of this.links.keys()) if (link.machine === machine) link.end();
+  }
+
+  private stopListening(machine: string): void {
     for (const [address, { machine: owner, listener }] of this.listeners) {
       if (owner !== machine) continue;
       listener.closed = true;
       this.listeners.delete(address);
     }
-    for (const link of this.links.keys()) if (link.machine === machine) link.reset();
   }
 
   /** Open connections, each counted once at either end. */
@@ -357,7 +377,7 @@ export class MemoryNetwork {
     machine: string,
     ...[address, hello, handler, options, done]: Parameters<Transport['dial']>
   ): () => void {
-    const { scheduler } = this.options;
+    const { scheduler } = this.environmentOf(machine);
     const timeoutMs = options.timeoutMs ?? CONNECT_TIMEOUT_MS;
     let settled = false;
     let dialled: FramedConnection | null = null;
@@ -409,12 +429,6 @@ export class MemoryNetwork {
     settle: (error: TidelineError | null, connection: FramedConnection | null) => void,
     fail: (message: string) => void,
   ): FramedConnection {
-    const environment: ConnectionEnvironment = {
-      clock: this.options.clock,
-      scheduler: this.options.scheduler,
-      wheel: this.wheel,
-      flushLater: (flush) => this.options.scheduler.defer(flush),
-    };
     const near = new MemoryLink(this, machine, address);
     const far = new MemoryLink(this, remoteMachine, `${machine}:${this.lastConnectionId + 1}`);
     const there = new Pipe(
@@ -443,7 +457,7 @@ export class MemoryNetwork {
       hello: listener.hello,
       handler: listener.handler,
       limits: listener.limits,
-      environment,
+      environment: this.environmentOf(remoteMachine),
       closed: (connection) => listener.open.delete(connection),
     });
     far.connection = accepted;
@@ -454,7 +468,7 @@ export class MemoryNetwork {
       hello: dialling.hello,
       handler: dialling.handler,
       limits: { ...withDefaults(dialling.options.limits), helloTimeoutMs: dialling.timeoutMs },
-      environment,
+      environment: this.environmentOf(machine),
       opened: (connection) => settle(null, connection),
       closed: (_connection, error) => {
         if (error !== null && error.code !== 'connection-lost') settle(error, null);
