@@ -21,7 +21,7 @@ const table = {
   catalog: ['kernel', 'sqlite'],
   backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
   client: ['kernel', 'wire', 'net', 'views'],
-  platform: ['kernel'],
+  platform: ['kernel', 'net', 'storage', 'catalog'],
 };
 const roots = ['raft-log', 'materializer', 'gateway'];
 const libRules = Object.entries(table).map(([lib, allowed]) => ({

@@ -1,5 +1,5 @@
+import { systemMachine } from '#platform';
 import type { Interpreter, Reply } from '#redis';
-import { SYSTEM_TIME } from '../../apps/gateway/src/service/gateway-options.js';
 import { Access } from '../../apps/gateway/src/access/access.js';
 import { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
 import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
@@ -44,7 +44,7 @@ const interpreter: Interpreter = {
 const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 0, databases: [THINGS] };
 
 /** There are no users, so all commands are allowed. */
-const access = new Access({ cluster: null, time: SYSTEM_TIME, usersRequired: false });
+const access = new Access({ cluster: null, time: systemMachine, usersRequired: false });
 
 export const simulatedRedis = (gateway: GatewayServices): RedisServer =>
   new RedisServer(gateway, access, settings, {

@@ -2,29 +2,17 @@ import { createServer, type AddressInfo, type Server, type ServerOpts, type Sock
 import { createServer as createTlsServer } from 'node:tls';
 import { TidelineError } from '#kernel';
 import type { ClientWatch } from '#net';
-import {
-  formatAddress,
-  type ConnectionLimits,
-  type HealthRegistry,
-  type Metrics,
-  type TidelineOptions,
-  type TlsFiles,
-} from '#platform';
+import { formatAddress, type HealthRegistry, type TidelineOptions, type Platform } from '#platform';
 import type { Access } from './access/access.js';
 import type { UserAdministration } from './access/user-administration.js';
 import type { GatewayServices } from './service/gateway-services.js';
 
 /** The parts of the gateway that every protocol uses. */
-export interface Gateway {
-  readonly options: TidelineOptions;
-  /** The node's certificate; null without TLS. */
-  readonly tls: TlsFiles | null;
-  readonly connections: ConnectionLimits;
+export interface Gateway extends Platform {
   readonly services: GatewayServices;
   readonly access: Access;
   readonly users: UserAdministration;
   readonly health: HealthRegistry;
-  readonly metrics: Metrics;
 }
 
 export interface OpenDoor {

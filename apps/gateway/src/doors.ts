@@ -5,7 +5,7 @@ import {
   type OnApplicationBootstrap,
   type OnModuleDestroy,
 } from '@nestjs/common';
-import { ConnectionLimits, HealthRegistry, Metrics, OPTIONS, TlsFiles, type TidelineOptions } from '#platform';
+import { HealthRegistry, PLATFORM, type Platform } from '#platform';
 import { whenShortOfFiles } from '#storage';
 import { Access } from './access/access.js';
 import { UserAdministration } from './access/user-administration.js';
@@ -33,16 +33,13 @@ export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApp
   private stopShedding = (): void => undefined;
 
   constructor(
-    @Inject(OPTIONS) options: TidelineOptions,
-    @Inject(TlsFiles) tls: TlsFiles | null,
-    @Inject(ConnectionLimits) connections: ConnectionLimits,
+    @Inject(PLATFORM) platform: Platform,
     @Inject(GatewayServices) services: GatewayServices,
     @Inject(Access) access: Access,
     @Inject(UserAdministration) users: UserAdministration,
     @Inject(HealthRegistry) health: HealthRegistry,
-    @Inject(Metrics) metrics: Metrics,
   ) {
-    this.gateway = { options, tls, connections, services, access, users, health, metrics };
+    this.gateway = { ...platform, services, access, users, health };
   }
 
   /** Returns the bound port, which the system chose if port 0 was requested. */
@@ -51,9 +48,9 @@ export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApp
   }
 
   async onApplicationBootstrap(): Promise<void> {
-    const { options, connections } = this.gateway;
+    const { options, connections, machine } = this.gateway;
     this.stopShedding = whenShortOfFiles(() => connections.shed());
-    for (const [name, door] of Object.entries<Door>(DOORS))
+    for (const [name, door] of Object.entries<Door>(machine.hasSockets ? DOORS : { native: nativeDoor }))
       this.open.set(name, await door.listen(this.gateway, options[door.portOption]));
   }
 

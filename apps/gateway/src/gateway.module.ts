@@ -1,13 +1,10 @@
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import type { LogPorts } from '#command-log';
-import { systemClock } from '#kernel';
 import {
-  ConnectionLimits,
   HealthRegistry,
   Metrics,
   MetricsHistory,
   isLoopback,
-  joinSecretOf,
   seldom,
   type Platform,
   type TidelineOptions,
@@ -15,7 +12,7 @@ import {
 import { DeclaredTopics, type ViewQuery } from '#views';
 import { AdminPassword } from './access/admin-password.js';
 import { Access } from './access/access.js';
-import { SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
+import type { GatewayLimits, GatewayTime } from './service/gateway-options.js';
 import { Rejections } from './access/rejections.js';
 import type { TokenIssuer } from './access/token-issuer.js';
 import { GatewayServices } from './service/gateway-services.js';
@@ -73,7 +70,9 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
 @Module({})
 export class GatewayModule {
   static forRoot(parts: GatewayModuleOptions): DynamicModule {
-    const { options } = parts.platform;
+    const { options, machine } = parts.platform;
+    const { clock, scheduler, rng, ids, pbkdf2 } = machine;
+    const { time = { clock, scheduler } } = parts;
     return {
       module: GatewayModule,
       imports: [parts.platform.module, ...(parts.imports ?? [])],
@@ -92,23 +91,25 @@ export class GatewayModule {
             metrics: Metrics,
             history: MetricsHistory,
           ) => {
-            const routing = new RoutingCheck(ports, systemClock);
+            const routing = new RoutingCheck(ports, clock);
             health.register('routing', () => routing.check());
             const limits = { ...limitsOf(options), ...parts.limits };
-            const joinSecret = (): string | null => joinSecretOf(options);
+            const joinSecret = (): string | null => machine.joinSecretOf(options);
             const services = new GatewayServices({
               ...ports,
-              log: new MeasuredLog(ports.log, metrics),
+              log: new MeasuredLog(ports.log, metrics, clock),
               readSeconds: metrics.histogram('tideline_gateway_read_seconds').labels({}),
               history,
-              warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
+              warn: seldom(clock, (line) => new Logger('Limits').warn(line)),
               misplacedKeys: new MisplacedKeys(views, warnOfTopic),
               views,
               declared,
               ...(views instanceof RoutingViewQuery && { hostMemory: views.memory }),
               limits,
               joinSecret,
-              ...(parts.time && { time: parts.time }),
+              time,
+              rng,
+              ids,
             });
             if (services.coordinatorCalls !== null) ports.localNode?.groupService.provide(services.coordinatorCalls);
             return services;
@@ -118,9 +119,8 @@ export class GatewayModule {
           provide: UncheckedTopics,
           inject: [COMMAND_LOG, DECLARED_TOPICS],
           useFactory: ({ cluster }: LogPorts, declared: DeclaredTopics) =>
-            cluster ? new UncheckedTopics(cluster, declared, warnOfTopic) : null,
+            cluster ? new UncheckedTopics(cluster, declared, scheduler, warnOfTopic) : null,
         },
-        { provide: ConnectionLimits, useValue: parts.platform.connections },
         Rejections,
         {
           provide: Access,
@@ -128,17 +128,18 @@ export class GatewayModule {
           useFactory: async ({ cluster }: LogPorts, rejections: Rejections) =>
             new Access({
               cluster: cluster ?? null,
-              time: parts.time ?? SYSTEM_TIME,
+              time,
+              pbkdf2,
               refused: (rejection) => rejections.report(rejection),
               usersRequired: usersRequired(options),
-              issuer: await issuerOf(parts, rejections),
+              issuer: await issuerOf(options, time, rejections),
             }),
         },
         {
           provide: UserAdministration,
           inject: [COMMAND_LOG, Access],
           useFactory: ({ cluster }: LogPorts, access: Access) =>
-            new UserAdministration({ access, cluster: cluster ?? null, clock: systemClock }),
+            new UserAdministration({ access, cluster: cluster ?? null, clock, pbkdf2 }),
         },
         AdminPassword,
         HttpEndpoint,
@@ -154,7 +155,8 @@ const usersRequired = ({ bind, insecure, adminPasswordFile, jwtIssuer }: Tidelin
   adminPasswordFile !== null || jwtIssuer !== null || (!isLoopback(bind) && !insecure);
 
 const issuerOf = async (
-  { platform: { options }, time = SYSTEM_TIME }: GatewayModuleOptions,
+  options: TidelineOptions,
+  time: GatewayTime,
   rejections: Rejections,
 ): Promise<TokenIssuer | null> => {
   const { jwtIssuer, jwtAudience, jwtClaim, jwtUser } = options;

@@ -8,7 +8,7 @@ export {
 } from './gateway.module.js';
 export { SYSTEM_USER } from './access/user.js';
 export { Doors } from './doors.js';
-export { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
+export { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
 export { GatewayServices, type GatewayParts } from './service/gateway-services.js';
 export { serveGateway } from './native/native-service.js';
 export { RoutingViewQuery, type RoutingViewQueryOptions } from './cluster-views/routing-view-query.js';

@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
 import { NO_NODE, systemClock, systemRng, systemScheduler, type NodeId } from '#kernel';
-import { tcpTransportWith, type Transport } from '#net';
+import type { Transport } from '#net';
 import {
   FaultJudge,
   HealthRegistry,
@@ -29,7 +29,7 @@ class RemotePortsModule implements OnApplicationShutdown {
 
   static forRoot(platform: Platform): DynamicModule {
     const { options } = platform;
-    const transport = tcpTransportWith(platform.peerTls());
+    const transport = platform.peerTransport();
     return {
       module: RemotePortsModule,
       imports: [platform.module],

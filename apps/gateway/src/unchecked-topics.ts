@@ -1,5 +1,5 @@
 import type { ClusterAdmin } from '#command-log';
-import { LEVEL_OF, systemScheduler } from '#kernel';
+import { LEVEL_OF, type Scheduler } from '#kernel';
 import type { DeclaredTopics } from '#views';
 
 /** The first look comes when the nodes have reported themselves. */
@@ -14,6 +14,7 @@ export class UncheckedTopics {
   constructor(
     private readonly cluster: ClusterAdmin,
     private readonly declared: DeclaredTopics,
+    private readonly scheduler: Scheduler,
     private readonly warn: (line: string) => void,
   ) {}
 
@@ -22,7 +23,7 @@ export class UncheckedTopics {
   }
 
   private lookAfter(ms: number): void {
-    this.cancel = systemScheduler.after(ms, () => {
+    this.cancel = this.scheduler.after(ms, () => {
       this.lookAfter(LOOK_EVERY_MS);
       // If the cluster does not answer, the next look follows.
       this.look().catch(() => undefined);

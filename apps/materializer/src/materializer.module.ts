@@ -1,12 +1,10 @@
 import { join } from 'node:path';
-import { getHeapStatistics } from 'node:v8';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import { CATALOG, CatalogModule, type Catalog } from '#catalog';
 import type { LogPorts } from '#command-log';
-import { TidelineError, systemRng, systemScheduler } from '#kernel';
+import { TidelineError } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
-import { nodeFileSystem } from '#storage';
 import type { ViewFiles } from '#view-files';
 import {
   DeclaredTopics,
@@ -52,31 +50,25 @@ export const VIEW_QUERY = Symbol('views of the cluster');
 const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
-  { platform: { options, clock }, transport }: MaterializerModuleOptions,
+  { platform: { options, machine }, transport }: MaterializerModuleOptions,
   declared: DeclaredTopics,
 ): ViewHost => {
+  const { clock, scheduler, rng } = machine;
   const logger = new Logger('Snapshots');
   const own = `${options.advertiseHost}:${options.viewPort}`;
   // The node id names the host where there is one, because addresses may change.
   const name = beats ? `node ${beats.node}` : own;
   const store = new SnapshotStore({
-    fileSystem: nodeFileSystem,
+    fileSystem: machine.fs,
     catalog: catalog.snapshots,
     directory: join(options.dataDir, 'snapshots'),
     host: name,
     kept: options.snapshotsKept,
     clock,
-    scheduler: systemScheduler,
+    scheduler,
     report: (message) => logger.warn(message),
   });
-  const peers = new PeerHosts({
-    transport,
-    clock,
-    scheduler: systemScheduler,
-    rng: systemRng,
-    own,
-    host: name,
-  });
+  const peers = new PeerHosts({ transport, clock, scheduler, rng, own, host: name });
   beats?.onAnswer(({ moveRateBytes }) => {
     peers.fetching.bytesPerSecond = moveRateBytes;
   });
@@ -96,18 +88,18 @@ const makeViewHost = (
       digestIntervalMs: options.digestIntervalMs,
     },
     clock,
-    scheduler: systemScheduler,
+    scheduler,
     memoryBytes: options.memory,
     memoryMax: { bytes: options.memoryMax, say: (line) => new Logger('Views').warn(line) },
-    heapBytes: getHeapStatistics().heap_size_limit,
-    network: { transport, rng: systemRng },
+    heapBytes: machine.memory.heapBytesMax(),
+    network: { transport, rng },
   });
   if (beats) {
     beats.views = host;
     beats.declared = declared;
   }
   host.events.subscribe(
-    logEvent((name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),
+    logEvent(clock, (name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),
   );
   return host;
 };
@@ -118,7 +110,8 @@ export class MaterializerModule {
   /** @throws TidelineError `bad-option` for a view that is invalid, or has the name of a topic's map view */
   static forRoot(parts: MaterializerModuleOptions): DynamicModule {
     const { views = [], viewFiles: files = null } = parts;
-    const { options } = parts.platform;
+    const { options, machine } = parts.platform;
+    const { scheduler, openCatalog: open } = machine;
     const others = declarationsAmong(views);
     const declarations = joinedDeclarations(others, files);
     const { definitions } = declarations;
@@ -135,7 +128,11 @@ export class MaterializerModule {
     for (const [name, [plan]] of derived) handles.set(name, firstTopicOf(plan));
     return {
       module: MaterializerModule,
-      imports: [parts.platform.module, CatalogModule.forRoot(options.catalogUrl), ...(parts.imports ?? [])],
+      imports: [
+        parts.platform.module,
+        CatalogModule.forRoot(options.catalogUrl, { open, scheduler }),
+        ...(parts.imports ?? []),
+      ],
       providers: [
         { provide: COMMAND_LOG, ...parts.commandLog } as never,
         {
@@ -151,7 +148,7 @@ export class MaterializerModule {
           provide: ViewHealth,
           inject: [ViewHost, CATALOG, COMMAND_LOG],
           useFactory: ({ hosted }: ViewHost, catalog: Catalog, ports: LogPorts) =>
-            new ViewHealth(hosted, catalog, ports),
+            new ViewHealth(hosted, catalog, ports, machine),
         },
         { provide: DeclaredTopics, useValue: declared },
         {
@@ -160,7 +157,7 @@ export class MaterializerModule {
           useFactory: ({ cluster, beats }: LogPorts) => {
             if (!cluster) return null;
             const warn = (line: string): void => new Logger('Topics').warn(line);
-            const creation = new TopicCreation({ declared, cluster, options, scheduler: systemScheduler, warn });
+            const creation = new TopicCreation({ declared, cluster, options, scheduler, warn });
             beats?.problemSources.add(() => creation.problems);
             return creation;
           },
@@ -176,7 +173,7 @@ export class MaterializerModule {
           provide: viewHandleToken(name),
           inject: [VIEW_QUERY, COMMAND_LOG],
           useFactory: (views: ViewQuery, { log }: LogPorts) =>
-            new ViewHandle(name, topic, views, log, derived.get(name)?.[0]),
+            new ViewHandle(name, topic, views, log, derived.get(name)?.[0], machine),
         })),
         ViewService,
       ],

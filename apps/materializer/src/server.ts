@@ -11,8 +11,8 @@ import {
   toTidelineError,
   pause,
 } from '#kernel';
-import { tcpTransportWith, type Hello, type Transport } from '#net';
-import { diskRoom, exitRejected, formatAddress, runServer, type Platform } from '#platform';
+import type { Hello, Transport } from '#net';
+import { exitRejected, formatAddress, runServer, type Platform } from '#platform';
 import { nodeFileSystem, openDataDirectory } from '#storage';
 import { ViewFiles } from '#view-files';
 import { MaterializerModule } from './materializer.module.js';
@@ -67,7 +67,7 @@ const joinLog = async ({ options, logger }: Platform, transport: Transport): Pro
     controller: log.controller,
     scheduler: systemScheduler,
     identity: { node: nodeId, ...node, holds: ['views'] },
-    room: (viewBytes) => ({ disk: diskRoom(options.dataDir), memory: viewMemory.room(viewBytes) }),
+    room: (viewBytes) => ({ disk: nodeFileSystem.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
     onRefused: exitRejected,
   });
   beats.start();
@@ -79,7 +79,7 @@ await runServer({
   usage: 'node dist/apps/materializer/src/main.js --join host,… [options]',
   argv: process.argv.slice(2),
   module: async (platform) => {
-    const transport = tcpTransportWith(platform.peerTls());
+    const transport = platform.peerTransport();
     const viewFiles = await ViewFiles.of(platform.options);
     const ports = await joinLog(platform, transport);
     return MaterializerModule.forRoot({ platform, transport, viewFiles, commandLog: { useFactory: () => ports } });

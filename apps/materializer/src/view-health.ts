@@ -2,8 +2,8 @@ import { Logger } from '@nestjs/common';
 import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
-import { systemClock, systemScheduler, toTidelineError } from '#kernel';
-import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry } from '#platform';
+import { toTidelineError } from '#kernel';
+import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry, type Machine } from '#platform';
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
@@ -32,18 +32,22 @@ const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy)
  * database may be shared, so their faults take no node out of service. A node waits for its views only at its start.
  */
 export class ViewHealth {
-  private readonly judge = new FaultJudge(systemClock, 0);
+  private readonly judge: FaultJudge;
   private catalogError: string | null = null;
   private isPinging = false;
   private cancelPing: () => void = () => undefined;
-  private readonly leftOutLog = new LeftOutLog(systemClock, (line) => new Logger('Views').warn(line));
+  private readonly leftOutLog: LeftOutLog;
   private cancelLeftOut: () => void = () => undefined;
 
   constructor(
     private readonly views: HostedViews,
     private readonly catalog: Catalog,
     private readonly ports: LogPorts,
-  ) {}
+    private readonly machine: Machine,
+  ) {
+    this.judge = new FaultJudge(machine.clock, 0);
+    this.leftOutLog = new LeftOutLog(machine.clock, (line) => new Logger('Views').warn(line));
+  }
 
   start(health: HealthRegistry): void {
     const { views, catalog } = this;
@@ -65,7 +69,7 @@ export class ViewHealth {
   }
 
   private logLeftOut(): void {
-    this.cancelLeftOut = systemScheduler.after(LEFT_OUT_EVERY_MS, () => this.logLeftOut());
+    this.cancelLeftOut = this.machine.scheduler.after(LEFT_OUT_EVERY_MS, () => this.logLeftOut());
     this.leftOutLog.note(leftOutOf(this.views));
   }
 
@@ -80,7 +84,7 @@ export class ViewHealth {
     // A derived view counts as being built only while it makes progress.
     if (building.length > 0) {
       const detail = `being built from their sources: ${building.join(', ')}`;
-      return judge.failed({ detail, isOwn: false, progress: systemClock.monotonicMs() });
+      return judge.failed({ detail, isOwn: false, progress: this.machine.clock.monotonicMs() });
     }
     const detail = `${lag} records behind`;
     if (lag <= LAG_RECORDS_MAX) return judge.passed(detail);
@@ -111,7 +115,7 @@ export class ViewHealth {
   }
 
   private ping(): void {
-    this.cancelPing = systemScheduler.after(PING_EVERY_MS, () => this.ping());
+    this.cancelPing = this.machine.scheduler.after(PING_EVERY_MS, () => this.ping());
     if (this.isPinging) {
       this.catalogError ??= `no answer within ${PING_EVERY_MS} ms`;
       return;

@@ -1,8 +1,8 @@
 import { Logger } from '@nestjs/common';
-import { LATE_COMPACTION_NOTICE, systemClock } from '#kernel';
+import { LATE_COMPACTION_NOTICE, type Clock } from '#kernel';
 import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
-import { type DigestMismatch, type HostEvent } from './host-events.js';
+import type { DigestMismatch, HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './reads/view-stats.js';
 import type { ViewHost } from './view-host.js';
@@ -18,12 +18,12 @@ const VERDICTS: Readonly<Record<DigestMismatch['verdict'], string>> = {
 };
 
 /** Returns a listener that logs the view events that operators need to know of. The node itself creates `ownTopics`. */
-export const logEvent = (isCreatedHere: (topic: string) => boolean): ((event: HostEvent) => void) => {
+export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean): ((event: HostEvent) => void) => {
   const views = new Logger('Views');
   const archive = new Logger('Archive');
-  const defects = new DefectLog(systemClock, (line) => views.error(line));
+  const defects = new DefectLog(clock, (line) => views.error(line));
   const nearlyFull = new LimitedLines(
-    systemClock,
+    clock,
     (line) => views.warn(line),
     (count) => `${count} entries more are nearly full`,
   );

@@ -1,7 +1,6 @@
 import { Inject, Logger, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
 import type { Hello, Listener, Transport } from '#net';
-import { systemClock } from '#kernel';
-import { FaultJudge, HealthRegistry, Metrics, OPTIONS, type TidelineOptions } from '#platform';
+import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics, joinedDeclarations, topicsOf, type Declarations } from '#views';
 import { serveViewQuery } from './serve-view-query.js';
@@ -24,11 +23,10 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
   private stopMetrics: (() => void) | null = null;
 
   constructor(
-    @Inject(OPTIONS) private readonly options: TidelineOptions,
+    @Inject(PLATFORM) private readonly platform: Platform,
     @Inject(PEER_TRANSPORT) private readonly transport: Transport,
     @Inject(ViewHost) private readonly host: ViewHost,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
-    @Inject(Metrics) private readonly metrics: Metrics,
     @Inject(ViewHealth) private readonly viewHealth: ViewHealth,
     @Inject(FOLLOWED_VIEWS) private readonly followed: FollowedViews | null,
     @Inject(DeclaredTopics) private readonly declared: DeclaredTopics,
@@ -36,9 +34,10 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
   ) {}
 
   async onModuleInit(): Promise<void> {
-    const { options, host } = this;
+    const { host } = this;
+    const { options, metrics } = this.platform;
     this.viewHealth.start(this.health);
-    this.stopMetrics = reportMetrics(this.metrics, host);
+    this.stopMetrics = reportMetrics(metrics, host);
     this.followFiles();
     this.createTopics();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
@@ -57,7 +56,7 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     if (creation === null) return;
     creation.start();
     if (this.declared.byName.size === 0) return;
-    const judge = new FaultJudge(systemClock, 0);
+    const judge = new FaultJudge(this.platform.machine.clock, 0);
     this.health.register('topics', () =>
       creation.isStarting
         ? judge.failed({ detail: 'declared topics are being created', isOwn: false })
@@ -87,7 +86,7 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     this.followed?.files.stop();
     await this.listener?.close();
     // The other half of the shutdown timeout is left to the other modules.
-    await this.host.finish(this.options.shutdownTimeoutMs / 2);
+    await this.host.finish(this.platform.options.shutdownTimeoutMs / 2);
     this.host.close();
   }
 }

@@ -4,15 +4,16 @@ import {
   TidelineError,
   asGroupId,
   asPartitionId,
-  type Clock,
   nodeOfCopy,
   withConfigs,
+  type Clock,
   type GroupId,
   type LogTime,
   type NodeId,
   type Offset,
   type PartitionId,
   type Scheduler,
+  type Rng,
 } from '#kernel';
 import { viewHostsOf, type ClusterMetadata, type MetadataLeader, type TopicEntry } from '#cluster';
 import {
@@ -70,6 +71,7 @@ export interface LocalLogNodeOptions {
   readonly node: ReplicaNode;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly ids: Rng | undefined;
   readonly holds: Beat['holds'];
   /** The id of this node and of its cluster. */
   readonly membership: Membership;
@@ -110,7 +112,7 @@ export class LocalLogNode implements LogNode, LocalNode {
     this.id = options.node.nodeId;
     this.holds = new AppendHolds(options.scheduler);
     this.transactions = new NodeTransactions(options.node, this);
-    const relay = new GroupRelay(options.scheduler);
+    const relay = new GroupRelay(options.scheduler, options.ids);
     const roster = new Roster(this);
     this.groupService = lateGroups(this.id);
     this.groups = options.holds.includes('views') ? this.groupService.calls : relay.calls;

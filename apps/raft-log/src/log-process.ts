@@ -75,6 +75,7 @@ export interface LogEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
+  readonly ids?: Rng;
   readonly fs: FileSystem;
   readonly transport: Transport;
   /** The limit on open files, if there is one. */
@@ -169,7 +170,7 @@ export class LogProcess implements LogCopies, LogNodes {
     readonly environment: LogEnvironment,
     private readonly parts: LogProcessOptions,
   ) {
-    const { clock, scheduler, rng, fs, transport } = environment;
+    const { clock, scheduler, rng, ids, fs, transport } = environment;
     const { options, addresses, openLog = openPartitionLog, scale = {} } = parts;
     this.directory = parts.directory;
     this.membership = parts.directory.membership!;
@@ -250,12 +251,13 @@ export class LogProcess implements LogCopies, LogNodes {
       node: this.node,
       clock,
       scheduler,
+      ids,
       holds: parts.holds,
       membership: this.membership,
       nodes: () => this.known.describe(),
       leaderOf: (id) => this.leaders.get(id) ?? NO_LEADER,
     });
-    this.remotes = new RemoteLogNodeDirectory({ transport, hello, local: this.local });
+    this.remotes = new RemoteLogNodeDirectory({ transport, hello, ids, local: this.local });
     this.commandLog = new RoutingCommandLog({
       directory: this.remotes,
       clock,

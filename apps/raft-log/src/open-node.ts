@@ -1,8 +1,7 @@
-import { lookup } from 'node:dns/promises';
-import { THIS_PROGRAM, systemClock, systemRng, systemScheduler } from '#kernel';
+import { THIS_PROGRAM } from '#kernel';
 import type { Transport } from '#net';
-import { formatAddress, type TidelineOptions } from '#platform';
-import { nodeFileSystem, openDataDirectory, unsyncedFileSystem, type DataDirectory, type FileSystem } from '#storage';
+import { formatAddress, type TidelineOptions, type Machine, type Platform } from '#platform';
+import { openDataDirectory, unsyncedFileSystem, type DataDirectory, type FileSystem } from '#storage';
 import { enterCluster } from './enter-cluster.js';
 
 /** The advertised addresses of the process's services, by name. */
@@ -36,17 +35,18 @@ export const partsOf = ({ app }: TidelineOptions): ('log' | 'views')[] =>
  * @throws TidelineError `directory-locked` | `directory-foreign` | `unsupported-version` | `storage-damaged`
  */
 export const openNode = async (
-  options: TidelineOptions,
+  { options, machine }: Platform,
   transport: Transport,
   say: (message: string) => void,
 ): Promise<{ readonly fs: FileSystem; readonly directory: DataDirectory }> => {
   const { region, zone, join } = options;
-  const fs = options.durability === 'os' ? unsyncedFileSystem(nodeFileSystem) : nodeFileSystem;
+  const fs = options.durability === 'os' ? unsyncedFileSystem(machine.fs) : machine.fs;
   // The identity of the node is synced, so that it outlives a power failure also where records may not.
-  const directory = openDataDirectory({ fs: nodeFileSystem, directory: options.dataDir });
+  const directory = openDataDirectory({ fs: machine.fs, rng: machine.ids, directory: options.dataDir });
   if (directory.membership !== null) return { fs, directory };
   try {
     await enterCluster({
+      ...machine,
       directory,
       join: join.map(formatAddress),
       listen: { host: options.bind, port: options.logPort },
@@ -59,10 +59,7 @@ export const openNode = async (
         program: THIS_PROGRAM,
       },
       transport,
-      clock: systemClock,
-      scheduler: systemScheduler,
-      rng: systemRng,
-      isShared: resolvesToSeveralHosts,
+      isShared: (address) => resolvesToSeveralHosts(machine, address),
       say,
     });
   } catch (error) {
@@ -80,9 +77,9 @@ export const openNode = async (
 };
 
 /** Whether a name resolves to several hosts. One host may have both an IPv4 and an IPv6 address. */
-const resolvesToSeveralHosts = async (address: string): Promise<boolean> => {
+const resolvesToSeveralHosts = async (machine: Machine, address: string): Promise<boolean> => {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-  const found = await lookup(host, { all: true }).catch(() => []);
+  const found = await machine.lookUp(host).catch(() => []);
   return [4, 6].some(
     (family) => new Set(found.filter((each) => each.family === family).map((each) => each.address)).size > 1,
   );

@@ -1,7 +1,6 @@
 import { Module, type DynamicModule } from '@nestjs/common';
-import { systemRng, systemScheduler } from '#kernel';
 import type { Transport } from '#net';
-import { exitRejected, fatal, machineMemory, systemOpenFiles, type Platform } from '#platform';
+import type { Platform } from '#platform';
 import { REPLICA_LIMITS } from '#replica';
 import { LogProcess } from './log-process.js';
 import { LogService, partitionOf } from './log-service.js';
@@ -17,7 +16,7 @@ const CACHE_SHARE = 1 / 16;
 @Module({})
 export class RaftLogModule {
   static forRoot(platform: Platform, transport: Transport): DynamicModule {
-    const { options, logger, metrics } = platform;
+    const { options, logger, metrics, machine } = platform;
     return {
       module: RaftLogModule,
       imports: [platform.module],
@@ -26,30 +25,28 @@ export class RaftLogModule {
           provide: LogProcess,
           useFactory: async () => {
             const say = (message: string): void => logger.log(message);
-            const { fs, directory } = await openNode(options, transport, say);
+            const { fs, directory } = await openNode(platform, transport, say);
             const { nodeId } = directory.membership!;
             logger.setNode(nodeId);
             metrics.setNode(nodeId);
             const seconds = metrics.histogram('tideline_storage_sync_seconds');
             const labels = new WeakMap<object, { observe(value: number): void }>();
-            const environment = {
-              clock: platform.clock,
-              scheduler: systemScheduler,
-              rng: systemRng,
-              fs,
-              transport,
-              ...(systemOpenFiles.max < Infinity && { filesMax: systemOpenFiles.max }),
-            };
+            const filesMax = machine.files.max;
+            const environment = { ...machine, fs, transport, ...(filesMax < Infinity && { filesMax }) };
             const log: LogProcess = new LogProcess(environment, {
               options,
               directory,
               addresses: addressesOf(options),
               holds: partsOf(options),
-              scale: { limits: { nodeBytesMax: Math.min(REPLICA_LIMITS.nodeBytesMax, machineMemory() * CACHE_SHARE) } },
+              scale: {
+                limits: {
+                  nodeBytesMax: Math.min(REPLICA_LIMITS.nodeBytesMax, machine.memory.bytesMax() * CACHE_SHARE),
+                },
+              },
               say,
               sayError: (message) => logger.error(message),
-              onFatal: fatal,
-              onRefused: exitRejected,
+              onFatal: machine.fatal,
+              onRefused: machine.exitRejected,
               onSync: (id, elapsedMs) => {
                 const group = log.node.group(id);
                 if (!group) return;

@@ -9,8 +9,7 @@ import {
 import { COMMAND_LOG } from '#apps/raft-log';
 import { withSharedTopics, type LogPorts } from '#command-log';
 import { ClientProperties, KafkaCommandLog } from '#kafka-log';
-import { systemClock, systemScheduler } from '#kernel';
-import { FaultJudge, HealthRegistry, type Platform } from '#platform';
+import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
 
 /** Injection token of the LogPorts that have the topics of a Kafka beside those of the cluster. */
 export const PORTS_WITH_KAFKA = Symbol('LogPorts with topics of a Kafka');
@@ -25,10 +24,11 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
     @Inject(KafkaCommandLog) private readonly kafka: KafkaCommandLog,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
     @Inject(COMMAND_LOG) private readonly ports: LogPorts,
+    @Inject(PLATFORM) private readonly platform: Platform,
   ) {}
 
   /** @throws TidelineError `bad-option` */
-  static forRoot({ options, module }: Platform, raftLog: DynamicModule): DynamicModule {
+  static forRoot({ options, module, machine }: Platform, raftLog: DynamicModule): DynamicModule {
     const properties = options.kafkaConfig === null ? null : new ClientProperties(options.kafkaConfig);
     return {
       module: KafkaTopicsModule,
@@ -42,8 +42,8 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
               topics: options.kafkaTopics,
               registry: properties?.registry ?? null,
               isWritable: options.kafkaWrite,
-              clock: systemClock,
-              scheduler: systemScheduler,
+              clock: machine.clock,
+              scheduler: machine.scheduler,
               report: (message) => new Logger('KafkaTopics').warn(message),
             }),
         },
@@ -58,7 +58,7 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
   }
 
   onModuleInit(): void {
-    const judge = new FaultJudge(systemClock, 0);
+    const judge = new FaultJudge(this.platform.machine.clock, 0);
     this.health.register('kafka', () => {
       const { problems, warnings, topics, isDescribed } = this.kafka;
       const said = [...problems, ...warnings].join('; ');

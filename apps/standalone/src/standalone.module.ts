@@ -1,11 +1,10 @@
 import { Module, type DynamicModule } from '@nestjs/common';
-import type { Platform } from '#platform';
+import type { Platform, Machine } from '#platform';
 import { GatewayModule, RoutingViewQuery } from '#apps/gateway';
 import { MaterializerModule, VIEW_QUERY, type ViewHost } from '#apps/materializer';
 import { COMMAND_LOG, RaftLogModule } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
-import { systemClock, systemRng, systemScheduler } from '#kernel';
-import { tcpTransportWith, type Transport } from '#net';
+import type { Transport } from '#net';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
@@ -17,13 +16,11 @@ export interface StandaloneParts {
 
 /** Views that this node does not host are read from other nodes. */
 const viewsOfCluster =
-  (transport: Transport) =>
+  (machine: Machine, transport: Transport) =>
   (views: ViewHost, { cluster, beats }: LogPorts): RoutingViewQuery =>
     new RoutingViewQuery({
+      ...machine,
       transport,
-      clock: systemClock,
-      scheduler: systemScheduler,
-      rng: systemRng,
       changes: cluster!.changes,
       local: { node: beats!.node, views },
     });
@@ -36,7 +33,7 @@ export class StandaloneModule {
     platform: Platform,
     parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null } = {},
   ): DynamicModule {
-    const transport = tcpTransportWith(platform.peerTls());
+    const transport = platform.peerTransport();
     const raftLog = RaftLogModule.forRoot(platform, transport);
     const hasKafka = platform.options.kafkaTopics.length > 0;
     const log = hasKafka ? KafkaTopicsModule.forRoot(platform, raftLog) : raftLog;
@@ -46,11 +43,10 @@ export class StandaloneModule {
       transport,
       imports: [log],
       commandLog,
-      viewQuery: viewsOfCluster(transport),
+      viewQuery: viewsOfCluster(platform.machine, transport),
       ...parts,
     });
     const gateway = GatewayModule.forRoot({
-      time: { clock: platform.clock, scheduler: systemScheduler },
       platform,
       imports: [log, materializer],
       commandLog,

@@ -29,9 +29,14 @@ export const isPasswordVerifier = (value: unknown): value is PasswordVerifier =>
   );
 };
 
-const derive = (password: string, salt: Buffer, iterations: number): Promise<Omit<PasswordVerifier, 'salt'>> =>
+const derive = (
+  password: string,
+  salt: Buffer,
+  iterations: number,
+  hash: typeof pbkdf2,
+): Promise<Omit<PasswordVerifier, 'salt'>> =>
   new Promise((resolve, reject) => {
-    pbkdf2(password.normalize('NFKC'), salt, iterations, KEY_BYTES, 'sha256', (error, salted) => {
+    hash(password.normalize('NFKC'), salt, iterations, KEY_BYTES, 'sha256', (error, salted) => {
       if (error) return reject(error);
       const clientKey = createHmac('sha256', salted).update('Client Key').digest();
       resolve({
@@ -42,13 +47,17 @@ const derive = (password: string, salt: Buffer, iterations: number): Promise<Omi
     });
   });
 
-export const verifierOf = async (password: string): Promise<PasswordVerifier> => {
+export const verifierOf = async (password: string, hash = pbkdf2): Promise<PasswordVerifier> => {
   const salt = randomBytes(SALT_BYTES);
-  return { salt: salt.toString('base64'), ...(await derive(password, salt, ITERATIONS)) };
+  return { salt: salt.toString('base64'), ...(await derive(password, salt, ITERATIONS, hash)) };
 };
 
-export const matchesPassword = async (verifier: PasswordVerifier, password: string): Promise<boolean> => {
-  const { storedKey } = await derive(password, Buffer.from(verifier.salt, 'base64'), verifier.iterations);
+export const matchesPassword = async (
+  verifier: PasswordVerifier,
+  password: string,
+  hash = pbkdf2,
+): Promise<boolean> => {
+  const { storedKey } = await derive(password, Buffer.from(verifier.salt, 'base64'), verifier.iterations, hash);
   return isEqual(storedKey, verifier.storedKey);
 };
 

@@ -14,7 +14,7 @@ export const ARCHIVE = Symbol('Archive');
 export class CatalogModule implements OnApplicationShutdown {
   constructor(@Inject(CATALOG) private readonly catalog: Catalog) {}
 
-  static forRoot(url: string): DynamicModule {
+  static forRoot(url: string, { open = openCatalog, scheduler = systemScheduler } = {}): DynamicModule {
     return {
       module: CatalogModule,
       providers: [
@@ -23,7 +23,7 @@ export class CatalogModule implements OnApplicationShutdown {
           useFactory: () => {
             const logger = new Logger('Catalog');
             const report = (message: string): void => logger.warn(message);
-            return openOrAwait({ url, open: openCatalog, scheduler: systemScheduler, report });
+            return openOrAwait({ url, open, scheduler, report });
           },
         },
         { provide: SNAPSHOT_CATALOG, useFactory: (catalog: Catalog) => catalog.snapshots, inject: [CATALOG] },

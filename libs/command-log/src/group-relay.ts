@@ -1,5 +1,13 @@
-import { randomInt } from 'node:crypto';
-import { THIS_PROGRAM, TidelineError, toTidelineError, REQUEST_BYTES_MAX, type Scheduler } from '#kernel';
+import {
+  THIS_PROGRAM,
+  TidelineError,
+  toTidelineError,
+  REQUEST_BYTES_MAX,
+  randomNumericId,
+  systemIds,
+  type Scheduler,
+  type Rng,
+} from '#kernel';
 import { serviceClient } from '#net';
 import { decodeError, encodeError, groupServiceV1, type Pieces, type RelayedCall, type RequestCall } from '#wire';
 import type { GroupCalls } from './groups.js';
@@ -34,11 +42,16 @@ export class GroupRelay implements Pick<RosterCalls, 'take' | 'answer'> {
   readonly calls: GroupCalls = serviceClient(groupServiceV1, (call, request) => this.relay(call, request));
   private readonly open = new Map<number, OpenCall>();
   /** The ids begin at random, so that a late answer cannot meet a call of a later run. */
-  private lastId = randomInt(2 ** 47);
+  private lastId: number;
   /** Ends the wait of the latest `take`. An earlier one, perhaps of a gateway that is gone, gets no calls. */
   private wake: (() => void) | null = null;
 
-  constructor(private readonly scheduler: Scheduler) {}
+  constructor(
+    private readonly scheduler: Scheduler,
+    ids: Rng = systemIds,
+  ) {
+    this.lastId = randomNumericId(ids);
+  }
 
   async take({ level: known }: { readonly level: number }): ReturnType<RosterCalls['take']> {
     const level = Math.min(known, THIS_PROGRAM.level);

@@ -1,4 +1,4 @@
-import { NO_NODE, type NodeId } from '#kernel';
+import { NO_NODE, type NodeId, type Rng } from '#kernel';
 import type { Hello, Transport } from '#net';
 import type { NodeDescription } from './cluster-admin.js';
 import type { LogNodeDirectory } from './log-node-directory.js';
@@ -16,6 +16,7 @@ export class RemoteLogNodeDirectory implements LogNodeDirectory {
       readonly transport: Transport;
       /** The hello of this side; its service is set to `log`. */
       readonly hello: Omit<Hello, 'service'>;
+      readonly ids?: Rng | undefined;
       readonly local?: LogNode | null;
       /** host:port of log services to ask first. */
       readonly seeds?: readonly string[];
@@ -32,10 +33,10 @@ export class RemoteLogNodeDirectory implements LogNodeDirectory {
   }
 
   private at(address: string, id: NodeId): RemoteLogNode {
-    const { transport, hello } = this.options;
+    const { transport, hello, ids } = this.options;
     let node = this.byAddress.get(address);
     if (node === undefined) {
-      node = new RemoteLogNode({ transport, address, id, hello: { ...hello, service: 'log' } });
+      node = new RemoteLogNode({ transport, address, id, ids, hello: { ...hello, service: 'log' } });
       this.byAddress.set(address, node);
     }
     return node;

@@ -1,12 +1,14 @@
-import { randomInt } from 'node:crypto';
 import {
   BATCH_BYTES_MAX,
   TidelineError,
   asNodeId,
+  randomNumericId,
+  systemIds,
   type GroupId,
   type LogTime,
   type NodeId,
   type Offset,
+  type Rng,
 } from '#kernel';
 import { ask, readChunks, serviceClient, type Connection, type Hello, type Transport } from '#net';
 import {
@@ -32,7 +34,6 @@ export const CONNECT_TIMEOUT_MS = 2_000;
 export const REQUEST_TIMEOUT_MS = 30_000;
 /** An append that exceeds the largest batch is sent in pieces of this size. */
 const PIECE_BYTES = 1024 * 1024;
-const PIECES_ID_MAX = 2 ** 48 - 1;
 
 /**
  * A log node behind a connection (service `log`, normally port 7410). It connects on first use and after a loss. If connecting fails, the
@@ -58,6 +59,7 @@ export class RemoteLogNode implements LogNode {
       readonly hello: Hello;
       /** NO_NODE when it is not known before the first hello. */
       readonly id: NodeId;
+      readonly ids?: Rng | undefined;
       readonly requestTimeoutMs?: number;
     },
   ) {
@@ -80,7 +82,7 @@ export class RemoteLogNode implements LogNode {
 
   /** Pieces are sent one at a time, so that other requests are not blocked behind them. */
   private async appendInPieces(group: GroupId, batches: Buffer, partitions: number): Promise<NodeAppendResult> {
-    const id = randomInt(1, PIECES_ID_MAX);
+    const id = randomNumericId(this.options.ids ?? systemIds);
     for (let at = 0; at < batches.length; at += PIECE_BYTES) {
       await this.call(logServiceV1.sendPiece, { id, bytes: batches.subarray(at, at + PIECE_BYTES) });
     }

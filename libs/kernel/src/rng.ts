@@ -1,3 +1,5 @@
+import { randomInt } from 'node:crypto';
+
 /** Source of randomness as a port: seeded in tests and simulation, so that a run can be repeated. */
 export interface Rng {
   /** Uniform whole number in [0, 2^32). */
@@ -52,3 +54,13 @@ export class SeededRng implements Rng {
 
 /** Random numbers for production, where runs need not repeat. They are not fit for secrets. */
 export const systemRng: Rng = { nextU32: () => Math.floor(Math.random() * 0x1_0000_0000) };
+
+/** The source of ids in production. It is cryptographic, so no two processes draw the same ones. */
+export const systemIds: Rng = { nextU32: () => randomInt(0x1_0000_0000) };
+
+/** Returns 128 random bits in hexadecimal. */
+export const randomId = (rng: Rng): string =>
+  Array.from({ length: 4 }, () => rng.nextU32().toString(16).padStart(8, '0')).join('');
+
+/** Returns a whole number in [1, 2^47]. */
+export const randomNumericId = (rng: Rng): number => (rng.nextU32() >>> 17) * 0x1_0000_0000 + rng.nextU32() + 1;

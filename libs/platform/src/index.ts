@@ -4,7 +4,8 @@ export * from './http/problem-details.js';
 export { ProblemFilter } from './http/problem-filter.js';
 export { TidelineLogger, type LoggerOptions, type LogSink } from './logger.js';
 export { joinSecretOf, makeJoinSecret } from './join-secret.js';
-export { diskRoom, machineMemory, memoryForViews, viewBytesMaxOf } from './machine-room.js';
+export { machineMemory, memoryForViews, viewBytesMaxOf } from './machine-room.js';
+export { systemMachine, type Machine } from './machine.js';
 export * from './metrics.js';
 export * from './metrics-history.js';
 export { formatAddress, isLoopback, parseAddress, type Address } from './options/address.js';
@@ -30,7 +31,7 @@ export {
 } from './options/options.js';
 export { portsOf } from './options/ports.js';
 export { httpEdgeOf, openPlatform, type Platform } from './platform.js';
-export { OPTIONS } from './platform-module.js';
+export { OPTIONS, PLATFORM } from './platform-module.js';
 export { probeSchema } from './probes.js';
 export * from './process-end.js';
 export { toRpcException, toRpcPayload, type RpcPayload } from './rpc-payload.js';
@@ -38,6 +39,5 @@ export { checkParsedJson, parseJson, UNSAFE_NAMES, type JsonLimits } from './saf
 export { createApp, runServer, type ServerApp } from './run-server.js';
 export { TlsFiles } from './tls-files.js';
 export { ConnectionLimits } from './connection-limits.js';
-export { systemOpenFiles } from './open-files.js';
 export { seldom } from './seldom.js';
 export * from './fault-judge.js';

@@ -1,13 +1,5 @@
-import { statfsSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import type { Room } from '#kernel';
 import { cgroupMemoryLimit } from './cgroup-memory.js';
-
-/** Returns the free and total bytes of the volume that a folder is on. */
-export const diskRoom = (directory: string): Room => {
-  const { bavail, blocks, bsize } = statfsSync(directory);
-  return { free: bavail * bsize, size: blocks * bsize };
-};
 
 const MIB = 1024 ** 2;
 /** The memory that a busy node needs besides its views: code, heap, the logs' caches and requests in flight. */

@@ -8,21 +8,19 @@ import {
 } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyInstance } from 'fastify';
-import { systemClock, systemScheduler } from '#kernel';
 import { HealthRegistry } from './health.js';
-import { TidelineLogger } from './logger.js';
-import { diskRoom, residentBytes } from './machine-room.js';
 import { Metrics } from './metrics.js';
 import { MetricsHistory } from './metrics-history.js';
 import type { TidelineOptions } from './options/options.js';
 import type { Platform } from './platform.js';
 import { registerProbes } from './probes.js';
-import { TlsFiles } from './tls-files.js';
 
 /** Injection token of the TidelineOptions. */
 export const OPTIONS = Symbol('TidelineOptions');
+/** Injection token of the Platform. */
+export const PLATFORM = Symbol('Platform');
 
-/** Provides options, logger, metrics and health to all modules, and the routes /livez, /readyz and /metrics. */
+/** Provides the platform, options, metrics and health to all modules, and the routes /livez, /readyz and /metrics. */
 @Global()
 @Module({})
 export class PlatformModule implements OnApplicationBootstrap, BeforeApplicationShutdown {
@@ -32,30 +30,21 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
     @Inject(Metrics) readonly metrics: Metrics,
     @Inject(MetricsHistory) private readonly history: MetricsHistory,
     @Inject(OPTIONS) readonly options: TidelineOptions,
-    @Inject(TlsFiles) private readonly tls: TlsFiles | null,
+    @Inject(PLATFORM) private readonly platform: Platform,
   ) {}
 
   /** `openPlatform` calls this once. Root modules import the result as `platform.module`. */
-  static providing({
-    options,
-    logger,
-    metrics,
-    tls,
-  }: Pick<Platform, 'options' | 'logger' | 'metrics' | 'tls'>): DynamicModule {
+  static providing(platform: () => Platform): DynamicModule {
     return {
       module: PlatformModule,
       providers: [
-        { provide: OPTIONS, useValue: options },
-        { provide: TidelineLogger, useFactory: () => logger },
-        { provide: Metrics, useFactory: () => metrics },
-        { provide: TlsFiles, useFactory: () => tls },
-        { provide: HealthRegistry, useFactory: () => new HealthRegistry() },
-        {
-          provide: MetricsHistory,
-          useFactory: () => new MetricsHistory(metrics, { clock: systemClock, scheduler: systemScheduler }),
-        },
+        { provide: PLATFORM, useFactory: platform },
+        { provide: OPTIONS, useFactory: () => platform().options },
+        { provide: Metrics, useFactory: () => platform().metrics },
+        { provide: HealthRegistry, useFactory: () => new HealthRegistry(platform().machine.scheduler) },
+        { provide: MetricsHistory, useFactory: () => new MetricsHistory(platform().metrics, platform().machine) },
       ],
-      exports: [OPTIONS, TidelineLogger, Metrics, TlsFiles, MetricsHistory, HealthRegistry],
+      exports: [PLATFORM, OPTIONS, Metrics, MetricsHistory, HealthRegistry],
     };
   }
 
@@ -63,20 +52,20 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
   onApplicationBootstrap(): void {
     const fastify = this.host.httpAdapter.getInstance<FastifyInstance>();
     void fastify.register(async (scope) => registerProbes(scope, this));
-    reportMachine(this.metrics, this.options);
+    reportMachine(this.platform);
     this.history.start();
   }
 
   beforeApplicationShutdown(): void {
     this.health.drain();
     this.history.stop();
-    this.tls?.close();
+    this.platform.tls?.close();
   }
 }
 
-const reportMachine = (metrics: Metrics, { dataDir }: TidelineOptions): void => {
+const reportMachine = ({ metrics, machine, options }: Platform): void => {
   metrics.collect('tideline_node_memory_bytes', (series) => {
-    const bytes = residentBytes();
+    const bytes = machine.memory.residentBytes();
     if (bytes !== null) series.set({}, bytes);
   });
   const reportDisk = (
@@ -85,7 +74,7 @@ const reportMachine = (metrics: Metrics, { dataDir }: TidelineOptions): void => 
   ): void => {
     metrics.collect(name, (series) => {
       try {
-        series.set({}, diskRoom(dataDir)[part]);
+        series.set({}, machine.fs.roomSync(options.dataDir)[part]);
       } catch {
         // A process with only a gateway has no data directory.
       }

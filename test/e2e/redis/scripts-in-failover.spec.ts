@@ -3,11 +3,11 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { TidelineError, asNodeId, systemClock, systemScheduler } from '#kernel';
 import { lateGroups, lateScripts, type LogPorts } from '#command-log';
+import { systemMachine } from '#platform';
 import { loadLua } from '#redis';
 import type { ScriptRunRequest } from '#wire';
 import { Access } from '../../../apps/gateway/src/access/access.js';
 import { RedisServer } from '../../../apps/gateway/src/redis/redis-server.js';
-import { SYSTEM_TIME } from '../../../apps/gateway/src/service/gateway-options.js';
 import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { MemoryCommandLog } from '../../../libs/command-log/src/testing/index.js';
@@ -31,8 +31,8 @@ const lost = (): Promise<never> => Promise.reject(new TidelineError('connection-
 const losesAnswer: Forward = (request) => atLeader(request).then(lost);
 
 const startGateway = async (ports: LogPorts) => {
-  const services = new GatewayServices({ ...ports, views });
-  const access = new Access({ cluster: null, time: SYSTEM_TIME, usersRequired: false });
+  const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...ports, views });
+  const access = new Access({ cluster: null, time: systemMachine, usersRequired: false });
   const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 100, databases: ['default'] };
   const parts = { loadInterpreter: loadLua, report: { stopped: () => undefined } };
   const server = new RedisServer(services, access, settings, parts);

@@ -12,6 +12,7 @@ import { ClusterMetadata } from '#cluster';
 import type { ClusterAdmin } from '#command-log';
 import { TidelineError, ConcurrencyLimit } from '#kernel';
 import type { Subscription } from 'rxjs';
+import type { Machine } from '#platform';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { PasswordAttempts } from './password-attempts.js';
 import type { TokenIssuer } from './token-issuer.js';
@@ -34,6 +35,7 @@ export interface AccessOptions {
   /** The cluster that stores the users. Null if the log is not a Tideline cluster, which means that there are no users. */
   readonly cluster: ClusterAdmin | null;
   readonly time: GatewayTime;
+  readonly pbkdf2?: Machine['pbkdf2'];
   /** Credentials are needed also while there are no users. */
   readonly usersRequired: boolean;
   /** The OpenID Connect issuer of further users, if one is configured. */
@@ -87,9 +89,10 @@ export class Access {
   /** Called whenever a token authenticates a client. */
   tokenUsed: (name: string, hash: string) => void = () => undefined;
   /** A dummy verifier, so that an unknown name takes as long to reject as a known one. */
-  private readonly dummyVerifier = verifierOf(randomBytes(16).toString('hex'));
+  private readonly dummyVerifier: Promise<PasswordVerifier>;
 
   constructor(private readonly options: AccessOptions) {
+    this.dummyVerifier = verifierOf(randomBytes(16).toString('hex'), options.pbkdf2);
     this.attempts = new PasswordAttempts(options.time);
     const { cluster, refused } = options;
     this.guestAccount = new Account('', null, refused, STARTING);
@@ -284,7 +287,8 @@ export class Access {
     const passwords = this.users.get(name)?.record.passwords ?? [];
     let right: string | null = null;
     for (const verifier of passwords.length > 0 ? passwords : [await this.dummyVerifier]) {
-      if (await this.derivations.take(() => matchesPassword(verifier, secret))) right = verifier.storedKey;
+      if (await this.derivations.take(() => matchesPassword(verifier, secret, this.options.pbkdf2)))
+        right = verifier.storedKey;
     }
     this.attempts.ended(name, address, right !== null);
     return right === null ? null : this.account(name, right);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Inject, Injectable, type BeforeApplicationShutdown, type OnApplicationBootstrap } from '@nestjs/common';
-import { TidelineError, isTidelineError, systemScheduler } from '#kernel';
-import { OPTIONS, TidelineLogger, exitRejected, isLoopback, type TidelineOptions } from '#platform';
+import { TidelineError, isTidelineError } from '#kernel';
+import { isLoopback, PLATFORM, type Platform } from '#platform';
 import { UserAdministration } from './user-administration.js';
 
 const RETRY_MS = 500;
@@ -27,16 +27,15 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
   private cancelRetry = (): void => undefined;
 
   constructor(
-    @Inject(OPTIONS) private readonly options: TidelineOptions,
+    @Inject(PLATFORM) private readonly platform: Platform,
     @Inject(UserAdministration) private readonly users: UserAdministration,
-    @Inject(TidelineLogger) private readonly logger: TidelineLogger,
   ) {
-    const { adminPasswordFile } = options;
+    const { adminPasswordFile } = platform.options;
     this.password = adminPasswordFile === null ? null : passwordIn(adminPasswordFile);
   }
 
   onApplicationBootstrap(): void {
-    const { bind, insecure, jwtIssuer } = this.options;
+    const { bind, insecure, jwtIssuer } = this.platform.options;
     const { password } = this;
     if (password !== null) void this.untilDone(() => this.users.ensureAdmin(password));
     else if (!isLoopback(bind) && !insecure && jwtIssuer === null) void this.untilDone(() => this.rejectWithoutUsers());
@@ -52,8 +51,8 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     await this.users.known();
     if (this.users.count > 0) return;
     const way = 'start with --admin-password-file FILE, whose first line is the password of the user admin';
-    const message = `${this.options.bind} can be reached from other machines, and there are no users: ${way}`;
-    exitRejected(new TidelineError('bad-option', message));
+    const message = `${this.platform.options.bind} can be reached from other machines, and there are no users: ${way}`;
+    this.platform.machine.exitRejected(new TidelineError('bad-option', message));
   }
 
   /** Retries the work until it succeeds, because the cluster may not be ready yet. */
@@ -63,8 +62,8 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     } catch (error) {
       if (this.stopped) return;
       if (!isTidelineError(error)) throw error;
-      this.logger.debug(`the cluster does not take the password of admin yet: ${error.message}`, 'access');
-      this.cancelRetry = systemScheduler.after(RETRY_MS, () => void this.untilDone(work));
+      this.platform.logger.debug(`the cluster does not take the password of admin yet: ${error.message}`, 'access');
+      this.cancelRetry = this.platform.machine.scheduler.after(RETRY_MS, () => void this.untilDone(work));
     }
   }
 }

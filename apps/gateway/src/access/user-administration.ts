@@ -12,6 +12,7 @@ import {
 } from '#access';
 import type { ClusterAdmin } from '#command-log';
 import { NO_OFFSET, TidelineError, isTidelineError, sameButForCase, type Clock } from '#kernel';
+import type { Machine } from '#platform';
 import { TOKEN_PREFIX, type Access } from './access.js';
 import type { User } from './user.js';
 
@@ -47,6 +48,7 @@ export class UserAdministration {
       readonly access: Access;
       readonly cluster: ClusterAdmin | null;
       readonly clock: Clock;
+      readonly pbkdf2: Machine['pbkdf2'];
     },
   ) {
     parts.access.tokenUsed = (name, hash) => this.noteUse(name, hash);
@@ -74,7 +76,7 @@ export class UserAdministration {
     { token: withToken, ...changes }: UserChanges & { readonly token: boolean },
   ): Promise<NewToken | null> {
     user.allowEverywhere('admin');
-    const given = await recordChanges(changes);
+    const given = await recordChanges(changes, this.parts.pbkdf2);
     const made = withToken ? this.newToken() : null;
     await this.change(name, (record) => {
       if (record !== null) throw new TidelineError('user-exists', `there is a user ${name}`);
@@ -86,7 +88,7 @@ export class UserAdministration {
   /** Changes the user, or creates it. @throws (rejects) TidelineError `bad-request` */
   async put(user: User, name: string, changes: UserChanges): Promise<void> {
     user.allowEverywhere('admin');
-    const given = await recordChanges(changes);
+    const given = await recordChanges(changes, this.parts.pbkdf2);
     await this.change(name, (record) => given(record ?? { name, allow: [], passwords: [], tokens: [] }));
   }
 
@@ -154,8 +156,9 @@ export class UserAdministration {
     await this.known();
     const seen = access.users.get(ADMIN);
     const [newest] = seen?.record.passwords ?? [];
-    if (seen?.rules.allowEverywhere('admin') && newest && (await matchesPassword(newest, password))) return;
-    const given = await recordChanges({ password, allow: ['admin'] });
+    if (seen?.rules.allowEverywhere('admin') && newest && (await matchesPassword(newest, password, this.parts.pbkdf2)))
+      return;
+    const given = await recordChanges({ password, allow: ['admin'] }, this.parts.pbkdf2);
     await this.change(ADMIN, (record) => {
       // Another node with the same file may have been first.
       if (record !== (seen?.record ?? null)) throw new TidelineError('condition-failed', 'admin was changed meanwhile');
@@ -206,17 +209,16 @@ const existing = (name: string, record: UserRecord | null): UserRecord => {
 };
 
 /** @throws (rejects) TidelineError `bad-request` */
-const recordChanges = async ({
-  password,
-  keepPassword = false,
-  allow,
-}: UserChanges): Promise<(record: UserRecord) => UserRecord> => {
+const recordChanges = async (
+  { password, keepPassword = false, allow }: UserChanges,
+  pbkdf2: Machine['pbkdf2'],
+): Promise<(record: UserRecord) => UserRecord> => {
   const problem = AccessRules.parse(allow ?? []);
   if (typeof problem === 'string') throw new TidelineError('bad-request', problem, { details: { parameter: 'allow' } });
   if (password !== undefined && (password === '' || Buffer.byteLength(password) > PASSWORD_BYTES_MAX)) {
     throw new TidelineError('bad-request', `a password has 1 to ${PASSWORD_BYTES_MAX} bytes`);
   }
-  const verifier = password === undefined ? null : await verifierOf(password);
+  const verifier = password === undefined ? null : await verifierOf(password, pbkdf2);
   return (record) => ({
     ...record,
     allow: allow ?? record.allow,

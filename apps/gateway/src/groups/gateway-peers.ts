@@ -1,6 +1,5 @@
-import { randomUUID } from 'node:crypto';
 import { ANNOUNCE_EVERY_MS, ROSTER_SILENCE_MS, type LogPorts, type NodeDescription } from '#command-log';
-import { pause } from '#kernel';
+import { pause, randomId, type Rng } from '#kernel';
 import type { RosterEntry } from '#wire';
 import type { GatewayTime } from '../service/gateway-options.js';
 
@@ -21,6 +20,7 @@ export class GatewayPeers {
   constructor(
     private readonly ports: Pick<LogPorts, 'roster' | 'cluster' | 'localNode'>,
     private readonly time: GatewayTime,
+    private readonly ids: Rng,
   ) {}
 
   /** The gateways that were running at the last answer, the coordinator of the groups first. */
@@ -35,7 +35,7 @@ export class GatewayPeers {
   }
 
   start(own: Omit<RosterEntry, 'id'>): void {
-    this.own = { id: randomUUID(), ...own };
+    this.own = { id: randomId(this.ids), ...own };
     this.repeat();
   }
 

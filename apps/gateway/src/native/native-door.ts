@@ -1,4 +1,4 @@
-import { tcpTransportWith, type Hello } from '#net';
+import type { Hello } from '#net';
 import { clientWatchOf, type Door } from '../door.js';
 import { serveGateway } from './native-service.js';
 
@@ -6,10 +6,10 @@ import { serveGateway } from './native-service.js';
 export const nativeDoor: Door = {
   portOption: 'nativePort',
   listen(gateway, port) {
-    const { options, tls, services, access } = gateway;
+    const { options, tls, services, access, machine } = gateway;
     const { bind: host, connectionsMax } = options;
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'gateway', software: 'tideline', addresses: {} };
-    const transport = tcpTransportWith({ ...(tls && { server: tls }), watch: clientWatchOf(gateway, 'native') });
+    const transport = machine.transportWith({ ...(tls && { server: tls }), watch: clientWatchOf(gateway, 'native') });
     return transport.listen({ host, port }, hello, serveGateway(services, access), { connectionsMax });
   },
 };

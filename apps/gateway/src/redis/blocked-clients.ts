@@ -143,9 +143,9 @@ export class BlockedClients {
       if (this.keys.size >= KEYS_MAX)
         throw new TidelineError('overloaded', `clients wait for ${KEYS_MAX} keys already`);
       const place = { view, key: Buffer.from(key) };
-      const { reads, time } = this.services;
+      const { reads, time, rng } = this.services;
       const [takers, readers] = [new Set<Waiting>(), new Set<Waiting>()];
-      const watch = restartingWatch(() => reads.puts(place), time.scheduler).subscribe(() => {
+      const watch = restartingWatch(() => reads.puts(place), time.scheduler, rng).subscribe(() => {
         notifyFirst(takers);
         for (const reader of readers) reader.notify();
       });

@@ -70,13 +70,13 @@ export const watchDatabase = async <Item>(
   watcher: DatabaseWatcher<Item>,
   watches: Subscription,
 ): Promise<void> => {
-  const { topics, time } = server.services;
+  const { topics, time, rng } = server.services;
   const { database } = watcher;
   const watched: Subscription[] = [];
   const watch = (view: string): Promise<void> =>
     new Promise((begun) => {
       const partition = watched.length;
-      const items = restartingWatch(() => watcher.watch({ view, partition }), time.scheduler);
+      const items = restartingWatch(() => watcher.watch({ view, partition }), time.scheduler, rng);
       const subscription = items.subscribe((item) => {
         begun();
         watcher.take(item);

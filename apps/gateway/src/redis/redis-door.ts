@@ -11,7 +11,7 @@ export const redisDoor: Door = {
     const settings = { port, advertised: { host, port }, connectionsMax, databases };
     const server = new RedisServer(services, access, settings, {
       loadInterpreter: loadLua,
-      report: new StoppedScripts(metrics),
+      report: new StoppedScripts(metrics, gateway.machine.clock),
     });
     services.scriptPorts.localNode?.scriptService.provide(server.scripts.leader);
     const listener = await listenForSockets(gateway, port, (socket) => server.accept(socket), {

@@ -1,8 +1,8 @@
-import { retryDelayMs, systemRng, type Scheduler } from '#kernel';
+import { retryDelayMs, type Scheduler, type Rng } from '#kernel';
 import { Observable, concat, defer, retry, throwError } from 'rxjs';
 
 /** Restarts a watch whenever it ends, with a backoff that resets once the watch emits again. */
-export const restartingWatch = <T>(watch: () => Observable<T>, scheduler: Scheduler): Observable<T> =>
+export const restartingWatch = <T>(watch: () => Observable<T>, scheduler: Scheduler, rng: Rng): Observable<T> =>
   concat(
     defer(watch),
     throwError(() => new Error('the watch has ended')),
@@ -10,7 +10,7 @@ export const restartingWatch = <T>(watch: () => Observable<T>, scheduler: Schedu
     retry({
       delay: (_error, attempt) =>
         new Observable((subscriber) =>
-          scheduler.after(retryDelayMs(attempt - 1, { rng: systemRng }), () => subscriber.next(null)),
+          scheduler.after(retryDelayMs(attempt - 1, { rng }), () => subscriber.next(null)),
         ),
       resetOnSuccess: true,
     }),

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { matchesGlob, retryDelayMs, systemRng } from '#kernel';
+import { matchesGlob, retryDelayMs } from '#kernel';
 import type { ChannelInterest, ChannelMessage } from '#wire';
 import type { Reply } from '#redis';
 import type { GatewayServices } from '../service/gateway-services.js';
@@ -67,7 +67,7 @@ export class Subscriptions {
   private receiving = false;
   private closed = false;
 
-  constructor(private readonly services: Pick<GatewayServices, 'channels' | 'time'>) {}
+  constructor(private readonly services: Pick<GatewayServices, 'channels' | 'time' | 'rng'>) {}
 
   /** Resolves when the gateway will receive all later messages for these names. A subscriber gets them after `add`. */
   want(kind: ChannelKind, names: readonly string[]): Promise<void> {
@@ -173,7 +173,7 @@ export class Subscriptions {
 
   private pause(attempt: number): Promise<void> {
     return new Promise((resolve) => {
-      this.services.time.scheduler.after(retryDelayMs(attempt, { rng: systemRng }), resolve);
+      this.services.time.scheduler.after(retryDelayMs(attempt, { rng: this.services.rng }), resolve);
     });
   }
 }

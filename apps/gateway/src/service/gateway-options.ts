@@ -7,8 +7,6 @@ import {
   REQUEST_MEMORY_BYTES,
   type Clock,
   type Scheduler,
-  systemClock,
-  systemScheduler,
 } from '#kernel';
 import { PRODUCER_LIMITS } from '#groups';
 
@@ -86,5 +84,3 @@ export interface GatewayTime {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
-
-export const SYSTEM_TIME: GatewayTime = { clock: systemClock, scheduler: systemScheduler };

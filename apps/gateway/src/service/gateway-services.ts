@@ -1,4 +1,4 @@
-import { TidelineError, systemRng, type NodeId, type Rng } from '#kernel';
+import { TidelineError, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
 import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
@@ -12,7 +12,7 @@ import { ClusterLevel } from './cluster-level.js';
 import { FollowingReads } from './reads/following-reads.js';
 import { checkCommand, rejectionOf } from './records/commands.js';
 import { EntryHistory } from './history/entry-history.js';
-import { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './gateway-options.js';
+import { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './gateway-options.js';
 import { GatewayPeers } from '../groups/gateway-peers.js';
 import { DeclaredWrites } from './writes/declared-writes.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
@@ -48,8 +48,10 @@ export interface GatewayParts extends LogPorts {
   /** Tells which hosts have reached `--memory-max`. If it is absent, no write is refused for that reason. */
   readonly hostMemory?: HostMemory;
   readonly limits?: Partial<GatewayLimits>;
-  readonly time?: GatewayTime;
-  readonly rng?: Rng;
+  readonly time: GatewayTime;
+  readonly rng: Rng;
+  /** The source of ids. Default: `rng`. */
+  readonly ids?: Rng;
   /** The secret that nodes need to know to join; null: there is none. */
   readonly joinSecret?: () => string | null;
   /** The metrics of this process. Absent: it keeps none. */
@@ -137,7 +139,8 @@ export class GatewayServices {
       hostMemory,
       limits,
       time,
-      rng = systemRng,
+      rng,
+      ids = rng,
       joinSecret = () => null,
       history = null,
       readSeconds,
@@ -147,7 +150,7 @@ export class GatewayServices {
     } = given;
     const { log, cluster = null, sessions = NO_SESSIONS } = ports;
     this.limits = { ...DEFAULT_LIMITS, ...limits };
-    this.time = time ?? SYSTEM_TIME;
+    this.time = time;
     this.rng = rng;
     this.declared = declared;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
@@ -205,7 +208,7 @@ export class GatewayServices {
       groups: new GroupsTopic({ ...systemParts, reads: systemReads }),
     };
     const { topics, records, recordsEnd, system } = this;
-    this.peers = new GatewayPeers(ports, this.time);
+    this.peers = new GatewayPeers(ports, this.time, ids);
     const groupParts = { system, topics, records, recordsEnd, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     const { leadership, consumers } = this.groups;

@@ -9,7 +9,7 @@ import type {
   TailChunk,
   Target,
 } from '#command-log';
-import type { LogTime, Offset } from '#kernel';
+import type { LogTime, Offset, Clock } from '#kernel';
 import type { Metrics } from '#platform';
 import { batchIsControl, batchRecordCount, forEachBatch } from '#wire';
 import { tap, type Observable } from 'rxjs';
@@ -31,6 +31,7 @@ export class MeasuredLog implements CommandLog {
   constructor(
     private readonly log: CommandLog,
     metrics: Metrics,
+    private readonly clock: Clock,
   ) {
     for (const label of ['topic', 'view'] as const)
       metrics.keepWhileExisting(label, () => log.topics.map(({ name }) => name));
@@ -56,9 +57,9 @@ export class MeasuredLog implements CommandLog {
   }
 
   async append(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult> {
-    const beganMs = performance.now();
+    const beganMs = this.clock.monotonicMs();
     const appended = await this.log.append(target, batch, options);
-    this.writeSeconds.observe((performance.now() - beganMs) / 1000);
+    this.writeSeconds.observe((this.clock.monotonicMs() - beganMs) / 1000);
     if (!appended.duplicate) this.written.inc({ topic: target.topic }, recordsIn(batch));
     return appended;
   }

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { LogPorts } from '#command-log';
+import { systemMachine } from '#platform';
 import type { ViewQuery } from '#views';
 import { of } from 'rxjs';
 import { MemoryCommandLog } from '../../../../libs/command-log/src/testing/index.js';
@@ -23,7 +24,12 @@ test('a topic is described although only the leader of the metadata knows it yet
       describe: () => ({ ...cluster!.describe(), ...(!hasAskedLeader && { topics: [] }) }),
     }),
   };
-  const services = new GatewayServices({ ...lagging, views: {} as ViewQuery });
+  const services = new GatewayServices({
+    time: systemMachine,
+    rng: systemMachine.rng,
+    ...lagging,
+    views: {} as ViewQuery,
+  });
   try {
     expect(await services.topics.describeTopics(SYSTEM_USER, 'new')).toMatchObject([{ partitions: [{}, {}] }]);
     expect(await services.topics.describeTopics(SYSTEM_USER, 'other')).toEqual([]);

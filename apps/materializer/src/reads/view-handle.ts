@@ -1,4 +1,5 @@
 import { Inject } from '@nestjs/common';
+// oxlint-disable-next-line no-restricted-imports -- Applications may call the constructor without a clock.
 import { TidelineError, systemClock, systemScheduler, type LogTime, type Offset } from '#kernel';
 import type { CommandLog } from '#command-log';
 import { ItemStream } from '#net';
@@ -83,8 +84,8 @@ export class ViewHandle<State = unknown> {
     private readonly views: ViewQuery,
     log: CommandLog,
     _derived?: { readonly isPartitioned: boolean },
+    private readonly time = { clock: systemClock, scheduler: systemScheduler },
   ) {
-    const time = { clock: systemClock, scheduler: systemScheduler };
     const parts = { log, views, time, limits: { readTimeoutMs: Infinity } };
     this.directory = new ViewDirectory(parts);
     this.points = new ReadPoints(parts);
@@ -114,7 +115,7 @@ export class ViewHandle<State = unknown> {
     run: (readable: ReadableView, consistency: Consistency, deadlineMs: number) => Promise<T>,
   ): Promise<T> {
     const { directory, name } = this;
-    const deadlineMs = systemClock.monotonicMs() + timeoutMs;
+    const deadlineMs = this.time.clock.monotonicMs() + timeoutMs;
     return directory.following(name, timeoutMs, async () =>
       run(await directory.readable(name), stale ? STALE : LINEARIZABLE, deadlineMs),
     );

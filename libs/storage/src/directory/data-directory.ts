@@ -16,6 +16,7 @@ import {
   readU32,
   systemRng,
   writeU32,
+  randomId,
   type GroupId,
   type NodeId,
   type Offset,
@@ -189,7 +190,7 @@ const openLocked = (
     ? {
         version: FIRST_DIRECTORY_VERSION,
         membership: null,
-        directoryId: newDirectoryId(rng),
+        directoryId: randomId(rng),
         createdUpTo: NO_OFFSET,
         level: FIRST_PROGRAM.level,
         isolatedFrom: [],
@@ -341,6 +342,3 @@ export const readNodeMeta = (fs: FileSystem, directory: string): NodeMeta => {
   const membership = nodeId === NO_NODE ? null : { nodeId, clusterId, firstVoters, founders };
   return { version, membership, directoryId, createdUpTo, level, isolatedFrom };
 };
-
-const newDirectoryId = (rng: Rng): string =>
-  Array.from({ length: 4 }, () => rng.nextU32().toString(16).padStart(8, '0')).join('');

@@ -127,7 +127,7 @@ const blockingPop = (name: 'lmpop' | 'zmpop', end: string) =>
 const blockingCounted = (name: 'lmpop' | 'zmpop') => {
   const { usage, plan } = typeCommand(name);
   return command('blocking', `timeout ${usage}`, ([timeout, ...args], session) => {
-    const take = plan(args);
+    const take = plan(args, session);
     const end = 1 + Number(args[0]);
     return waitFor(popFrom(name, args[end].toString('latin1'), args.slice(1, end), take), timeout, session);
   });

@@ -67,7 +67,11 @@ const COUNT_DEFAULT = 10;
 const popScored = (name: string): TypeCommand => {
   const command = typeCommand(name);
   const flat = (reply: Reply): Reply => (reply.tag === 'pairs' ? list(reply.value.flat()) : reply);
-  return { ...command, plan: (args) => (args.length > 1 ? command.plan(args) : mapped(command.plan(args), flat)) };
+  return {
+    ...command,
+    plan: (args, session) =>
+      args.length > 1 ? command.plan(args, session) : mapped(command.plan(args, session), flat),
+  };
 };
 
 const RANK_IS_ZERO =

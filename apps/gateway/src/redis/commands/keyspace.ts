@@ -1,4 +1,4 @@
-import { fixedPrefixOf, matchesGlob, randomBelow, systemRng } from '#kernel';
+import { fixedPrefixOf, matchesGlob, randomBelow } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { HashScanPage } from '#views';
 import { CLEAR, encodeOp, result } from '#wire';
@@ -109,11 +109,12 @@ const countKeys = async (session: RedisSession): Promise<Reply> => {
 const randomKey = async (session: RedisSession): Promise<Reply> => {
   const database = await session.server.database(session);
   const { partitions } = database;
-  const first = randomBelow(systemRng, partitions);
+  const { rng } = session.server.services;
+  const first = randomBelow(rng, partitions);
   for (let shift = 0; shift < partitions; shift++) {
-    for (const from of [systemRng.nextU32(), 0]) {
+    for (const from of [rng.nextU32(), 0]) {
       const { keys } = await pageOf(session, database, { partition: (first + shift) % partitions, from, limit: 1 });
-      if (keys.length > 0) return result.bytes(keys[randomBelow(systemRng, keys.length)].key);
+      if (keys.length > 0) return result.bytes(keys[randomBelow(rng, keys.length)].key);
     }
   }
   return result.none;

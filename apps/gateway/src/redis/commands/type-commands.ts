@@ -1,11 +1,11 @@
-import { systemRng } from '#kernel';
 import { BUILT_IN_COMMANDS, isReadCommand } from '#views';
 import { RedisError, wrongKeyCount } from '../errors.js';
+import type { RedisSession } from '../redis-session.js';
 import { integerOf, wordOf } from './arguments.js';
 import { planOne, type CommandRows, type EntryPlan, type RedisCommand } from './command.js';
 
 export interface TypeCommand extends RedisCommand {
-  readonly plan: (args: readonly Buffer[]) => EntryPlan;
+  readonly plan: (args: readonly Buffer[], session: RedisSession) => EntryPlan;
 }
 
 /** @throws RedisError */
@@ -59,9 +59,9 @@ const planOfUsage = (usage: string, name: string, type: string): TypeCommand['pl
   const isRandom = usage.startsWith('key random');
   // The positions of a stream are ids, which are not clamped.
   const clamp = clampPositions(type === 'stream' ? '' : usage.replace(' random', ''));
-  return (given) => {
+  return (given, session) => {
     const [key, ...args] = clamp(given);
-    return planOne(key, name, isRandom ? [Buffer.from(String(systemRng.nextU32())), ...args] : args);
+    return planOne(key, name, isRandom ? [Buffer.from(String(session.server.services.rng.nextU32())), ...args] : args);
   };
 };
 
@@ -83,9 +83,9 @@ export const checkedFirst =
     const command = typeCommand(name);
     return {
       ...command,
-      plan: (args) => {
+      plan: (args, session) => {
         check(args);
-        return command.plan(args);
+        return command.plan(args, session);
       },
     };
   };

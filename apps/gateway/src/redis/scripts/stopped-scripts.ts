@@ -1,5 +1,5 @@
 import { Logger } from '@nestjs/common';
-import { systemClock } from '#kernel';
+import type { Clock } from '#kernel';
 import type { Metrics } from '#platform';
 import type { ScriptStopped } from '#redis';
 
@@ -19,11 +19,14 @@ export class StoppedScripts {
   private readonly logger = new Logger('redis');
   private loggedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly metrics: Metrics) {}
+  constructor(
+    private readonly metrics: Metrics,
+    private readonly clock: Clock,
+  ) {}
 
   stopped({ view, user, digest }: StoppedScript, { reason, excess }: ScriptStopped): void {
     this.metrics.counter('tideline_scripts_stopped_total').inc({ view, reason });
-    const nowMs = systemClock.monotonicMs();
+    const nowMs = this.clock.monotonicMs();
     if (nowMs - this.loggedMs < LOG_EVERY_MS) return;
     this.loggedMs = nowMs;
     this.logger.warn(`the script ${digest}${user && ` of ${user}`} on ${view} ${excess} and was stopped`);

@@ -1,8 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { TidelineError, asLogTime, asOffset } from '#kernel';
+import { systemMachine } from '#platform';
 import { LINEARIZABLE, type ScanRequest } from '#view-reads';
 import { SYSTEM_USER } from '../../access/user.js';
-import { DEFAULT_LIMITS, SYSTEM_TIME } from '../gateway-options.js';
+import { DEFAULT_LIMITS } from '../gateway-options.js';
 import { parseConditions } from '../records/member-conditions.js';
 import { EntrySearch, type EntryFilter } from './entry-search.js';
 
@@ -18,7 +19,7 @@ const pageOf = (filter: Partial<EntryFilter>, given: Partial<ScanRequest> = {}) 
   let nowMs = 0;
   const parts = {
     limits: DEFAULT_LIMITS,
-    time: { ...SYSTEM_TIME, clock: { monotonicMs: () => nowMs, wallMs: () => 10_000 } },
+    time: { ...systemMachine, clock: { monotonicMs: () => nowMs, wallMs: () => 10_000 } },
     topics: { readable: async () => ({ topic: { name: 'view' } }) },
     history: { at: () => Promise.reject(new TidelineError('offset-out-of-range', 'trimmed')) },
     reads: {

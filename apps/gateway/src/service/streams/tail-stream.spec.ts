@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { asOffset } from '#kernel';
+import { asOffset, SeededRng } from '#kernel';
 import { encodeBatch } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog, VirtualTime } from '../../../../../libs/command-log/src/testing/index.js';
@@ -27,6 +27,7 @@ const start = async (partitions = 1) => {
   const services = new GatewayServices({
     ...log.ports,
     views: {} as ViewQuery,
+    rng: new SeededRng(1),
     time: { clock: time, scheduler: time },
     limits: { tailCreditBytes: 64 * 1024, slowReaderMs: 1000 },
   });

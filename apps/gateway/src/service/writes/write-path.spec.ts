@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { LEVEL_OF, TidelineError, asOffset, partitionOf, TRANSACTIONAL_ID_MIN } from '#kernel';
+import { systemMachine } from '#platform';
 import { encodeBatch, encodeMarker, encodeRound, producerSession } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
@@ -14,7 +15,12 @@ afterEach(async () => {
 
 const gatewayOver = (views: Partial<ViewQuery>, topics = [{ name: 't', partitions: 4 }]) => {
   const log = new MemoryCommandLog({ topics });
-  const services = new GatewayServices({ ...log.ports, views: views as ViewQuery });
+  const services = new GatewayServices({
+    time: systemMachine,
+    rng: systemMachine.rng,
+    ...log.ports,
+    views: views as ViewQuery,
+  });
   running.push(services);
   return { log, services };
 };
@@ -28,7 +34,13 @@ describe("a write's outcome", () => {
     await services.writes.append(SYSTEM_USER, 't', records, QUORUM);
     log.cluster.log('t', 2).leader = 0 as never;
     log.cluster.log('t', 2).commitLimit = 0;
-    const failing = new GatewayServices({ ...log.ports, views: {} as ViewQuery, limits: { writeTimeoutMs: 100 } });
+    const failing = new GatewayServices({
+      time: systemMachine,
+      rng: systemMachine.rng,
+      ...log.ports,
+      views: {} as ViewQuery,
+      limits: { writeTimeoutMs: 100 },
+    });
     running.push(failing);
     const error: TidelineError = await failing.writes
       .append(SYSTEM_USER, 't', records, { acks: 'quorum', idempotencyKey: 'once' })
@@ -174,7 +186,13 @@ test.each([
     const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 4, view: { kind } }] });
     const lines: string[] = [];
     const misplacedKeys = new MisplacedKeys({ projections: async () => all as never }, (line) => lines.push(line));
-    const services = new GatewayServices({ ...log.ports, views: {} as ViewQuery, misplacedKeys });
+    const services = new GatewayServices({
+      time: systemMachine,
+      rng: systemMachine.rng,
+      ...log.ports,
+      views: {} as ViewQuery,
+      misplacedKeys,
+    });
     running.push(services);
     const [{ key }] = records;
     const own = partitionOf(key, 4);
@@ -195,7 +213,7 @@ test('dead letters are not discarded before all nodes know how', async () => {
   const cluster = Object.create(log.ports.cluster!) as NonNullable<typeof log.ports.cluster>;
   cluster.describe = () => ({ ...log.describe(), level: LEVEL_OF.discards - 1 });
   const views = { projections: () => Promise.resolve([]) } as unknown as ViewQuery;
-  const services = new GatewayServices({ ...log.ports, cluster, views });
+  const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...log.ports, cluster, views });
   running.push(services);
   const discard = services.writes.discard(SYSTEM_USER, 't', { partition: 0, offset: null }, 1);
   await expect(discard).rejects.toThrow('not all nodes of the cluster know the discarding of skipped events yet');
