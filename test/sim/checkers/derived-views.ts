@@ -1,9 +1,11 @@
-import { JSON_TYPE, NO_OFFSET, randomBelow, type Rng } from '#kernel';
+import { JSON_TYPE, NO_OFFSET, partitionOf, randomBelow, type Rng } from '#kernel';
 import { count, events, sum, table, top, type ViewDeclaration } from '#views';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import type { RunningView } from '../../../apps/materializer/src/derived/running-view.js';
 import type { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { THINGS } from '../place.js';
+import { MIRROR, TOTALS } from '../streams/pipeline.js';
+import { recordsIn } from '../streams/topic-records.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 
@@ -83,6 +85,8 @@ const quietly = (check: () => void): void => {
 /** 45 to 47: derived views equal a recomputation from the committed logs, never go back, and have what a default read must see. */
 export class DerivedViewsChecker {
   compared = 0;
+  /** The rows of the streams' view `mirror` that were compared. */
+  mirroredRows = 0;
   private readonly offsets = new WeakMap<object, number>();
   /** The offset and the digest with which each view was last compared. */
   private readonly states = new WeakMap<RunningView, string>();
@@ -161,13 +165,34 @@ export class DerivedViewsChecker {
     const state = `${stored.offset} ${stored.logTime} ${stored.map.digest}`;
     if (!isReadable || plan.publishTo !== null || state === this.states.get(view)) return;
     this.states.set(view, state);
-    const expected = this.recomputed(view);
+    const expected = plan.definition.name === MIRROR ? this.mirrored(view) : this.recomputed(view);
     if (expected === null) return;
     const all = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: 1e9, values: true, time: stored.logTime };
     const got = stored.scan(all).entries.map(({ key, value }) => `${key.toString()} ${value.toString()}`);
     const wanted = expected.map(([key, row]) => `${key} ${JSON.stringify(row)}`).sort();
     this.compared++;
     must(got.join() === wanted.join(), 45, () => `${where} has ${got.join()} in place of ${wanted.join()}`);
+  }
+
+  /** Returns the last published row of each key at the positions of the inputs, or null if the committed logs are not known that far yet. */
+  private mirrored({ dataflow: { inputs } }: RunningView): [string, unknown][] | null {
+    const { world } = this;
+    const topic = world.up
+      .flatMap(({ controller }) => controller?.metadata.topics.get(TOTALS) ?? [])
+      .find(({ partitions }) => partitions.length >= inputs.length);
+    if (topic === undefined) return null;
+    if (inputs.some(({ partition, offset }) => world.record(topic.partitions[partition]).commitMax < offset))
+      return null;
+    const offsets = new Map(inputs.map(({ partition, offset }) => [partition, offset]));
+    const latest = new Map<string, unknown>();
+    // A child inherits its keys from its parent, and its offsets begin after the parent's fence.
+    for (const { partition, key, offset, value } of recordsIn(world, topic)) {
+      if (!offsets.has(partition) || offset > offsets.get(partitionOf(Buffer.from(key), inputs.length))!) continue;
+      if (value === null) latest.delete(key);
+      else latest.set(key, value);
+    }
+    this.mirroredRows += latest.size;
+    return [...latest];
   }
 
   /** Returns the view's rows at the positions and times of its inputs, or null if the reference views are not there yet. */
@@ -200,13 +225,15 @@ export class DerivedViewsChecker {
         return best.length === 0 ? [] : [['all', { best }]];
       case 'joined':
         return [...live].filter(([, { to }]) => live.has(to)).map(([key, { to }]) => [key, live.get(to)!.amount]);
-      default:
+      case 'windows':
         return [...windows]
           .filter(([start]) => start + WINDOW.sizeMs + WINDOW.keepMs > latest)
           .map(([start, all]) => [
             new Date(start).toISOString(),
             { windowStart: new Date(start).toISOString(), events: all },
           ]);
+      default:
+        must(false, 45, `the checker does not know view ${plan.definition.name}`);
     }
   }
 }

@@ -2,9 +2,10 @@ import { randomBelow } from '#kernel';
 import { STREAM_SIZES } from '#views';
 import { batchBookmark, batchHasBookmark } from '#wire';
 import type { Script } from '../run.js';
-import { ITEMS, PRICED, PRICES, VISITS } from '../streams/pipeline.js';
+import { ITEMS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
 import { SMALL_SIZES } from '../streams/streams.js';
 import type { Swarm } from '../swarm.js';
+import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { until } from './split-steps.js';
 import { holdBack, joined, requestNodeChange, settled, withAutomaticPlacement } from './stage.js';
@@ -92,6 +93,26 @@ export const STREAM_CHANGES: Script = {
     joined(world);
     requestNodeChange(world, world.machines[0], 'drain');
     settled(world);
+  },
+};
+
+/** The view at the end of the streams is compared with a recomputation like the other derived views, before and after a split of its topic. */
+export const STREAM_MIRROR: Script = {
+  swarm: (given) => ({ ...swarm(given), hasDerivedViews: true, safetyMs: 3000 }),
+  play(world) {
+    const [streams, checker] = [world.streams!, world.derivedViews!];
+    const compare = (): void => {
+      streams.settle();
+      const before = checker.mirroredRows;
+      must(
+        world.runUntil(() => checker.mirroredRows > before, 10_000),
+        45,
+        'no row of the mirror is compared',
+      );
+    };
+    compare();
+    streams.operator.split(TOTALS);
+    compare();
   },
 };
 

@@ -1,4 +1,4 @@
-import { groupsOf } from '#cluster';
+import { groupsOf, type TopicEntry } from '#cluster';
 import { decodeRecords } from '#wire';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { ShadowEntry } from '../shadow-log.js';
@@ -15,7 +15,11 @@ export interface Logged<Value> {
 
 /** Returns all committed records of a topic by their offsets, which is the order of each partition and of each key. It needs a leader of the metadata. */
 export const recordsOf = <Value>(world: World, topic: string): Logged<Value>[] =>
-  groupsOf(topicOf(world, topic)!)
+  recordsIn(world, topicOf(world, topic)!);
+
+/** Returns the committed records of the partitions that this entry of the metadata lists, by their offsets. */
+export const recordsIn = <Value>(world: World, topic: TopicEntry): Logged<Value>[] =>
+  groupsOf(topic)
     .flatMap((group, partition) =>
       world.record(group).committed.flatMap((batch) =>
         decodeRecords(Buffer.from(batch.bytes!)).map(({ offset, logTime, key, value }) => ({
