@@ -11,6 +11,8 @@ interface OwnedTimer extends Timer {
 
 /** The most deferred tasks of one event. More are taken for an endless loop. */
 const TASKS_PER_EVENT_MAX = 100_000;
+/** The most events of one run. This ends a run whose virtual time stands still, at the same event on every machine. */
+export const EVENTS_MAX = 5_000_000;
 
 /**
  * Virtual time and the queue of all events. An event is a task together with all tasks that it defers and all promise reactions.
@@ -85,6 +87,7 @@ export class EventQueue {
           this.pausedUntil.delete(owner);
         }
       }
+      assert(this.events < EVENTS_MAX, 'a run comes to an end');
       this.events++;
       this.owner = owner;
       task();

@@ -1,15 +1,13 @@
 import { test } from '@jest/globals';
-import { expectNoFailure, simulate } from './simulate.js';
+import { HANG_MS, expectNoFailure, simulate } from './simulate.js';
 
 /** With SIM_SEEDS set, each scenario runs with three seeds. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0) > 0 ? 3 : 1;
-/** The scenarios take three minutes of CPU time, and nine minutes beside the tests of processes. */
-const TIMEOUT_MS = 20 * 60_000;
 
 test(
   'the simulator passes every scenario',
   async () => {
     expectNoFailure(await simulate('--scenario', 'all', '--seeds', String(SEEDS)));
   },
-  TIMEOUT_MS,
+  HANG_MS,
 );

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { availableParallelism } from 'node:os';
 import { MUTANTS, SCENARIO_OF } from './mutants.js';
-import { expectNoFailure, simulate } from './simulate.js';
+import { HANG_MS, expectNoFailure, simulate } from './simulate.js';
 
 /** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
@@ -13,7 +13,6 @@ const LOST_DISKS_SEED = '3';
 /** These mutants are found at the first seed. mutants.spec.ts checks that the others still apply. */
 const QUICK_MUTANTS = ['ack-before-sync'];
 const PROCESSES = Math.min(4, availableParallelism());
-const MINUTE = 60_000;
 /** A mutant must be found within so many seeds. */
 const MUTANT_SEEDS = 200;
 
@@ -29,33 +28,45 @@ describe('the simulator', () => {
         );
         for (const one of result) expectNoFailure(one);
       },
-      8 * MINUTE,
+      HANG_MS,
     );
 
-  test('finds no violation, and has the same trace for the same seed and another for another', async () => {
-    const hashes = await Promise.all(
-      [SEED, SEED, OTHER_SEED].map(async (seed) => {
-        const result = await simulate('--seed', seed);
-        expectNoFailure(result);
-        return /^trace hash ([0-9a-f]{16})$/m.exec(result.output)?.[1];
-      }),
-    );
-    expect(hashes[0]).toBeDefined();
-    expect(hashes[1]).toBe(hashes[0]);
-    expect(hashes[2]).not.toBe(hashes[0]);
-  });
+  test(
+    'finds no violation, and has the same trace for the same seed and another for another',
+    async () => {
+      const hashes = await Promise.all(
+        [SEED, SEED, OTHER_SEED].map(async (seed) => {
+          const result = await simulate('--seed', seed);
+          expectNoFailure(result);
+          return /^trace hash ([0-9a-f]{16})$/m.exec(result.output)?.[1];
+        }),
+      );
+      expect(hashes[0]).toBeDefined();
+      expect(hashes[1]).toBe(hashes[0]);
+      expect(hashes[2]).not.toBe(hashes[0]);
+    },
+    HANG_MS,
+  );
 
-  test('recovers in another region after the home region is lost', async () => {
-    const result = await simulate('--seed', LOST_HOME_SEED);
-    expectNoFailure(result);
-    expect(result.output).toMatch(/recoveries 1/);
-  });
+  test(
+    'recovers in another region after the home region is lost',
+    async () => {
+      const result = await simulate('--seed', LOST_HOME_SEED);
+      expectNoFailure(result);
+      expect(result.output).toMatch(/recoveries 1/);
+    },
+    HANG_MS,
+  );
 
-  test('salvages one disk after most disks are lost', async () => {
-    const result = await simulate('--seed', LOST_DISKS_SEED);
-    expectNoFailure(result);
-    expect(result.output).toMatch(/salvages 1/);
-  });
+  test(
+    'salvages one disk after most disks are lost',
+    async () => {
+      const result = await simulate('--seed', LOST_DISKS_SEED);
+      expectNoFailure(result);
+      expect(result.output).toMatch(/salvages 1/);
+    },
+    HANG_MS,
+  );
 
   test('exits with code 2 for an unknown mutant or scenario', async () => {
     await expect(simulate('--mutant', 'no-such-defect')).rejects.toMatchObject({ code: 2 });
@@ -72,6 +83,6 @@ describe('the simulator', () => {
       expect(output).toMatch(new RegExp(`^seed \\d+, commit .*, mutant ${mutant}$`, 'm'));
       expect(output).toMatch(new RegExp(`^again: npm run sim -- --seed \\d+ ${given.join(' ')}$`, 'm'));
     },
-    3 * MINUTE,
+    HANG_MS,
   );
 });
