@@ -14,12 +14,14 @@ import {
   type SeededRng,
 } from '#kernel';
 import { isBeingSplit, type TopicEntry } from '#cluster';
+import type { Group } from '#replica';
 import { batchFirstOffset, batchIsControl, decodeRecords, encodeBatch, forEachBatch } from '#wire';
 import { RecoveryChecker } from './checkers/recovery.js';
 import { Connections, ProcessTransport } from './connections.js';
 import { EventQueue } from './event-queue.js';
 import { HomeSplit } from './home-split.js';
 import { Network } from './network.js';
+import { holdBack } from './scenarios/stage.js';
 import type { Swarm } from './swarm.js';
 import type { Trace } from './trace.js';
 import { must, rethrowViolation } from './violation.js';
@@ -47,8 +49,11 @@ const CLUSTERS = [
  * home comes back. outage: the operator does nothing, and home is down until after its nodes are marked away.
  */
 export const COURSES = ['any', 'any', 'any', 'alone', 'alone', 'outage'] as const;
-/** Scenarios have two more, which go on as `any`. split: home is lost during a split. torn-split: a step never reaches the other regions. */
-export type Course = (typeof COURSES)[number] | 'split' | 'torn-split';
+/**
+ * Scenarios have three more. split: home is lost during a split. torn-split: a step never reaches the other regions. Both go on as `any`.
+ * uncommitted: home is lost while a leader has entries that its voters lack, and these voters come back without it.
+ */
+export type Course = (typeof COURSES)[number] | 'split' | 'torn-split' | 'uncommitted';
 const SETTLED_MS = 60_000;
 const WRITE_EVERY_MS = 120;
 const ATTEMPT_EVERY_MS = 700;
@@ -60,6 +65,9 @@ const QUIET_MS = 5_000;
 const FOLLOWING_MS = 90_000;
 /** Time after which nodes that can reach each other have met. */
 const MEETING_MS = 8_000;
+const UNCOMMITTED_WRITES = 10;
+/** Time in which entries would reach the disks of other regions. It is too short for an election. */
+const UNCOMMITTED_MS = 300;
 
 /** A log node: its disk, and its process while that runs. */
 class HomeNode {
@@ -200,6 +208,7 @@ export class LostHome {
     this.connections = new Connections(this.queue, this.network, () => undefined);
     const clusters = CLUSTERS.filter((regions) => {
       if (course === 'alone') return regions.filter((region) => region === 'au').length > 1;
+      if (course === 'uncommitted') return regions.filter((region) => region === HOME).length > 1;
       // With fewer than three regions, the metadata would have no leader during the outage.
       return course !== 'outage' || new Set(regions).size === 3;
     });
@@ -248,7 +257,7 @@ export class LostHome {
   }
 
   play(): void {
-    const { queue, trace, checker, rng, course } = this;
+    const { queue, rng, course } = this;
     for (const node of this.nodes) node.start();
     queue.settle();
     must(
@@ -260,6 +269,38 @@ export class LostHome {
     this.runUntil(() => false, this.between(500, 3000));
     const split = course.endsWith('split') ? new HomeSplit(this, TOPIC, rng, course === 'torn-split') : null;
     split?.play();
+    if (course === 'uncommitted') this.loseHomeBeforeCommit();
+    else this.loseHome(split);
+    this.healAndCheck(split);
+  }
+
+  private loseHomeBeforeCommit(): void {
+    const { trace, checker, home } = this;
+    const [group] = this.groups;
+    const until = (problem: string, holds: () => boolean): void => must(this.runUntil(holds, SETTLED_MS), 43, problem);
+    const replicaOn = ({ log }: HomeNode): Group => log!.node.group(group)!;
+    const leads = (node: HomeNode): boolean => replicaOn(node).isEstablishedLeader;
+    until('the other regions do not follow a leader at home', () => this.areAllUpToDate && home.some(leads));
+    const leader = home.find(leads)!;
+    const followers = home.filter((node) => node !== leader);
+    for (const node of followers) holdBack(replicaOn(node));
+    for (let i = 0; i < UNCOMMITTED_WRITES; i++) this.append(leader, 0);
+    this.runUntil(() => false, UNCOMMITTED_MS);
+    const { lastOffset, commitOffset } = replicaOn(leader);
+    must(lastOffset >= commitOffset + UNCOMMITTED_WRITES, 43, 'the leader has too few uncommitted entries');
+    trace.note(`region ${HOME} loses power, with offsets up to ${lastOffset} of which ${commitOffset} are committed`);
+    for (const node of home) node.crash();
+    this.recover();
+    until('the cluster is not recovered', () => checker.isRecovered);
+    this.cutOff(this.survivors);
+    for (const node of followers) node.start();
+    until('the old home does not use the uncommitted offsets', () =>
+      followers.some(({ log }) => (log?.node.group(group)?.commitOffset ?? 0) > lastOffset),
+    );
+  }
+
+  private loseHome(split: HomeSplit | null): void {
+    const { trace, rng, course } = this;
     trace.note(`region ${HOME} loses power`);
     for (const node of this.home) node.crash();
     // The messages that are on their way are still ignored.
@@ -275,9 +316,14 @@ export class LostHome {
       course === 'alone' || course === 'torn-split'
         ? recoversMs + 8000
         : Math.max(300, recoversMs + (randomChance(rng, 0.6) ? this.between(-500, 2500) : this.between(0, 15_000)));
-    if (randomChance(rng, 0.3)) this.after(backMs - 200, () => this.cutOff());
+    if (randomChance(rng, 0.3))
+      this.after(backMs - 200, () => this.cutOff(this.survivors.filter(() => randomChance(rng, 0.7))));
     for (const node of this.home) this.after(backMs + this.between(0, 1000), () => node.start());
     this.runUntil(() => false, backMs + 10_000);
+  }
+
+  private healAndCheck(split: HomeSplit | null): void {
+    const { queue, checker } = this;
     this.network.heal();
     this.healedAtMs = queue.now;
     for (const node of this.nodes) node.start();
@@ -357,10 +403,14 @@ export class LostHome {
     this.after(this.between(0, 2 * WRITE_EVERY_MS), () => {
       if (this.hasEnded) return;
       const partition = randomBelow(this.rng, node.log?.commandLog.topics.at(0)?.partitions ?? PARTITIONS);
-      const batch = encodeBatch([{ value: Buffer.from(`${node.id}.${this.written++}`) }], { createTime: 0 });
-      void node.log?.commandLog.append({ topic: TOPIC, partition }, batch, { timeoutMs: 1000 }).catch(() => undefined);
+      this.append(node, partition);
       this.write(node);
     });
+  }
+
+  private append(node: HomeNode, partition: number): void {
+    const batch = encodeBatch([{ value: Buffer.from(`${node.id}.${this.written++}`) }], { createTime: 0 });
+    void node.log?.commandLog.append({ topic: TOPIC, partition }, batch, { timeoutMs: 1000 }).catch(() => undefined);
   }
 
   /** Plays an operator who retries the recovery until it succeeds, or until the lost region answers after all. */
@@ -425,8 +475,7 @@ export class LostHome {
   }
 
   /** Cuts the old home off from some of the surviving nodes. */
-  private cutOff(): void {
-    const hidden = this.survivors.filter(() => randomChance(this.rng, 0.7));
+  private cutOff(hidden: readonly HomeNode[]): void {
     this.trace.note(`region ${HOME} does not hear nodes ${hidden.map(({ id }) => id).join(' ')}`);
     for (const { id } of this.home)
       for (const other of hidden) {

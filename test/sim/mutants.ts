@@ -590,6 +590,13 @@ export const MUTANTS = {
       replace: '',
     },
   ],
+  'learners-get-uncommitted-entries': [
+    {
+      file: 'libs/raft/src/replication.js',
+      find: '? log.lastOffset : commit',
+      replace: '? log.lastOffset : log.lastOffset',
+    },
+  ],
   'may-stop-trusts-leases': [
     { file: 'libs/cluster/src/node-requests.js', find: 'beat !== earlier.get(node)', replace: 'true' },
   ],
@@ -665,6 +672,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'births-before-far-fences': 'split-lost-home',
   'counts-before-far-births': 'split-lost-home',
   'torn-splits-are-revived': 'split-torn',
+  'learners-get-uncommitted-entries': 'lost-home-uncommitted',
   'parents-forget-their-heirs': 'split-compacted',
   'children-show-inherited-records': 'split-compacted',
   'shares-lack-tombstones': 'split-compacted',

@@ -254,15 +254,15 @@ export class EntryLog {
   }
 
   /**
-   * Entries from the one that contains `from` on, at most `bytesMax` bytes but at least one. cachedFrom ≤ from ≤ last.
+   * Entries from the one that contains `from` to the one that contains `to`, at most `bytesMax` bytes but at least one. cachedFrom ≤ from ≤ to ≤ last.
    * The result is shared and must not be modified.
    */
-  slice(from: Offset, bytesMax: number): readonly Entry[] {
+  slice(from: Offset, bytesMax: number, to: Offset = this.lastOffset): readonly Entry[] {
     assert(from >= this.cachedFrom && from <= this.lastOffset, 'the entries asked for are in memory');
     const begin = this.indexOf(from);
     const before = begin === this.head ? this.headTotal : this.totals[begin - 1];
-    let end = this.entries.length;
-    if (this.total - before > bytesMax) {
+    let end = to === this.lastOffset ? this.entries.length : this.indexOf(to) + 1;
+    if (this.totals[end - 1] - before > bytesMax) {
       end = begin + 1;
       while (this.totals[end] - before <= bytesMax) end++;
     }

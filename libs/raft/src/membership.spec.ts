@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { asNodeId } from '#kernel';
+import { asNodeId, asOffset, asTerm } from '#kernel';
 import { RaftCluster, ids, isType, receive, textBytes, voteRequest, type ClusterNode } from './testing/index.js';
 import type { Message } from './types.js';
 
@@ -84,10 +84,41 @@ describe('membership (chapter 4)', () => {
     cluster.isolate(2, 3);
     leader.propose('a');
     cluster.settle();
-    expect(cluster.node(4).core.lastOffset).toBe(2);
+    for (const from of ids(4, 5))
+      receive(leader, {
+        type: 'append-response',
+        from,
+        to: asNodeId(1),
+        term: leader.core.term,
+        success: true,
+        offset: asOffset(2),
+        hintTerm: asTerm(0),
+        hintOffset: asOffset(0),
+      });
+    expect(leader.core.status().peers.map(({ match }) => match)).toEqual([1, 1, 2, 2]);
+    expect(cluster.node(4).core.lastOffset).toBe(1);
     expect(leader.core.commit).toBe(1);
     cluster.node(4).tick(100);
     expect(cluster.node(4).core.role).toBe('follower');
+  });
+
+  test.each([
+    ['the cache', {}],
+    ['storage', { cacheBytesMax: 0 }],
+  ])('a learner that catches up from %s gets an entry only once it is committed', (_source, core) => {
+    const cluster = new RaftCluster({ learners: [4], core });
+    const leader = cluster.elect(1);
+    cluster.isolate(4);
+    leader.propose('committed');
+    cluster.settle();
+    cluster.heal();
+    cluster.isolate(2, 3);
+    leader.propose('uncommitted');
+    cluster.tickAll(4);
+    expect([leader.core.commit, leader.core.lastOffset, cluster.node(4).core.lastOffset]).toEqual([2, 3, 2]);
+    cluster.heal();
+    cluster.tickAll(4);
+    expect(cluster.node(4).core.commit).toBe(3);
   });
 
   test('a learner grants votes, since the candidate may know of its promotion', () => {
@@ -167,15 +198,17 @@ describe('membership (chapter 4)', () => {
     const leader = cluster.elect(1);
     leader.propose('a');
     cluster.settle();
-    // Node 3 gets neither the end of the joint configuration nor what comes after it; the others do.
+    // Node 3 gets neither the end of the joint configuration nor what comes after it. Without node 2 it needs the vote of node 1, whose log is longer.
     leader.change({ voters: ids(3), learners: ids(1, 2) });
     cluster.isLost = (message) =>
       message.type === 'append-request' && message.to === 3 && message.entries.some((e) => e.firstOffset > 3);
     cluster.settle();
-    expect(membersOf(cluster.node(2))).toEqual([[3], [], [1, 2]]);
+    cluster.node(2).crash();
     leader.crash();
+    leader.restart();
+    expect(membersOf(cluster.node(1))).toEqual([[3], [], [1, 2]]);
+    expect(membersOf(cluster.node(3))).toEqual([[3], [1, 2, 3], [1, 2]]);
     cluster.heal();
-    cluster.node(2).step({ type: 'peer-lost', peer: asNodeId(1) });
     cluster.tickAll(60);
     expect(cluster.leaders).toEqual([3]);
     expect(membersOf(cluster.node(3))).toEqual([[3], [], [1, 2]]);

@@ -1,4 +1,5 @@
 import { asOffset, assert, type NodeId, type Offset } from '#kernel';
+import { isVoter } from './configuration.js';
 import { NO_ENTRIES } from './entry-log.js';
 import { continueChange } from './membership.js';
 import { recordRoundAck } from './read-index.js';
@@ -36,6 +37,13 @@ export const replicate = (state: CoreState): void => {
 const sendableCommit = ({ commit }: CoreState, peer: Progress): Offset =>
   commit < peer.next ? commit : asOffset(peer.next - 1);
 
+/**
+ * The last offset that a follower may be sent. A learner gets only committed entries, because it keeps its whole log when it is revived.
+ * The lost voters may come back, and give the offsets of uncommitted entries to other records.
+ */
+const sendableEnd = ({ configuration, log, commit }: CoreState, peer: Progress): Offset =>
+  isVoter(configuration, peer.id) ? log.lastOffset : commit;
+
 /** Whether some follower lacks a commit offset or entries that wait for an announcement. */
 export const hasUnannounced = (state: CoreState): boolean => {
   for (const peer of state.peers) {
@@ -55,26 +63,27 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
   const announces = state.announcementDue || options.announcesOnRequest !== true;
   peer.isHeldBack = false;
   if (peer.state === 'probe' && peer.probeSent) return;
+  const end = sendableEnd(state, peer);
   for (;;) {
     if (peer.next <= log.baseOffset) {
       awaitSnapshot(state, peer);
       return;
     }
-    if (peer.next > log.lastOffset) break;
+    if (peer.next > end) break;
     if (peer.state === 'replicate' && isWindowFull(state, peer)) break;
     if (peer.next < log.cachedFrom) {
       requestLogRead(state, peer);
       break;
     }
-    const entries = log.slice(peer.next, options.messageBytesMax);
-    peer.isHeldBack = !announces && mayWait(state, peer, entries);
+    const entries = log.slice(peer.next, options.messageBytesMax, end);
+    peer.isHeldBack = !announces && mayWait(state, peer) && entries[entries.length - 1].lastOffset === end;
     if (peer.isHeldBack) break;
     sendEntries(state, peer, entries, log.sliceBytes);
     if (peer.state === 'probe') return;
   }
   if (peer.state === 'probe') {
     // While a log read is in flight, the probe is sent when that read returns.
-    if (peer.next > log.lastOffset) {
+    if (peer.next > end) {
       peer.probeSent = true;
       peer.probeSentAt = state.now;
       sendAppend(state, peer, asOffset(peer.next - 1), NO_ENTRIES);
@@ -86,14 +95,13 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
   }
 };
 
-/** Whether the entries, which were just sliced from the log, may wait for the announcement that is due anyway. */
-const mayWait = ({ log, commit, transferTo }: CoreState, peer: Progress, entries: readonly Entry[]): boolean =>
+/** Whether the last entries, which were just sliced from the log, may wait for the announcement that is due anyway. */
+const mayWait = ({ log, commit, transferTo }: CoreState, peer: Progress): boolean =>
   peer.isSpare &&
   peer.commitSent < commit &&
   peer.state === 'replicate' &&
   peer.id !== transferTo &&
-  log.sliceBytes < HELD_BYTES_MAX &&
-  entries[entries.length - 1].lastOffset === log.lastOffset;
+  log.sliceBytes < HELD_BYTES_MAX;
 
 const isWindowFull = ({ options, configuration }: CoreState, peer: Progress): boolean =>
   !peer.canPipeline(options.inflightBytesMax) ||
@@ -135,11 +143,13 @@ const sendAppend = (state: CoreState, peer: Progress, prevOffset: Offset, entrie
 };
 
 /** Handles entries that were read from storage because they were no longer cached. */
-export const handleLogRead = (state: CoreState, peerId: NodeId, from: Offset, entries: readonly Entry[]): void => {
+export const handleLogRead = (state: CoreState, peerId: NodeId, from: Offset, read: readonly Entry[]): void => {
   state.readsOutstanding.delete(peerId);
   const peer = state.role === 'leader' ? state.peer(peerId) : undefined;
   if (peer === undefined || peer.state === 'snapshot') return;
   state.replicationDue = true;
+  const end = sendableEnd(state, peer);
+  const entries = read.filter(({ lastOffset }) => lastOffset <= end);
   if (entries.length === 0) {
     peer.readStalled = from > state.log.baseOffset;
     return;

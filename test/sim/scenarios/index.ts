@@ -64,6 +64,7 @@ export const SCENARIOS = {
   'split-targets': SPLIT_TARGETS,
   'split-targets-late-host': HOST_BEHIND_THE_TARGETS,
   'split-region-cut-off': REGION_CUT_OFF,
+  'lost-home-uncommitted': { swarm: quiet, course: 'uncommitted' },
   'split-lost-home': { swarm: quiet, course: 'split' },
   'split-torn': { swarm: quiet, course: 'torn-split' },
   'split-compacted': COMPACTED_SPLITS,
