@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from '@jest/globals';
 
 /** The simulator is a separate compiled program; `npm test` builds it first. */
-const PROGRAM = join(import.meta.dirname, '..', '..', 'dist', 'test', 'sim', 'main.js');
+const PROGRAM = join(import.meta.dirname, 'main.js');
 /** These save a fifth of the CPU time. */
 const NODE_FLAGS = [
   '--single-threaded-gc',

@@ -1,12 +1,14 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, describe, expect, jest, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { buildProgram, main } from './main.js';
 
 const originalExitCode = process.exitCode;
 const stderrWrite = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+
+afterAll(() => void jest.restoreAllMocks());
 
 afterEach(() => {
   process.exitCode = originalExitCode;

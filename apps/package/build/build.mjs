@@ -1,5 +1,5 @@
 // Compiles apps, libs and test from TypeScript to dist with SWC (types are checked by `npm run check`).
-// `--if-needed` compiles only the files that are newer than what was compiled from them.
+// `--if-needed` compiles only the files that are newer than what was compiled from them. `--specs` compiles the specs too.
 import {
   copyFileSync,
   mkdirSync,
@@ -12,9 +12,11 @@ import {
 } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bundleConsoleSpecs, forJest, isSpec } from './specs.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const ifNeeded = process.argv.includes('--if-needed');
+const withSpecs = process.argv.includes('--specs');
 const out = join(root, 'dist');
 const consoleFolder = join(root, 'apps/console');
 const sources = [];
@@ -24,7 +26,7 @@ const walk = (dir) => {
     if (entry.isDirectory()) {
       // The console is built by vite.
       if (path !== consoleFolder) walk(path);
-    } else if (/\.(ts|proto)$/.test(entry.name) && !/\.(spec|d)\.ts$/.test(entry.name)) sources.push(path);
+    } else if (isSpec(path) ? withSpecs : /(?<!\.d)\.(ts|proto)$/.test(entry.name)) sources.push(path);
   }
 };
 for (const top of ['libs', 'apps', 'test']) if (existsSync(join(root, top))) walk(join(root, top));
@@ -38,9 +40,11 @@ const tool = (name) =>
   });
 
 const target = (source) => join(out, relative(root, source)).replace(/\.ts$/, '.js');
+/** A change to the build outdates all that it has compiled. */
+const buildChangedMs = statSync(fileURLToPath(import.meta.url)).mtimeMs;
 const stale = (source) => {
   try {
-    return statSync(target(source)).mtimeMs < statSync(source).mtimeMs;
+    return statSync(target(source)).mtimeMs < Math.max(statSync(source).mtimeMs, buildChangedMs);
   } catch {
     return true;
   }
@@ -50,7 +54,8 @@ const work = ifNeeded ? sources.filter(stale) : sources;
 const image = join(out, 'image');
 if (work.length > 0) {
   // The image is removed first, so that the next build remakes it if this one is interrupted.
-  rmSync(image, { recursive: true, force: true });
+  if (work.some((source) => !isSpec(source) && !source.startsWith(join(root, 'test'))))
+    rmSync(image, { recursive: true, force: true });
   // A production image has no compiler: dist is built before and nothing is stale.
   const { transformFile } = await tool('@swc/core');
   const config = JSON.parse(readFileSync(join(root, '.swcrc'), 'utf8'));
@@ -67,7 +72,7 @@ if (work.length > 0) {
     });
     const name = file.split(sep).pop();
     if (map) writeFileSync(`${file}.map`, map);
-    writeFileSync(file, `${code}\n//# sourceMappingURL=${name}.map\n`);
+    writeFileSync(file, `${forJest(code, source, file)}\n//# sourceMappingURL=${name}.map\n`);
   };
   const queue = [...work];
   const worker = async () => {
@@ -94,6 +99,8 @@ if (existsSync(consoleFolder) && consoleIsStale()) {
   rmSync(image, { recursive: true, force: true });
   process.stderr.write('built the console\n');
 }
+
+if (withSpecs) await bundleConsoleSpecs(await tool('esbuild'));
 
 // The image bundles the programs: a server then starts in about one second of CPU time, instead of four from 1,700 files.
 // A clone that npm made for packing starts no server and needs no image.

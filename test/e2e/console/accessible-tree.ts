@@ -1,5 +1,4 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { expectSoon } from './console-page.js';
 
@@ -13,7 +12,7 @@ const rewrite = process.env['TIDELINE_REWRITE_GOLDEN'] === '1';
  * TIDELINE_REWRITE_GOLDEN=1 rewrites the files.
  */
 export const expectAccessibleTree = async (page: Page, name: string, selector = 'main'): Promise<void> => {
-  const file = fileURLToPath(new URL(`golden/${name}.yml`, import.meta.url));
+  const file = `test/e2e/console/golden/${name}.yml`;
   const read = async (): Promise<string> =>
     `${(await page.locator(selector).ariaSnapshot()).replace(/(?<!level=)\d[\d,.:]*( [KMG]?i?B\b)?/g, '#')}\n`;
   if (rewrite) {

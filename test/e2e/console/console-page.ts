@@ -29,7 +29,8 @@ const findBrowser = (): string | null => {
 
 const browserPath = findBrowser();
 export const hasBrowser = browserPath !== null;
-export const withBrowser = hasBrowser ? describe : describe.skip;
+export const withBrowser = (name: string, tests: () => void): void =>
+  (hasBrowser ? describe : describe.skip)(name, tests);
 
 /** The limit allows for a machine ten times slower than usual. Only a failing test waits this long. */
 export const TEST_TIMEOUT_MS = 180_000;
@@ -52,8 +53,7 @@ export const expectSoon = async <T>(read: () => Promise<T>, expected: T): Promis
 export const lookAgain = (page: Page): Promise<unknown> =>
   page.evaluate("document.dispatchEvent(new Event('visibilitychange'))");
 
-const programOf = (name: string): string =>
-  fileURLToPath(new URL(`../../../dist/test/e2e/console/${name}.js`, import.meta.url));
+const programOf = (name: string): string => fileURLToPath(new URL(`${name}.js`, import.meta.url));
 
 /** Keeps only the problems of views in the cluster's status, since a nearly full disk of the test's machine is a problem too. */
 export const withoutMachineProblems = (page: Page): Promise<unknown> =>

@@ -1,4 +1,4 @@
-import { describe, expect, jest, test } from '@jest/globals';
+import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset, pause } from '#kernel';
 import { STREAM_SIZES, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
 import type { Events, StreamOptions } from '#views';
@@ -83,6 +83,8 @@ class Streams extends World {
     return entry && JSON.parse(entry.value.toString());
   }
 }
+
+afterAll(() => void jest.restoreAllMocks());
 
 describe('a stream', () => {
   test('sends each record once, although its host crashes after a part of them', async () => {

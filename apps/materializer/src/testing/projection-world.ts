@@ -1,18 +1,13 @@
-import { afterEach } from '@jest/globals';
 import { THIS_PROGRAM, TidelineError, asOffset, type Clock, type Scheduler } from '#kernel';
 import { Apply, View, type ProjectionDescription, type ViewDeclaration, type ViewEvent } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { NEVER } from 'rxjs';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime, type MemoryTopic } from '../../../../libs/command-log/src/testing/index.js';
+import { cleanups } from '../../../../libs/kernel/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
 import { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { ViewHost } from '../view-host.js';
-
-const cleanups: (() => Promise<void> | void)[] = [];
-afterEach(async () => {
-  for (const close of cleanups.splice(0).toReversed()) await close();
-});
 
 export interface Count {
   readonly count: number;

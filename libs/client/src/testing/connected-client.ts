@@ -1,11 +1,9 @@
-import { afterEach } from '@jest/globals';
 import { SeededRng, type TidelineError } from '#kernel';
+import { cleanups } from '../../../kernel/src/testing/index.js';
 import { MemoryNetwork } from '../../../net/src/testing/index.js';
 import type { TidelineClientOptions } from '../client-options.js';
 import { TidelineClient } from '../tideline-client.js';
 import { FakeGatewayCluster, VirtualTime } from './index.js';
-
-const cleanups: (() => Promise<void>)[] = [];
 
 /** A client of three gateways that have the topics `orders` and `wide`, in virtual time. It is closed after the test. */
 export const setUp = async (options: Partial<TidelineClientOptions> & { readonly seeds?: number } = {}) => {
@@ -35,10 +33,6 @@ export const setUp = async (options: Partial<TidelineClientOptions> & { readonly
   const [one, two, three] = cluster.gateways;
   return { time, network, cluster, client, one, two, three, orders: cluster.partition('orders') };
 };
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup();
-});
 
 export const errorOf = (promise: Promise<unknown>): Promise<TidelineError> =>
   promise.then(

@@ -1,2 +1,3 @@
 export { TimerHeap, type Timer } from './timer-heap.js';
 export { VirtualTime } from './virtual-time.js';
+export { cleanups } from './cleanups.js';

@@ -1,7 +1,9 @@
-import { describe, expect, jest, test } from '@jest/globals';
+import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import { asOffset } from '#kernel';
 import type { FetchResult } from '#wire';
 import { Pending, ReplicaCluster } from '../testing/replica-cluster.js';
+
+afterAll(() => void jest.restoreAllMocks());
 
 describe('readers of records', () => {
   test('take turns at the disk, and neither a reader that has left nor one at the end of the log takes one', () => {

@@ -1,0 +1,59 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { jest, removeSpies } from './jest-globals.mjs';
+
+/** A socket takes a few turns to close. The wait counts polls, so that a stalled machine does not use it up. */
+const POLLS_MAX = 300;
+const POLL_MS = 10;
+/** With `-i`, Jest's reporter shares the process, and has a shorter timer running when a file begins. */
+const REPORTER_MS = 150;
+
+/** The globals that fake timers, simulations and specs replace. */
+const REPLACEABLE = [
+  ...['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate', 'Date', 'fetch'].map((name) => [
+    globalThis,
+    name,
+  ]),
+  [Date, 'now'],
+  [Math, 'random'],
+  [performance, 'now'],
+  [process, 'env'],
+];
+
+/** The kinds of the sockets, timers and children that kept the process alive before this file. */
+let resources;
+let globals;
+
+const newResources = () => {
+  const active = process.getActiveResourcesInfo();
+  for (const kind of resources) if (active.includes(kind)) active.splice(active.indexOf(kind), 1);
+  return active;
+};
+
+/** Notes how the process looks before its first spec file. */
+export const noteCleanProcess = async () => {
+  if (globals !== undefined) return;
+  globals = REPLACEABLE.map(([object, name]) => ({ object, name, original: object[name] }));
+  // Node opens these two at their first use.
+  for (const stream of [process.stdout, process.stderr]) stream.write('');
+  await sleep(REPORTER_MS);
+  await nextTurn();
+  resources = process.getActiveResourcesInfo();
+};
+
+/** Resolves with a phrase for each thing that a spec file has left. The next file is not blamed for them. */
+export const takeLeftovers = async () => {
+  const spies = removeSpies();
+  const replaced = globals.filter(({ object, name, original }) => object[name] !== original);
+  jest.useRealTimers();
+  for (const { object, name, original } of replaced) object[name] = original;
+  // A timer counts as active while its callback runs, so each count is taken in a later turn.
+  await nextTurn();
+  for (let polls = 0; polls < POLLS_MAX && newResources().length > 0; polls++) await sleep(POLL_MS).then(nextTurn);
+  const active = newResources();
+  resources = process.getActiveResourcesInfo();
+  return [
+    ...spies.map((name) => `a spy on ${name}`),
+    ...replaced.map(({ name }) => `a replaced ${name}`),
+    ...active.map((kind) => `an active ${kind}`),
+  ];
+};
