@@ -8,17 +8,20 @@ export interface ReleaseNode extends NodeProcess {
   ask(method: string, path: string, body?: object): Promise<Record<string, never>>;
 }
 
-/** Starts a program that runs a node, on free ports, and resolves when the node is ready. */
-export const startReleaseNode = async (program: readonly string[]): Promise<ReleaseNode> => {
-  const node = await startNodeProcess(program);
-  const ask: ReleaseNode['ask'] = async (method, path, body) => {
+export const askNode =
+  (url: string): ReleaseNode['ask'] =>
+  async (method, path, body) => {
     const json = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-    const response = await fetch(node.url + path, { method, ...json });
+    const response = await fetch(url + path, { method, ...json });
     const text = await response.text();
     if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
     return (text === '' ? {} : JSON.parse(text)) as Record<string, never>;
   };
-  return { ...node, ask };
+
+/** Starts a program that runs a node, on free ports, and resolves when the node is ready. */
+export const startReleaseNode = async (program: readonly string[]): Promise<ReleaseNode> => {
+  const node = await startNodeProcess(program);
+  return { ...node, ask: askNode(node.url) };
 };
 
 const copyFiles = (from: string, to: string, convert: (name: string, bytes: Buffer) => [string, Buffer]): void => {
