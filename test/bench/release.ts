@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 
 /** The last release, with which this build is compared. */
-export const RELEASE = { version: '0.3.0', commit: '4a7fb1c2' } as const;
+export const RELEASE = { version: '0.4.0', commit: 'ee1f9e0f' } as const;
 
 /** The folder of a built checkout that has the servers. */
 export const serversIn = (checkout: string): string => join(checkout, 'dist/image');
@@ -12,10 +12,10 @@ export const serversIn = (checkout: string): string => join(checkout, 'dist/imag
 /** Returns a built checkout of the release. The first call builds it from this repository's history, where `.ci/tools` also keeps it. */
 export const builtRelease = (): string => {
   const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
-  const named = process.env['TIDELINE_TEST_RELEASE_030'];
+  const named = process.env['TIDELINE_TEST_RELEASE_040'];
   const checkout = named ?? join(cache, 'tideline-test-tools', `release-${RELEASE.version}`);
   if (existsSync(serversIn(checkout))) return checkout;
-  if (named !== undefined) throw new Error(`TIDELINE_TEST_RELEASE_030 names ${named}, which is no built checkout`);
+  if (named !== undefined) throw new Error(`TIDELINE_TEST_RELEASE_040 names ${named}, which is no built checkout`);
   console.error(`Release ${RELEASE.version} is built once in ${checkout}, which takes about two minutes.`);
   const archive = execFileSync('git', ['archive', RELEASE.commit], { maxBuffer: Infinity });
   rmSync(checkout, { recursive: true, force: true });

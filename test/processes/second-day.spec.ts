@@ -328,7 +328,7 @@ test(
   TEST_MS,
 );
 
-/** Upgrades three nodes as the manual says. `beforeStop` sees each node while it still runs 0.3.0. */
+/** Upgrades three nodes as the manual says. `beforeStop` sees each node while it still runs the earlier release. */
 const upgrade = async (
   nodes: LaunchedProcess[],
   beforeStop?: (node: LaunchedProcess) => Promise<void>,
@@ -348,29 +348,33 @@ const upgrade = async (
 
 const testWithRelease = RELEASE === undefined ? test.skip : test;
 
-testWithRelease(
-  "the manual's rolling upgrade from 0.3.0 (built in TIDELINE_TEST_RELEASE_030) refuses no write and no read of a projection",
-  async () => {
-    machines = await separateMachines();
-    const views = viewsFile(`
+for (const [version, variable] of [
+  ['0.4.0', 'TIDELINE_TEST_RELEASE_040'],
+  ['0.3.0', 'TIDELINE_TEST_RELEASE_030'],
+])
+  (process.env[variable] === undefined ? test.skip : test)(
+    `the manual's rolling upgrade from ${version} (built in ${variable}) refuses no write and no read of a projection`,
+    async () => {
+      machines = await separateMachines();
+      const views = viewsFile(`
       @View({ topic: 'default', name: 'writes', version: 1 })
       export class Writes { @Apply() any(count) { return (count ?? 0) + 1; } }`);
-    machines.dist = join(RELEASE!, 'dist/image');
-    const nodes = await startThree(...views);
-    const client = await connect(...nodes);
-    let isUpgrading = true;
-    const load = (async () => {
-      for (let count = 1; isUpgrading; count++) {
-        await client.set('default', 'k', '1');
-        expect(await client.view('writes').get('k')).toBe(count);
-      }
-    })();
-    await Promise.all([load, upgrade(nodes).finally(() => (isUpgrading = false))]);
-    expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
-    expect((await statusOf(nodes[0])).problems).toEqual([]);
-  },
-  TEST_MS,
-);
+      machines.dist = join(process.env[variable]!, 'dist/image');
+      const nodes = await startThree(...views);
+      const client = await connect(...nodes);
+      let isUpgrading = true;
+      const load = (async () => {
+        for (let count = 1; isUpgrading; count++) {
+          await client.set('default', 'k', '1');
+          expect(await client.view('writes').get('k')).toBe(count);
+        }
+      })();
+      await Promise.all([load, upgrade(nodes).finally(() => (isUpgrading = false))]);
+      expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
+      expect((await statusOf(nodes[0])).problems).toEqual([]);
+    },
+    TEST_MS,
+  );
 
 const VISITS = `
   import { count, countDistinct, events, sum } from 'tideline/views';

@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { startWordCount, streamsClassPath } from '../../support/word-count.js';
-import type { Benchmark, BenchmarkSettings, Contender, PeerName, Sample } from '../bench.js';
+import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.js';
 import { KafkaLoad, onKafkaServers, type KafkaServers } from '../kafka-load.js';
 import { leadingNumber } from '../looping.js';
 import { stopAll } from '../processes.js';
@@ -10,8 +10,6 @@ const PARTITIONS = 2;
 const SMALL_RECORDS = 2;
 const WORD_COUNT = 'word count';
 const GUARANTEES = ['exactly_once_v2', 'at_least_once'];
-/** Release 0.3.0 has no transactions. */
-const PEERS: readonly PeerName[] = ['kafka', 'kafka-unsynced'];
 
 export const kafkaCommits: Benchmark = {
   name: 'kafka-commits',
@@ -28,7 +26,6 @@ export const kafkaCommits: Benchmark = {
       return { value: value / SMALL_RECORDS, cpuUs: Object.fromEntries(perTransaction) };
     });
   }),
-  peers: PEERS,
 };
 
 /** Each run measures the same work with and without transactions. `command` gives the words that KafkaLoad.java is sent. */
@@ -81,5 +78,4 @@ export const kafkaExactlyOnce: Benchmark = {
   ...onKafkaServers((servers, which, settings) =>
     which === WORD_COUNT ? wordCount(servers, settings) : largeTransactions(servers, which),
   ),
-  peers: PEERS,
 };

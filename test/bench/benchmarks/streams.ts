@@ -7,6 +7,7 @@ import { PARTITIONS } from '../derived-load.js';
 import { startClickStreams } from '../peers/kafka-streams.js';
 import { residentBytes } from '../processes.js';
 import { COMMIT_INTERVAL_MS, Rounds, TOPICS, writeToRead, type StreamsUnderLoad } from '../stream-load.js';
+import { RELEASE } from '../release.js';
 import { startTideline, type TidelineCluster } from '../tideline-cluster.js';
 
 const EVENTS = 200_000;
@@ -103,10 +104,10 @@ export const streams: Benchmark = {
   summary:
     'CPU time of all servers per event, its write included; p50 and p99 are from a write to a read behind two streams',
   cases: ['sessions', 'stateless', 'latency', 'memory'],
-  peers: ['kafka'],
-  ours: async ({ directory, seconds }, which) => {
+  peers: ['kafka', RELEASE.version],
+  ours: async ({ directory, release, seconds }, which) => {
     const views = copyViewsFile(new URL('../stream-views.js', import.meta.url), directory);
-    const cluster = await startTideline(directory, { nodes: 1, given: { views, durability: 'os' } });
+    const cluster = await startTideline(directory, { release, nodes: 1, given: { views, durability: 'os' } });
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses], timeoutMs: 60_000 });
     const topics = TOPICS[which === 'memory' ? 'stateless' : which];
     for (const topic of [...topics.toReversed(), 'plain'])

@@ -3,6 +3,7 @@ import { assert } from '#kernel';
 import type { Benchmark, Sample } from '../bench.js';
 import { runInFlight } from '../in-flight.js';
 import { WARM_UP_IN_FLIGHT, leadingNumber } from '../looping.js';
+import { RELEASE } from '../release.js';
 import { TIDELINE_DESCRIPTION, startTideline } from '../tideline-cluster.js';
 
 const ACCOUNTS = 10_000;
@@ -36,9 +37,9 @@ export const transfers: Benchmark = {
   higherIsBetter: true,
   summary: `client.transaction reads and writes two of ${ACCOUNTS} accounts in ${PARTITIONS} partitions, beside plain puts`,
   cases: ['64 in flight', '1 in flight'],
-  peers: [],
-  ours: async ({ directory }, which) => {
-    const cluster = await startTideline(directory, { topics: `default,accounts:${PARTITIONS}` });
+  peers: [RELEASE.version],
+  ours: async ({ directory, release }, which) => {
+    const cluster = await startTideline(directory, { release, topics: `default,accounts:${PARTITIONS}` });
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
     const inFlight = leadingNumber(which);
     const run = async (seconds: number): Promise<Sample> => {

@@ -5,7 +5,7 @@ import { startOf } from './version-start.js';
 const NOTE = 'rule';
 /** The projection has begun with `step`, because its log had no switch then. */
 const PRESUMED = Buffer.from('presumed');
-/** The projection is past its switch, or has begun at a start record, which only a cluster of this release has. */
+/** The projection is past its switch, or has begun at a start record, which only a cluster of level 6 or higher has. */
 const SETTLED = Buffer.from('settled');
 
 /** Returns the id under which the log keeps a projection's switch, as a start record (libs/wire start-record.ts). */
