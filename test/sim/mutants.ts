@@ -158,14 +158,14 @@ export const MUTANTS = {
   ],
   'rejected-reaches-projection': [
     {
-      file: 'apps/materializer/src/projections/projection-input.js',
+      file: 'apps/materializer/src/partition/projection-input.js',
       find: 'new OffsetSet().addBlocks(rejected)',
       replace: 'new OffsetSet()',
     },
   ],
   'accepted-misses-projection': [
     {
-      file: 'apps/materializer/src/projections/projection-input.js',
+      file: 'apps/materializer/src/partition/projection-input.js',
       find: "form: 'events'",
       replace: "form: 'accepted'",
     },

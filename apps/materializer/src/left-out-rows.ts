@@ -1,6 +1,6 @@
 import { NO_OFFSET, viewNameOf, type Clock } from '#kernel';
 import type { NodeProblem } from '#wire';
-import type { HostedViews } from './hosted-views.js';
+import type { HostedViews } from './partition/hosted-views.js';
 
 /** A view has at most one log line in this time. */
 const LINE_EVERY_MS = 10 * 60_000;

@@ -11,7 +11,7 @@ import {
   viewBackupServiceV1,
   viewServiceV1,
 } from '#wire';
-import type { HostedViews } from './hosted-views.js';
+import type { HostedViews } from './partition/hosted-views.js';
 import type { HostUpkeep } from './maintenance/host-upkeep.js';
 import type { HeldVersions } from './projections/held-versions.js';
 import type { ViewMemoryMax } from './view-memory-max.js';

@@ -1,6 +1,6 @@
 import { ConcurrencyLimit, asPartitionId, birthOf, type TidelineError } from '#kernel';
 import { StreamDefinition, type MapViewOptions } from '#views';
-import type { HostedViews } from './hosted-views.js';
+import type { HostedViews } from './partition/hosted-views.js';
 import { Expiry } from './maintenance/expiry.js';
 import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
 import type { HostedView } from './partition/hosted-view.js';

@@ -7,7 +7,7 @@ import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry, type Ma
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
-import type { HostedViews } from './hosted-views.js';
+import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
 
 /** A view this far behind its log, in records, is a problem. */

@@ -49,7 +49,7 @@ import { DerivedViews, type DerivedViewsOptions } from './derived/derived-views.
 import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
-import { HostedViews } from './hosted-views.js';
+import { HostedViews } from './partition/hosted-views.js';
 import { ConversionQueue } from './maintenance/conversion-queue.js';
 import { Expiry } from './maintenance/expiry.js';
 import { followLogChanges } from './maintenance/log-changes.js';

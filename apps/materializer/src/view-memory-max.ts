@@ -1,6 +1,6 @@
 import { MEMORY_REMEDY, roughByteSize, transactionShareText } from '#kernel';
 import type { FullHost, MemoryUse } from '#wire';
-import type { HostedViews } from './hosted-views.js';
+import type { HostedViews } from './partition/hosted-views.js';
 import { TransactionMemory, type TransactionSources } from './transaction-memory.js';
 
 /** Minimum time between two sums of all views' bytes. */

@@ -1,6 +1,6 @@
 import type { Replacement } from '../mutants.js';
 
-const UPSTREAM = 'apps/materializer/src/streams/upstream.js';
+const UPSTREAM = 'apps/materializer/src/derived/upstream.js';
 
 /** The defects of streams. See ../mutants.ts. */
 export const STREAM_MUTANTS = {

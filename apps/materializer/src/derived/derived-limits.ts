@@ -1,6 +1,6 @@
 import { formatByteSize, roughByteSize, type Clock } from '#kernel';
 import { OPERATOR_ROWS_MAX, type DerivedPlan } from '#views';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import type { DerivedVersions } from './derived-versions.js';
 import type { RunningView } from './running-view.js';
 

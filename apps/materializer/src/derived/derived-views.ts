@@ -4,7 +4,7 @@ import { firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest, NodeProblem } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { rejectionProblem } from '../projections/projection-versions.js';
 import { assertCount } from '../reads/readable.js';

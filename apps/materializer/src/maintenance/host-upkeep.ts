@@ -12,7 +12,7 @@ import {
   type ViewPart,
 } from '#wire';
 import { COPIED_PAGE_BYTES_MAX, COPIED_PAGE_ENTRIES_MAX } from '../archive/archive-copy.js';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import { isSamePart, marksOf } from './digest-check.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';

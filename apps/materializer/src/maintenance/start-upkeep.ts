@@ -4,7 +4,7 @@ import { first } from 'rxjs';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { after } from '../partition/scheduled.js';
-import type { StartRecords } from '../projections/start-records.js';
+import type { StartRecords } from '../partition/start-records.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
 
 /** The interval at which a view whose start is not final looks whether its log has been trimmed. */

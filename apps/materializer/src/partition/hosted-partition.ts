@@ -22,11 +22,11 @@ import {
 } from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { discardAhead } from '../projections/discard-ahead.js';
-import { ProjectionInput, type MapViews } from '../projections/projection-input.js';
-import { followRule } from '../projections/rule-switch.js';
+import { discardAhead } from './discard-ahead.js';
+import { ProjectionInput, type MapViews } from './projection-input.js';
+import { followRule } from './rule-switch.js';
 import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-writer.js';
-import { RecentChanges } from '../reads/recent-changes.js';
+import { RecentChanges } from './recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
 import { Backlog, applyLog, type LogReader } from './log-pipeline.js';

@@ -1,7 +1,7 @@
 import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
 import { MapView, isHaltForRoom, projectionOf, type Halt, type MapViewOptions, type ViewState } from '#views';
-import { hasDiscardAhead } from '../projections/discard-ahead.js';
+import { hasDiscardAhead } from './discard-ahead.js';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
 import type { StartRequest, StartSources } from './start-sources.js';

@@ -14,7 +14,7 @@ import type { Subject } from 'rxjs';
 import { canBeginElsewhere } from './other-partitions.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
-import { streamFiguresOf } from '../streams/stream-figures.js';
+import { streamFiguresOf } from '../reads/stream-figures.js';
 import type { HostEvent } from '../host-events.js';
 
 /** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */

@@ -17,7 +17,7 @@ import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import { Replay, silently, type ReplayParts } from '../partition/replay.js';
 import type { StartRequest } from '../partition/start-sources.js';
-import type { LocatedStart } from './start-records.js';
+import type { LocatedStart } from '../partition/start-records.js';
 
 export interface StateMigrationOptions {
   readonly host: PartitionHost;

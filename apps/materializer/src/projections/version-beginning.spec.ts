@@ -23,7 +23,7 @@ import { VIEW, diskOf, put, startHosts, type Host, type Name } from '../testing/
 import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
 import { ViewHost } from '../view-host.js';
 import { canBeginElsewhere } from './other-partitions.js';
-import { StartRecords } from './start-records.js';
+import { StartRecords } from '../partition/start-records.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {

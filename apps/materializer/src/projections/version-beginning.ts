@@ -32,7 +32,7 @@ import type { HostedView } from '../partition/hosted-view.js';
 import type { Start, StartRequest, Wanted } from '../partition/start-sources.js';
 import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
-import { StartRecords, type LocatedStart } from './start-records.js';
+import { StartRecords, type LocatedStart } from '../partition/start-records.js';
 import { untilStable } from '../partition/transaction-watch.js';
 
 /** The answer to a request for a view below an offset, if the version begins after that offset. */

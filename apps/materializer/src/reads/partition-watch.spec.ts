@@ -5,7 +5,7 @@ import { Subject, takeUntil } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { BatchSource } from '../../../../libs/views/src/testing/index.js';
 import { watchPartition } from './partition-watch.js';
-import { KEPT_AFTER_LAST_READER_MS, RECENT_CHANGES_MAX, RecentChanges } from './recent-changes.js';
+import { KEPT_AFTER_LAST_READER_MS, RECENT_CHANGES_MAX, RecentChanges } from '../partition/recent-changes.js';
 
 const CHANGES_MAX = 100;
 

@@ -1,7 +1,7 @@
 import { TidelineError, type Offset, type Scheduler } from '#kernel';
 import { blocksOf, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
 import { Observable } from 'rxjs';
-import type { RecentChanges, WatchedPartition } from './recent-changes.js';
+import type { RecentChanges, WatchedPartition } from '../partition/recent-changes.js';
 import type { BacklogShare } from './watch-backlog.js';
 
 /** Changes that may wait for one reader, and their bytes; beyond it the watch ends with `too-slow`. */

@@ -31,7 +31,7 @@ import {
 import { Observable } from 'rxjs';
 import type { ArchiveReader } from '../archive/archive-reader.js';
 import { derivedDescriptionOf } from '../derived/derived-reports.js';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import { placeOfKey } from '../partition/key-places.js';
 import { REPLACED, type HostedPartition } from '../partition/hosted-partition.js';
 import { AnswerPace } from './answer-pace.js';

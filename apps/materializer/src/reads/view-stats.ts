@@ -6,7 +6,7 @@ import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
-import { streamLagOf } from '../streams/stream-figures.js';
+import { streamLagOf } from './stream-figures.js';
 
 /** The figures of a partition for the metrics. */
 export interface PartitionStats {

@@ -1,7 +1,7 @@
 import { LEVEL_OF, childrenOf } from '#kernel';
 import { firstTopicOf } from '#views';
 import type { SplitObstacle } from '#wire';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';

@@ -1,6 +1,6 @@
 import { TidelineError, pause, asOffset, type Birth } from '#kernel';
 import type { MapView, ViewState } from '#views';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';

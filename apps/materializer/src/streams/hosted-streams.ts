@@ -12,7 +12,7 @@ import {
 import { memoryServiceV1, streamWriterOf, type DrainRequest, type FullHost } from '#wire';
 import { exhaustMap, filter, repeat } from 'rxjs';
 import type { DerivedVersions } from '../derived/derived-versions.js';
-import type { HostedViews } from '../hosted-views.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import { hostsBefore, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
@@ -22,7 +22,7 @@ import { after } from '../partition/scheduled.js';
 import type { ViewMemoryMax } from '../view-memory-max.js';
 import { StreamSender } from './stream-sender.js';
 import { TableRows } from './table-rows.js';
-import { Upstream, type LocalWriters } from './upstream.js';
+import { Upstream, type LocalWriters } from '../derived/upstream.js';
 import { VersionTurn } from './version-turn.js';
 
 /** A stream that applies nothing learns of new records this often, for its lag. */

@@ -3,8 +3,8 @@ import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, to
 import type { Clock, Scheduler } from '#kernel';
 import { isLasting, topicOfSource, type TopicWriter, type TopicWriters } from '#views';
 import { feedServiceV1, type DrainRequest } from '#wire';
-import type { DerivedRead, DerivedVersions } from '../derived/derived-versions.js';
-import { HERE, type SourceHosts } from '../derived/source-hosts.js';
+import type { DerivedRead, DerivedVersions } from './derived-versions.js';
+import { HERE, type SourceHosts } from './source-hosts.js';
 
 /** The first host of a writer has this long before the next one is asked. Each further attempt has twice the time. */
 const FIRST_ATTEMPT_MS = 500;

@@ -2,16 +2,16 @@ import type { CommandLog } from '#command-log';
 import { TidelineError, viewNameOf, type Clock } from '#kernel';
 import { lastingRefusal, versionRejection, type PartitionHealth, type ViewStats } from '#views';
 import type { NodeProblem } from '#wire';
-import type { ArchiveCopy } from './archive/archive-copy.js';
-import { derivedGaugesOf, derivedStatsOf } from './derived/derived-reports.js';
-import type { DerivedViews } from './derived/derived-views.js';
-import type { HostedPartition } from './partition/hosted-partition.js';
-import type { HostedView } from './partition/hosted-view.js';
-import type { PartitionStart } from './partition/partition-start.js';
-import type { ProjectionVersions } from './projections/projection-versions.js';
-import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-stats.js';
-import type { HostedStreams } from './streams/hosted-streams.js';
-import { isInheriting } from './split/host-splits.js';
+import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { derivedGaugesOf, derivedStatsOf } from '../derived/derived-reports.js';
+import type { DerivedViews } from '../derived/derived-views.js';
+import type { HostedPartition } from './hosted-partition.js';
+import type { HostedView } from './hosted-view.js';
+import type { PartitionStart } from './partition-start.js';
+import type { ProjectionVersions } from '../projections/projection-versions.js';
+import { partitionStatsOf, statsOf, type PartitionStats } from '../reads/view-stats.js';
+import type { HostedStreams } from '../streams/hosted-streams.js';
+import { isInheriting } from '../split/host-splits.js';
 
 const POLL_MS = { inheriting: 2, held: 20 };
 

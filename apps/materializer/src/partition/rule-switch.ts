@@ -1,6 +1,6 @@
 import { LEVEL_OF, asOffset, pause } from '#kernel';
 import { switchIdOf, type Projection } from '#views';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 import { StartRecords } from './start-records.js';
 
 /** The interval at which a projection under the first rule looks whether the cluster's level has risen. A failed call waits as long. */

@@ -3,7 +3,7 @@ import { LEVEL_OF, NO_OFFSET, asOffset } from '#kernel';
 import { count, countDistinct, events, sum } from '#views';
 import { batchIsStart } from '#wire';
 import { World, event } from '../testing/projection-world.js';
-import type { HostedPartition } from '../partition/hosted-partition.js';
+import type { HostedPartition } from './hosted-partition.js';
 import type { ViewHost } from '../view-host.js';
 
 const visitsOf = (version: number) =>

@@ -2,7 +2,7 @@ import { stableOffsetOf, type CommandLog, type Target } from '#command-log';
 import { TidelineError, asOffset, type Offset, type Scheduler } from '#kernel';
 import { nextDiscardOfAll, type ProjectionDefinition } from '#views';
 import { defer, filter, map, repeat, retry, take, type Observable } from 'rxjs';
-import { after } from '../partition/scheduled.js';
+import { after } from './scheduled.js';
 
 const CREDIT_BYTES = 256 * 1024;
 const RESTART_DELAY_MS = 1_000;
