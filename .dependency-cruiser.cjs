@@ -48,12 +48,15 @@ const layers = {
     'cluster-views',
     'access',
   ],
+  'apps/materializer': ['streams', 'derived', 'projections', 'split', 'maintenance', 'reads', 'partition'],
   'libs/backup': ['taking', 'founding', 'format'],
   'libs/client': ['transactions', 'rounds', 'producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
   'libs/views': ['derived', 'projection', 'topics', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
 };
+// Elsewhere, a type may be imported from a folder above.
+const layersOfTypes = ['apps/materializer'];
 const layerRules = Object.entries(layers).flatMap(([base, folders]) =>
   folders.slice(1).map((folder, above) => ({
     name: `layers-${base.replace('/', '-')}-${folder}`,
@@ -62,7 +65,7 @@ const layerRules = Object.entries(layers).flatMap(([base, folders]) =>
     from: { path: `^${base}/src/${folder}/`, pathNot: '\\.spec\\.ts$' },
     to: {
       path: `^${base}/src/(${folders.slice(0, above + 1).join('|')})/`,
-      dependencyTypesNot: ['type-only'],
+      ...(!layersOfTypes.includes(base) && { dependencyTypesNot: ['type-only'] }),
     },
   })),
 );
@@ -72,11 +75,11 @@ module.exports = {
     ...libRules,
     ...layerRules,
     {
-      name: 'layers-apps-materializer-partition',
-      comment: 'a partition does not know why it is rebuilt: splits, maintenance and derived views subscribe to it',
+      name: 'layers-apps-materializer-host',
+      comment: 'the files that put a host together know every kind of view, so no folder imports them',
       severity: 'error',
-      from: { path: '^apps/materializer/src/partition/', pathNot: '\\.spec\\.ts$' },
-      to: { path: '^apps/materializer/src/(split|maintenance|derived)/', dependencyTypesNot: ['type-only'] },
+      from: { path: '^apps/materializer/src/[^/]+/', pathNot: ['\\.spec\\.ts$', '/testing/'] },
+      to: { path: '^apps/materializer/src/[^/]+$', pathNot: '/(host-events|view-memory-max)\\.ts$' },
     },
     ...roots.map((app) => ({
       name: `apps-${app}`,

@@ -29,7 +29,7 @@ const append = async (topic: string, count: number, rowOf: (n: number) => Row): 
       const own = records.filter(({ key }) => partitionOf(key, PARTITIONS) === partition);
       if (own.length === 0) continue;
       const { lastOffset } = await log.append({ topic, partition }, encodeBatch(own, { createTime: 1 }));
-      await host.get({
+      await host.reader.get({
         view: topic,
         partition,
         key: own[0].key,
@@ -42,7 +42,7 @@ const append = async (topic: string, count: number, rowOf: (n: number) => Row): 
 
 const read = (view: string): Promise<unknown> => {
   const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-  return host.get({ view, partition: 0, key: Buffer.from('A0'), at, timeoutMs: 600_000 });
+  return host.reader.get({ view, partition: 0, key: Buffer.from('A0'), at, timeoutMs: 600_000 });
 };
 
 const heapBytes = (): number => {

@@ -211,7 +211,7 @@ export class LostDisks {
       const states = this.successors.map(({ name, views }) => {
         let state: string | null = null;
         const scan = (): unknown =>
-          views!.scan({ view: TOPIC, partition, ...page, at, timeoutMs: 1000 }).then(
+          views!.reader.scan({ view: TOPIC, partition, ...page, at, timeoutMs: 1000 }).then(
             ({ entries }) => {
               this.checker.view(name, partition, entries);
               state = String(entries.map(({ offset }) => offset));

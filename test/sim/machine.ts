@@ -360,7 +360,7 @@ export class Machine {
         scheduler,
         rng,
         changes: commandLog.changes,
-        local: { node: id, views },
+        local: { node: id, views: views.reader },
       }),
       limits: { writeTimeoutMs: 4000, readTimeoutMs: 3000, batchBytesMax: swarm.batchBytesMax },
       time: { clock, scheduler },

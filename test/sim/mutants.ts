@@ -503,7 +503,7 @@ export const MUTANTS = {
   ],
   'views-answer-old-counts': [
     {
-      file: 'apps/materializer/src/reads/view-reader.js',
+      file: 'apps/materializer/src/reads/log-view.js',
       find: 'if (isMisrouted(hosted, request))',
       replace: 'if (false)',
     },

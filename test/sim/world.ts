@@ -389,7 +389,7 @@ export class World {
       if (views === null) continue;
       this.bounds.files(machine.id, machine.disk.openFiles);
       for (const { group, node } of machine.replicas) this.bounds.group(node, group.status());
-      void views.stats().then((all) => {
+      void views.reader.stats().then((all) => {
         for (const view of all) if (view.kind === 'map') this.checkView(machine, view);
       });
       this.checkFreshReads(machine);
@@ -402,7 +402,7 @@ export class World {
   }
 
   private checkProjection({ id, views }: Machine): void {
-    for (const hosted of views?.hosted.projected.serving(OFFSET_SUMS)?.partitions ?? []) {
+    for (const hosted of views?.hosted.find(OFFSET_SUMS)?.partitions ?? []) {
       if (!hosted?.projection) continue;
       if (!this.swarm.isUpgraded) this.foundingLevel.projected(id, hosted.projection);
       this.sameOutcomes.projected(id, this.references.get(this.things[hosted.partition].group)!, hosted.projection);
@@ -480,7 +480,7 @@ export class World {
       const partition = partitionOf(key, this.swarm.partitions);
       const { model } = this.references.get(this.things[partition].group)!;
       const at = { offset: asOffset(0), time: null };
-      void views!.getOrRemoved({ view: THINGS, partition, key, at, timeoutMs: 1000 }).then(
+      void views!.reader.getOrRemoved({ view: THINGS, partition, key, at, timeoutMs: 1000 }).then(
         (read) => {
           if (read.position.offset !== model.offset) return;
           this.removedEntries.looked(text, read, this.queue.now, `the host on node ${machine.id}`);
@@ -493,8 +493,8 @@ export class World {
   }
 
   private compare(machine: Machine, reference: ReferenceView): void {
-    void machine.views
-      ?.scan({
+    void machine.views?.reader
+      .scan({
         view: THINGS,
         partition: reference.partition,
         prefix: Buffer.alloc(0),

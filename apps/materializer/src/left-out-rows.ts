@@ -1,4 +1,4 @@
-import { NO_OFFSET, viewNameOf, type Clock } from '#kernel';
+import { viewNameOf, type Clock } from '#kernel';
 import type { NodeProblem } from '#wire';
 import type { HostedViews } from './partition/hosted-views.js';
 
@@ -15,22 +15,12 @@ export interface LeftOut {
 }
 
 /** Returns the served views that have dead letters. Those of a hidden projection count for its derived view. */
-export const leftOutOf = ({ projected, derived }: Pick<HostedViews, 'projected' | 'derived'>): LeftOut[] => {
+export const leftOutOf = (views: HostedViews): LeftOut[] => {
   const found = new Map<string, LeftOut>();
-  const add = (view: string, count: number, error: string): void => {
-    const known = found.get(view);
-    found.set(view, { view, count: count + (known?.count ?? 0), error: known?.error ?? error });
-  };
-  for (const name of projected.names) {
-    for (const hosted of projected.serving(name)?.partitions ?? []) {
-      const projection = hosted?.projection;
-      if (projection?.parkedCount) add(viewNameOf(name), projection.parkedCount, projection.firstParkedError!);
-    }
-  }
-  for (const [name, versions] of derived.byName) {
-    const rows = versions.serving()?.dataflow.deadRows;
-    if (rows?.size)
-      add(name, rows.size, rows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0]?.error ?? '');
+  for (const status of views.reports().filter(({ description }) => description.deadLetters > 0)) {
+    const view = viewNameOf(status.description.view);
+    const { count, error } = found.get(view) ?? { count: 0, error: status.deadLetterError() ?? '' };
+    found.set(view, { view, count: count + status.description.deadLetters, error });
   }
   return [...found.values()];
 };

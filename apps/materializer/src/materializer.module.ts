@@ -104,7 +104,7 @@ const makeViewHost = (
   return host;
 };
 
-/** Hosts the views of a local or remote command log. It exports ViewHost, which is the ViewQuery. */
+/** Hosts the views of a local or remote command log. It exports ViewHost, whose reader is the ViewQuery. */
 @Module({})
 export class MaterializerModule {
   /** @throws TidelineError `bad-option` for a view that is invalid, or has the name of a topic's map view */
@@ -147,8 +147,8 @@ export class MaterializerModule {
         {
           provide: ViewHealth,
           inject: [ViewHost, CATALOG, COMMAND_LOG],
-          useFactory: ({ hosted }: ViewHost, catalog: Catalog, ports: LogPorts) =>
-            new ViewHealth(hosted, catalog, ports, machine),
+          useFactory: ({ hosted, derived: derivedViews }: ViewHost, catalog: Catalog, ports: LogPorts) =>
+            new ViewHealth(hosted, derivedViews, catalog, ports, machine),
         },
         { provide: DeclaredTopics, useValue: declared },
         {
@@ -167,7 +167,7 @@ export class MaterializerModule {
         {
           provide: VIEW_QUERY,
           inject: [ViewHost, COMMAND_LOG],
-          useFactory: (host: ViewHost, ports: LogPorts) => parts.viewQuery?.(host, ports) ?? host,
+          useFactory: (host: ViewHost, ports: LogPorts) => parts.viewQuery?.(host, ports) ?? host.reader,
         },
         ...[...handles].map(([name, topic]) => ({
           provide: viewHandleToken(name),

@@ -1,5 +1,5 @@
-import { ConcurrencyLimit, asPartitionId, birthOf, type TidelineError } from '#kernel';
-import { StreamDefinition, type MapViewOptions } from '#views';
+import { ConcurrencyLimit, asPartitionId, birthOf } from '#kernel';
+import { StreamDefinition } from '#views';
 import type { HostedViews } from './partition/hosted-views.js';
 import { Expiry } from './maintenance/expiry.js';
 import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
@@ -11,16 +11,15 @@ import { StateMigration } from './projections/state-migration.js';
 import { VersionBeginning } from './projections/version-beginning.js';
 import { Inheritance } from './split/inheritance.js';
 import { StreamBeginning } from './streams/stream-beginning.js';
+import type { HostedStreams } from './streams/hosted-streams.js';
 
 interface SourceFactoryOptions extends Pick<StartSourcesOptions, 'store' | 'peers'> {
   readonly views: HostedViews;
+  readonly streams: HostedStreams;
   readonly held: HeldVersions;
 }
 
-interface ServedView {
-  readonly mapOptions: MapViewOptions;
-  readonly report: (error: TidelineError) => void;
-}
+type Serving = Pick<StartSourcesOptions, 'mapOptions' | 'report'>;
 
 /** Puts together the sources from which a partition of a view is built: snapshots, the log, a parent, and an earlier version. */
 export class SourceFactory implements ReplayParts {
@@ -31,8 +30,8 @@ export class SourceFactory implements ReplayParts {
   constructor(private readonly options: SourceFactoryOptions) {}
 
   /** `served` is null for a view that serves nothing. */
-  of(view: HostedView, partition: number, host: PartitionHost, served: ServedView | null): StartSources {
-    const { store, peers, views, held } = this.options;
+  of(view: HostedView, partition: number, host: PartitionHost, served: Serving | null): StartSources {
+    const { store, peers, views, held, streams } = this.options;
     const { topic, topicId, name, shared, definition } = view;
     const { mapOptions, report } = served ?? { mapOptions: replayOptionsOf(view), report: () => undefined };
     const birth = birthOf(view.layout, partition);
@@ -45,7 +44,7 @@ export class SourceFactory implements ReplayParts {
     const beginning = { ...parts, views, held, migration };
     const version =
       definition instanceof StreamDefinition
-        ? new StreamBeginning({ ...beginning, replays: this, streams: views.streams })
+        ? new StreamBeginning({ ...beginning, replays: this, streams })
         : definition && new VersionBeginning(beginning);
     const source = { topicId, view: name, partition: asPartitionId(partition) };
     const { loads } = this;
@@ -70,6 +69,6 @@ export class SourceFactory implements ReplayParts {
 
   equip(hosted: HostedPartition, host: PartitionHost): void {
     new Expiry(host).follow(hosted);
-    this.options.views.streams.follow(hosted, null);
+    this.options.streams.follow(hosted, null);
   }
 }

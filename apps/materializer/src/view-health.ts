@@ -7,6 +7,7 @@ import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry, type Ma
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
+import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
 
@@ -41,6 +42,7 @@ export class ViewHealth {
 
   constructor(
     private readonly views: HostedViews,
+    private readonly derived: DerivedViews,
     private readonly catalog: Catalog,
     private readonly ports: LogPorts,
     private readonly machine: Machine,
@@ -58,9 +60,7 @@ export class ViewHealth {
     health.register('archive', () =>
       sharedCheck(this.archiveFaults, views.archiveCopies.map(copyText).join('; ') || undefined),
     );
-    health.register('projections', () =>
-      sharedCheck([...views.projected.problems(), ...views.derived.problems()].map(({ detail }) => detail)),
-    );
+    health.register('projections', () => sharedCheck(views.declaredProblems.map(({ detail }) => detail)));
     if (beats && cluster && !localNode)
       health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
     beats?.problemSources.add(() => this.problems);
@@ -76,7 +76,7 @@ export class ViewHealth {
   private checkLag(): CheckResult {
     const { views, judge } = this;
     const { lagRecords: lag, progress } = views;
-    const { building } = views.derived;
+    const { building } = this.derived;
     if (lag === null) {
       const detail = views.health.map(healthText).join('; ') || 'the views are not open yet';
       return judge.failed({ detail, isOwn: false, progress });

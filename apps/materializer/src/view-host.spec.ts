@@ -54,7 +54,7 @@ const put = (name: string, value: string, overrides: Partial<RecordInput> = {}):
 
 const get = async (world: World, name: string, offset = 0): Promise<string | null> => {
   const { entry } = await world.time.until(
-    world.host.get({
+    world.host.reader.get({
       view: TOPIC,
       partition: 0,
       key: key(name),
@@ -86,7 +86,7 @@ describe('reading', () => {
     const world = await start();
     const keys = ['a', 'c', 'b', 'a'].map(key);
     const getMany = (offset: number) =>
-      world.host.getMany({
+      world.host.reader.getMany({
         view: TOPIC,
         partition: 0,
         keys,
@@ -107,7 +107,7 @@ describe('reading', () => {
   test('a read at an offset that is never reached times out with an unknown outcome', async () => {
     const world = await start();
     const read = errorOf(
-      world.host.get({
+      world.host.reader.get({
         view: TOPIC,
         partition: 0,
         key: key('a'),
@@ -122,8 +122,8 @@ describe('reading', () => {
   test('an unknown view and an unknown partition have their own error codes', async () => {
     const { host, time } = await start();
     const at = { offset: asOffset(0), time: null };
-    const view = errorOf(host.get({ view: 'nowhere', partition: 0, key: key('a'), at, timeoutMs: 1 }));
-    const partition = errorOf(host.get({ view: TOPIC, partition: 5, key: key('a'), at, timeoutMs: 1 }));
+    const view = errorOf(host.reader.get({ view: 'nowhere', partition: 0, key: key('a'), at, timeoutMs: 1 }));
+    const partition = errorOf(host.reader.get({ view: TOPIC, partition: 5, key: key('a'), at, timeoutMs: 1 }));
     await time.settle();
     expect(await view).toMatchObject({ code: 'unknown-view' });
     expect(await partition).toMatchObject({ code: 'unknown-partition' });
@@ -132,8 +132,8 @@ describe('reading', () => {
   test('a scan returns a page in key order, and says whether there is more', async () => {
     const world = await start();
     const { lastOffset } = await world.append(put('b', '2'), put('a', '1'), put('c', '3'), put('x', '4'));
-    const scan = (after: Buffer | null): ReturnType<ViewHost['scan']> =>
-      world.host.scan({
+    const scan = (after: Buffer | null): ReturnType<ViewHost['reader']['scan']> =>
+      world.host.reader.scan({
         view: TOPIC,
         partition: 0,
         prefix: key(''),
@@ -159,7 +159,7 @@ describe('results', () => {
     const op = encodeConditionalOp(PUT_IF, { kind: 'absent' });
     const { firstOffset, lastOffset } = await world.append(put('a', '2', { op }), put('b', '3', { op }));
     const { results } = await world.time.until(
-      world.host.results({
+      world.host.reader.results({
         view: TOPIC,
         partition: 0,
         firstOffset: asOffset(firstOffset),
@@ -182,7 +182,7 @@ describe('expiry', () => {
     const events: WatchEvent[] = [];
     const { lastOffset } = await world.append(put('a', '1', { ttlMs: 5000 }), put('b', '2'));
     expect(await get(world, 'a', lastOffset)).toBe('1');
-    const subscription = world.host
+    const subscription = world.host.reader
       .watch({ view: TOPIC, partition: 0, prefix: key('') })
       .subscribe(({ events: chunkEvents, release }) => {
         events.push(...chunkEvents);
@@ -193,7 +193,7 @@ describe('expiry', () => {
     expect(await get(world, 'a')).toBeNull();
     expect(await get(world, 'b')).toBe('2');
     expect(events.map((event) => event.type)).toEqual(['put', 'put', 'live', 'expire']);
-    const [stats] = await world.host.stats();
+    const [stats] = await world.host.reader.stats();
     expect(stats.entries).toBe(1);
   });
 });
@@ -204,7 +204,7 @@ describe('watching', () => {
     const { lastOffset } = await world.append(put('a/1', '1'), put('b/1', 'x'));
     await get(world, 'a/1', lastOffset);
     const events: WatchEvent[] = [];
-    const subscription = world.host
+    const subscription = world.host.reader
       .watch({ view: TOPIC, partition: 0, prefix: key('a/') })
       .subscribe(({ events: chunkEvents, release }) => {
         events.push(...chunkEvents);
@@ -235,7 +235,7 @@ describe('following the cluster', () => {
     );
     await world.time.advance(2000);
     const { entry } = await world.time.until(
-      world.host.get({
+      world.host.reader.get({
         view: 'later',
         partition: 0,
         key: key('k'),
@@ -249,7 +249,7 @@ describe('following the cluster', () => {
   test('waiting reads fail with not-ready when the host closes', async () => {
     const { host } = await start();
     const read = errorOf(
-      host.get({
+      host.reader.get({
         view: TOPIC,
         partition: 0,
         key: key('a'),
@@ -268,7 +268,7 @@ test('deleting a topic ends its watches, and a new topic of the same name starts
   expect(await get(world, 'a', lastOffset)).toBe('old');
   const ended = errorOf(
     new Promise((resolve, reject) => {
-      world.host
+      world.host.reader
         .watch({ view: TOPIC, partition: 0, prefix: key('') })
         .subscribe({ error: reject, complete: () => resolve(undefined) });
     }),
@@ -292,12 +292,12 @@ test("a deleted topic's archive is removed, and is not visible through a new top
   await time.until(log.append(TARGET, encodeBatch([put('a', 'old', { ttlMs: 10 })], { createTime: 1 })));
   await time.advance(5000);
   const all = { key: null, from: null, to: null, limit: 10, cursor: null };
-  expect((await time.until(host.archive({ view: TOPIC, ...all }))).entries).toHaveLength(1);
+  expect((await time.until(host.reader.archive({ view: TOPIC, ...all }))).entries).toHaveLength(1);
   log.cluster.topics = [];
   log.cluster.createTopic(topic);
   await time.until(log.refresh());
   await time.advance(100);
-  expect((await time.until(host.archive({ view: TOPIC, ...all }))).entries).toEqual([]);
+  expect((await time.until(host.reader.archive({ view: TOPIC, ...all }))).entries).toEqual([]);
   expect((await archive.query({ view: `${id}/${TOPIC}`, limit: 10 })).entries).toEqual([]);
 });
 
@@ -336,7 +336,7 @@ test('a host serves the partitions assigned to it, and drops one that moves to a
     time.until(log.append({ topic: TOPIC, partition }, encodeBatch([put('a', '1')], { createTime: 1 })));
   const read = async (partition: number): Promise<string> => {
     const at = { offset: asOffset(1), time: null };
-    const pendingRead = host.get({ view: TOPIC, partition, key: key('a'), at, timeoutMs: TIMEOUT_MS });
+    const pendingRead = host.reader.get({ view: TOPIC, partition, key: key('a'), at, timeoutMs: TIMEOUT_MS });
     return time.until(
       pendingRead.then(
         ({ entry }) => String(entry?.value),
@@ -351,7 +351,7 @@ test('a host serves the partitions assigned to it, and drops one that moves to a
   expect(host.hosted.lagRecords).toBe(0);
   await time.until(host.upkeep.createSnapshots({ view: TOPIC, partition: null }));
   expect(store.sources()).toHaveLength(1);
-  const watch = errorOf(lastValueFrom(host.watch({ view: TOPIC, partition: 0, prefix: key('') })));
+  const watch = errorOf(lastValueFrom(host.reader.watch({ view: TOPIC, partition: 0, prefix: key('') })));
   changes.next(placed([2], [1]));
   await time.advance(100);
   expect([await read(0), await read(1)]).toEqual(['not-ready', '1']);

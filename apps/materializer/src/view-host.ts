@@ -1,17 +1,12 @@
 import type { Archive } from '#catalog';
 import {
   logTopicOf,
-  wasDeleted,
   type BookmarkedLog,
   type ClusterAdmin,
-  type ClusterDescription,
   type CommandLog,
   type LocalNode,
   type TransactionLog,
   type LogTopic,
-  type NodeDescription,
-  type PartitionDescription,
-  type TopicDescription,
   type ViewCopies,
 } from '#command-log';
 import {
@@ -20,14 +15,10 @@ import {
   TurnBudget,
   asPartitionId,
   assert,
-  toTidelineError,
   unknownTopic,
   ownerOfPartials,
   type Clock,
   type Layout,
-  type NodeId,
-  type Scheduler,
-  NO_OFFSET,
 } from '#kernel';
 import {
   BUILT_IN_TYPES,
@@ -39,9 +30,8 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
   type MapView,
-  type ViewQuery,
 } from '#views';
-import type { SplitObstacle, ViewPart, ViewReport } from '#wire';
+import type { SplitObstacle, ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
@@ -54,28 +44,32 @@ import { ConversionQueue } from './maintenance/conversion-queue.js';
 import { Expiry } from './maintenance/expiry.js';
 import { followLogChanges } from './maintenance/log-changes.js';
 import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
-import { ExpiryForwarding, type ExpiryTarget } from './maintenance/expiry-forwarder.js';
-import { hostsBefore } from './partition/bookmarked-writer.js';
+import { ExpiryForwarding } from './maintenance/expiry-forwarder.js';
 import { DigestCheck } from './maintenance/digest-check.js';
-import { REPLACED, type HostedPartition, type PartitionHost } from './partition/hosted-partition.js';
-import { closePartition, closeView, type HostedView } from './partition/hosted-view.js';
+import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
+import { closePartition, type HostedView } from './partition/hosted-view.js';
 import { forgetDeletions } from './partition/key-places.js';
 import { MemoryLimit } from './partition/memory-limit.js';
 import { PartitionStart } from './partition/partition-start.js';
 import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
-import { ViewReader } from './reads/view-reader.js';
+import { ViewReader, type ViewReaderOptions } from './reads/view-reader.js';
 import { HostBackups } from './snapshots/host-backups.js';
 import { RetentionUpkeep } from './maintenance/retention-upkeep.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
-import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
+import type { SnapshotStore } from './snapshots/snapshot-store.js';
 import { codeChangeText, type HostEvent } from './host-events.js';
 import { dormantReportsOf, viewReportOf } from './reads/view-stats.js';
 import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './split/host-splits.js';
 import { HostedStreams } from './streams/hosted-streams.js';
 import { SourceFactory } from './source-factory.js';
 import { followStartRecords } from './maintenance/start-upkeep.js';
-import { HeldVersions, type PartitionHosts } from './projections/held-versions.js';
+import { HeldVersions } from './projections/held-versions.js';
+import { SourceHosts, type SourceHostsOptions } from './derived/source-hosts.js';
+import { HostPlacement } from './partition/placement.js';
+import { AnswerPace } from './reads/answer-pace.js';
+import { LogView } from './reads/log-view.js';
+import { Leftovers } from './snapshots/leftovers.js';
 
 /**
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
@@ -83,7 +77,7 @@ import { HeldVersions, type PartitionHosts } from './projections/held-versions.j
  */
 const TURN_BUDGET_MS = 4;
 
-export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | 'heapBytes'> {
+export interface ViewHostOptions extends SourceHostsOptions, Pick<DerivedViewsOptions, 'heapBytes'> {
   readonly log: CommandLog;
   /** Describes the other hosts and their partitions, if the log is a Tideline cluster. */
   readonly cluster?: Pick<ClusterAdmin, 'changes'> & NonNullable<PartitionHost['cluster']>;
@@ -92,10 +86,7 @@ export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | '
   /** The log node of this process, if it has one. */
   readonly localNode?: Pick<LocalNode, 'opening' | 'transactions'> | undefined;
   readonly transactions?: TransactionLog | undefined;
-  /** This node's id. Without it, all partitions are hosted. */
-  readonly node?: NodeId;
   readonly clock: Clock;
-  readonly scheduler: Scheduler;
   /** Results of commands kept per partition. */
   readonly resultsMax?: number;
   /** Bytes of all views above which views of shared topics stop applying. Default: no limit. */
@@ -123,14 +114,22 @@ export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | '
  * The views that this process hosts: the projections, and a map view of the same name for each topic that has one. They are built from the
  * committed log alone. The host follows the cluster's description: a new topic gets its view, and a deleted one loses it.
  */
-export class ViewHost extends ViewReader implements ViewQuery, VersionHost, ViewCopies {
+export class ViewHost implements VersionHost, ViewCopies {
   readonly events = new Subject<HostEvent>();
+  readonly hosted: HostedViews;
+  /** The ViewQuery of this host. */
+  readonly reader: ViewReader & Pick<ViewHost, 'upkeep' | 'memoryMax'> & { readonly backups: HostBackups };
+  readonly placement: HostPlacement;
+  readonly leftovers: Leftovers;
+  readonly derived: DerivedViews;
+  readonly streams: HostedStreams;
   readonly upkeep: HostUpkeep;
   readonly memoryMax: ViewMemoryMax;
   readonly viewBytesMax: number | undefined;
-  readonly backups: HostBackups;
   readonly held: HeldVersions;
-  private readonly subscription: Subscription;
+  private readonly projected: ProjectionVersions;
+  private readonly reading: ViewReaderOptions;
+  private readonly subscription = new Subscription();
   private readonly digestCheck: DigestCheck | null;
   private readonly parts: PartitionHost;
   private readonly conversions: ConversionQueue;
@@ -138,54 +137,17 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
   private readonly sources: SourceFactory;
   /** Pages of archives are copied one after the other. */
   private readonly pages = new ConcurrencyLimit(1);
-  /** Topics of the cluster, by their ids. */
-  private described: ReadonlyMap<string, TopicDescription> = new Map();
-  private nodes: readonly NodeDescription[] = [];
-  /** Partitions whose snapshots are being removed, by `keyOf`. */
-  private readonly discarding = new Set<string>();
   private readonly forwardings = new WeakMap<PartitionStart, ExpiryForwarding>();
-  private readonly retentions = new WeakMap<MapView, RetentionUpkeep>();
-  private closed = false;
 
   constructor(private readonly options: ViewHostOptions) {
-    const { log, cluster, archive, snapshots, clock, scheduler } = options;
-    const { peers = null } = snapshots ?? {};
-    const share = new TurnBudget(options, TURN_BUDGET_MS);
-    const views = new HostedViews(log, clock);
-    super(views, { clock, scheduler, share, archive: new ArchiveReader(archive) });
-    this.memoryMax = new ViewMemoryMax(views, options, options.memoryMax);
-    this.viewBytesMax = options.memoryMax?.bytes;
+    const { log, cluster, bookmarks, archive, snapshots, clock, scheduler } = options;
+    const { store = null, peers = null, digestIntervalMs } = snapshots ?? {};
     const { events } = this;
-    const planned = new PlannedViews((options.projections ?? []).map((view) => viewDefinitionOf(view)));
-    views.projected = new ProjectionVersions([...planned.projections, ...planned.hidden], this, options);
-    views.derived = new DerivedViews({ ...options, share, digestIntervalMs: snapshots?.digestIntervalMs }, this);
-    views.derived.change(planned);
-    events.subscribe((event) => {
-      if (event.type === 'version-served' && views.derived.byName.has(event.view))
-        void this.discardPartials(event.view);
-    });
-    const served = new Subject<HostedPartition>();
-    const memory = new MemoryLimit(clock, options.memoryBytes ?? Infinity, views);
-    const parts: PartitionHost = {
-      log,
-      cluster,
-      clock,
-      scheduler,
-      share,
-      events,
-      served,
-      memory,
-      maps: this,
-      ...(options.bookmarks && { bookmarks: options.bookmarks }),
-      ...(archive && { archive }),
-    };
-    this.parts = parts;
-    views.streams = new HostedStreams(this, parts, options.node);
-    views.streams.writers = planned.writers;
-    const store = snapshots?.store ?? null;
-    this.held = new HeldVersions({ views, store, peers, hostsOf: (part) => this.hostsOf(part) });
-    this.sources = new SourceFactory({ views, store, peers, held: this.held });
-    this.conversions = new ConversionQueue({ scheduler, events, views, bytesMax: this.viewBytesMax ?? Infinity });
+    const share = new TurnBudget(options, TURN_BUDGET_MS);
+    const views = (this.hosted = new HostedViews(log, clock));
+    const placement = (this.placement = new HostPlacement(options.node, options));
+    const memoryMax = (this.memoryMax = new ViewMemoryMax(views, options, options.memoryMax));
+    this.viewBytesMax = options.memoryMax?.bytes;
     this.rounds = snapshots
       ? new SnapshotRounds({
           ...snapshots,
@@ -196,16 +158,41 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
             const view = views.get(hosted.source.view);
             return view !== undefined && awaitsChildren(view, hosted, snapshots.store);
           },
-          retentionOf: (topicId) => this.described.get(topicId)?.retention ?? null,
+          retentionOf: (topicId) => placement.topics.get(topicId)?.retention ?? null,
           events,
         })
       : null;
+    const { rounds } = this;
+    this.held = new HeldVersions({ views, store, peers, placement });
+    this.leftovers = new Leftovers({ views, store, rounds, archive, events, placement });
+    this.subscription.add(this.leftovers.vacated.subscribe((view) => this.place(view)));
+    this.upkeep = new HostUpkeep({ snapshots: snapshots ?? null, rounds, archive: archive ?? null, views });
+    const backups = new HostBackups(this.upkeep, this.held);
+    const pace = new AnswerPace(scheduler);
+    const retentions = new WeakMap<MapView, RetentionUpkeep>();
+    this.reading = { views, clock, scheduler, share, pace, retentions, archive: new ArchiveReader(archive) };
+    const maps = (this.reader = Object.assign(new ViewReader(this.reading), {
+      upkeep: this.upkeep,
+      backups,
+      memoryMax,
+    }));
+    const served = new Subject<HostedPartition>();
+    const memory = new MemoryLimit(clock, options.memoryBytes ?? Infinity, views);
+    this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps };
+    const { parts } = this;
+    const hosts = new SourceHosts(options, this);
+    const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
+    this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks });
+    this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
+    this.changeProjections((options.projections ?? []).map((view) => viewDefinitionOf(view)));
+    this.sources = new SourceFactory({ views, store, peers, held: this.held, streams: this.streams });
+    this.conversions = new ConversionQueue({ scheduler, events, views, bytesMax: this.viewBytesMax ?? Infinity });
     const expiry = new Expiry(parts);
     const outcomes = new OutcomeUpkeep(parts);
     served.subscribe((partition) => {
       if (partition.projection === null && partition.shared === null) {
         outcomes.follow(partition, views.named(partition.source.view).settings);
-        this.retentions.set(partition.view, new RetentionUpkeep(partition, parts));
+        retentions.set(partition.view, new RetentionUpkeep(partition, parts));
       }
       const { codeChange, source } = partition;
       if (codeChange !== null)
@@ -218,40 +205,21 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       if (partition.shared === null) prepareShares(views.get(partition.source.view)!);
     });
     // The hosts are learned before the topics, because a new view may start from another host's snapshot.
-    this.subscription = new Subscription();
     this.subscription.add(
       options.cluster?.changes.subscribe((description) => {
-        const { clusterId, nodes, topics } = description;
-        this.described = new Map(topics.map((topic) => [logTopicOf(clusterId, topic).id, topic]));
-        this.nodes = nodes;
+        placement.follow(description);
         if (options.node !== undefined)
-          peers?.follow(this.otherHostsOf(topics.flatMap(({ partitions }) => partitions)));
+          peers?.follow(placement.otherHostsOf(description.topics.flatMap(({ partitions }) => partitions)));
         for (const view of views.values()) this.place(view);
-        views.derived.followCluster(description);
+        this.derived.followCluster(description);
       }),
     );
     this.subscription.add(log.topicChanges.subscribe((topics) => this.follow(topics)));
-    this.subscription.add(options.cluster?.changes.subscribe((description) => this.removeLeftovers(description)));
+    this.subscription.add(options.cluster?.changes.subscribe((description) => this.leftovers.sweep(description)));
     this.digestCheck =
-      snapshots?.digestIntervalMs === undefined
+      store === null || digestIntervalMs === undefined
         ? null
-        : new DigestCheck({
-            store: snapshots.store,
-            peers,
-            intervalMs: snapshots.digestIntervalMs,
-            clock,
-            scheduler,
-            share,
-            views: () => views.values(),
-            events,
-          });
-    this.upkeep = new HostUpkeep({
-      snapshots: snapshots ?? null,
-      rounds: this.rounds,
-      archive: archive ?? null,
-      views,
-    });
-    this.backups = new HostBackups(this.upkeep, this.held);
+        : new DigestCheck({ ...parts, store, peers, intervalMs: digestIntervalMs, views: () => views.values() });
   }
 
   private follow(topics: readonly LogTopic[]): void {
@@ -262,9 +230,9 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     for (const view of views.values()) {
       const isDeleted = wanted.get(view.name)?.id !== view.topicId;
       if (!isDeleted || view.definition !== null) continue;
-      this.closeView(view, unknownTopic(view.topic));
+      this.hosted.close(view, unknownTopic(view.topic));
       for (const partition of view.partitions.keys())
-        void this.removeFilesAndArchive({ ...view, view: view.name, partition: asPartitionId(partition) });
+        void this.leftovers.removeDeleted({ ...view, view: view.name, partition: asPartitionId(partition) });
     }
     for (const [name, topic] of wanted) {
       this.closeIfRetentionChanged(topic);
@@ -279,8 +247,8 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       const topic = topics.find(({ id }) => id === view.topicId);
       if (topic !== undefined && (view.definition === null || view.shared === null)) this.addPartitions(view, topic);
     }
-    views.projected.follow(topics);
-    views.derived.follow(topics);
+    this.projected.follow(topics);
+    this.derived.follow(topics);
   }
 
   /** The settings of a shared topic can change, and then its map view is built again. */
@@ -288,7 +256,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     const open = this.hosted.get(name);
     if (open === undefined || open.shared === null) return;
     if (open.settings.defaultTtlMs !== view.defaultTtlMs || open.shared.snapshotAgeMsMax !== shared?.snapshotAgeMsMax)
-      this.closeView(open, new TidelineError('not-ready', `the retention of topic ${name} has changed`));
+      this.hosted.close(open, new TidelineError('not-ready', `the retention of topic ${name} has changed`));
   }
 
   /** Opens the partitions that a topic has been given since its view was opened. */
@@ -299,38 +267,6 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     if (view.partitions.length === topic.partitions) return;
     while (view.partitions.length < topic.partitions) view.partitions.push(null);
     this.place(view);
-  }
-
-  /** Removes the files of topics that were deleted while this host was down, or whose removal was interrupted. */
-  private removeLeftovers(description: ClusterDescription): void {
-    const open = new Set([...this.hosted.values()].map(({ topicId }) => topicId));
-    for (const source of this.options.snapshots?.store.sources() ?? []) {
-      if (!open.has(source.topicId) && wasDeleted(source.topicId, description)) void this.removeFilesAndArchive(source);
-      else if (this.hasMovedAway(source)) void this.discardMoved(source);
-    }
-  }
-
-  /**
-   * Whether the partition moved to other hosts while this one was down. Only this node's own metadata are trusted: another node's
-   * description may predate the partition's return, and these snapshots may be the only ones.
-   */
-  private hasMovedAway(source: SnapshotSource): boolean {
-    const { cluster, node } = this.options;
-    return cluster?.describe().node === node && this.placeOf(source) === 'elsewhere';
-  }
-
-  /** Removes the files and the archive that the view of a deleted topic has left. */
-  private async removeFilesAndArchive(source: SnapshotSource): Promise<void> {
-    const { archive, events } = this.parts;
-    await this.rounds?.settled();
-    // The snapshot folder is removed last, because its presence makes `removeLeftovers` retry.
-    try {
-      await archive?.remove(archiveNameOf(source));
-      await this.options.snapshots?.store.discardAll(source);
-    } catch (thrown) {
-      const { view, partition } = source;
-      events.next({ type: 'archive-failed', view, partition, error: toTidelineError(thrown) });
-    }
   }
 
   openVersion(definition: ProjectionDefinition, topic: LogTopic): HostedView {
@@ -350,6 +286,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     const { name: topicName, id: topicId, shared = null } = topic;
     const view = {
       name,
+      served: new LogView(name, this.reading),
       definition,
       settings,
       topic: topicName,
@@ -368,85 +305,26 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
   /** Opens the partitions that the cluster places on this host, and closes those that it places elsewhere. */
   private place(view: HostedView): void {
     for (const partition of view.partitions.keys()) {
-      const place = this.placeOf({ topicId: view.topicId, partition });
+      const place = this.placement.placeOf({ topicId: view.topicId, partition });
       const start = view.starts.get(partition) ?? null;
       if (place === 'elsewhere') view.shares.delete(partition);
       if (place === 'elsewhere' && start !== null) {
         closePartition(view, partition, elsewhere(view.name, partition));
-        void this.discardMoved(start.source);
+        void this.leftovers.discardMoved(start.source);
       } else if (place === 'here' || place === 'coming') {
         if (start === null) this.openPartition(view, partition);
         else {
           start.isMovingHere = place === 'coming';
-          this.forwardings.get(start)!.forwardTo(this.expiryTargetOf(view, partition));
+          this.forwardings.get(start)!.forwardTo(this.placement.expiryTargetOf(view, partition));
         }
       }
     }
   }
 
-  /** Returns where the partition belongs. `coming`: it is moving here, and other hosts answer until the move is done. */
-  private placeOf({ topicId, partition }: Pick<SnapshotSource, 'topicId'> & { readonly partition: number }): Placed {
-    const { cluster, node } = this.options;
-    if (cluster === undefined || node === undefined) return 'here';
-    const topic = this.described.get(topicId);
-    if (topic === undefined) return 'unknown';
-    if (partition >= topic.partitions.length) return 'unknown';
-    const { hosts, nextHosts } = topic.partitions[partition];
-    return hosts.includes(node) ? 'here' : nextHosts.includes(node) ? 'coming' : 'elsewhere';
-  }
-
-  describedPartition(topicId: string, partition: number): PartitionDescription | undefined {
-    return this.described.get(topicId)?.partitions[partition];
-  }
-
-  private expiryTargetOf({ topicId, definition }: HostedView, partition: number): ExpiryTarget | null {
-    const topic = this.described.get(topicId);
-    if (definition !== null || topic?.expiredTo === undefined || this.parts.bookmarks === undefined) return null;
-    return {
-      topic: topic.expiredTo,
-      since: topic.expiredSince ?? 0,
-      writer: topic.partitions[partition].group,
-      hostsBefore: () => hostsBefore(this.options.node, this.describedPartition(topicId, partition)?.hosts),
-    };
-  }
-
-  /** Returns the addresses of the other hosts of those partitions that this node hosts too. */
-  private otherHostsOf(partitions: readonly PartitionDescription[]): string[] {
-    const { node } = this.options;
-    if (node === undefined) return [];
-    const others = new Set<NodeId>();
-    for (const { hosts, nextHosts } of partitions)
-      if (hosts.includes(node) || nextHosts.includes(node)) for (const id of hosts.concat(nextHosts)) others.add(id);
-    others.delete(node);
-    return this.nodes.flatMap(({ id, addresses }) => (others.has(id) ? (addresses['view'] ?? []) : []));
-  }
-
-  private hostsOf({ topicId, partition }: ViewPart): PartitionHosts {
-    const { node } = this.options;
-    const hosts = this.describedPartition(topicId, partition)?.hosts;
-    if (node === undefined || hosts === undefined) return { count: 1, hasThisOne: true, addresses: [] };
-    const others = this.nodes.filter(({ id }) => id !== node && hosts.includes(id));
-    const addresses = others.flatMap(({ addresses: { view } }) => view ?? []);
-    return { count: hosts.length, hasThisOne: hosts.includes(node), addresses };
-  }
-
-  /** Removes the snapshots of a partition that has moved to another host. */
-  private async discardMoved(source: SnapshotSource): Promise<void> {
-    const key = keyOf(source);
-    if (this.discarding.has(key)) return;
-    this.discarding.add(key);
-    await this.rounds?.settled();
-    await this.options.snapshots?.store.discardAll(source);
-    this.discarding.delete(key);
-    // The partition may have been placed here again meanwhile.
-    const view = this.hosted.get(source.view);
-    if (view !== undefined && !this.closed) this.place(view);
-  }
-
   private openPartition(hosted: HostedView, partition: number): void {
     const { name, settings } = hosted;
     const source = { topicId: hosted.topicId, view: name, partition: asPartitionId(partition) };
-    if (this.discarding.has(keyOf(source))) return;
+    if (this.leftovers.isDiscarding(source)) return;
     const { store = null, peers = null } = this.options.snapshots ?? {};
     const { parts } = this;
     const { events } = parts;
@@ -460,100 +338,36 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       events.next({ type: 'snapshot-failed', view: name, partition, error });
     const sources = this.sources.of(hosted, partition, parts, { mapOptions, report });
     const { archive, ...rest } = parts;
-    const hosts = (): string[] => this.otherHostsOf([this.described.get(source.topicId)!.partitions[partition]]);
+    const hosts = (): string[] => this.placement.otherHostsOf([this.placement.described(source.topicId, partition)!]);
     const copy =
       settings.archive === true && archive && store && peers
         ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
-    start.isMovingHere = this.placeOf(source) === 'coming';
+    start.isMovingHere = this.placement.placeOf(source) === 'coming';
     if (hosted.definition === null) convertWhenCompacted(start, parts, this.conversions);
     followLogChanges(start);
     followStartRecords(start, parts, this.rounds);
     crossFences(start, hosted, parts);
-    start.opened.subscribe((opened) => this.hosted.streams.follow(opened, this.rounds));
+    start.opened.subscribe((opened) => this.streams.follow(opened, this.rounds));
     const forwarding = new ExpiryForwarding(start, parts);
-    forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
+    forwarding.forwardTo(this.placement.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);
     hosted.starts.set(partition, start);
     // The retries of a thousand views would cost more than opening their logs does.
-    const group = this.describedPartition(source.topicId, partition)?.group;
+    const group = this.placement.described(source.topicId, partition)?.group;
     void (
       (group === undefined ? null : this.options.localNode?.opening?.(group))?.then(() => start.rebuild()) ??
       start.rebuild()
     );
   }
 
-  async untilTtlChanged(
-    request: Parameters<ViewQuery['untilTtlChanged']>[0],
-  ): ReturnType<ViewQuery['untilTtlChanged']> {
-    const { view: topic, partition, topicId: id, atMs, timeoutMs } = request;
-    const view = await this.mapAt({ topic, partition, id }, NO_OFFSET, timeoutMs);
-    await this.retentions.get(view)?.untilChanged(atMs);
-    return { position: { offset: view.offset, logTime: view.logTime } };
-  }
-
   /** Replaces all projections and derived views with these. @throws TidelineError `bad-option`; nothing has changed then */
   changeProjections(definitions: readonly ViewDefinition[]): void {
     const planned = new PlannedViews(definitions);
-    this.hosted.projected.change([...planned.projections, ...planned.hidden]);
-    this.hosted.derived.change(planned);
-    this.hosted.streams.writers = planned.writers;
-  }
-
-  /** Removes the snapshots of the hidden projections that earlier versions of a derived view have left. */
-  private async discardPartials(name: string): Promise<void> {
-    const { store } = this.options.snapshots ?? {};
-    await this.rounds?.settled();
-    for (const source of store?.sources() ?? []) {
-      const isLeft = ownerOfPartials(source.view)?.view === name && !this.hosted.has(source.view);
-      if (isLeft && !this.closed) await store!.discardAll(source);
-    }
-  }
-
-  closeVersion(view: HostedView, hasSuccessor: boolean): void {
-    this.closeView(view, hasSuccessor ? REPLACED : undefined);
-  }
-
-  private closeView(view: HostedView, why?: TidelineError): void {
-    this.hosted.delete(view.name);
-    closeView(view, why);
-  }
-
-  async discardSnapshots(ids: readonly string[], by: HostedView, topic: LogTopic): Promise<void> {
-    const { rounds } = this;
-    const { snapshots } = this.options;
-    if (!snapshots) return;
-    // The served version needs a snapshot for the next restart. The wait also lets a closed version's snapshot finish, so it is removed.
-    for (const hosted of by.partitions) rounds?.request(hosted);
-    await rounds?.settled();
-    const editions = snapshots.store.readableSources().filter(({ view }) => isEditionOf(view, by.definition!.name));
-    for (const id of new Set([...ids, ...editions.map(({ view }) => view)])) {
-      for (const partition of by.partitions.keys()) {
-        if (this.closed || this.hosted.has(id)) return;
-        // The earlier version's states stay until the served one has a snapshot, since the log may lack their events.
-        if (!by.starts.has(partition) || snapshots.store.newest(by.starts.get(partition)!.source) !== null)
-          await snapshots.store.discardAll(sourceOf(topic, id, partition));
-      }
-    }
-  }
-
-  async discardMigrated(view: HostedView): Promise<void> {
-    const migrated = view.partitions.filter((hosted) => hosted?.projection!.start.migrates && hosted.startOffset === 0);
-    await this.rounds?.settled();
-    for (const hosted of migrated) await this.options.snapshots?.store.discardAll(hosted!.source);
-  }
-
-  /** Whether this host has the partition and can answer as well as any other. */
-  isReady(view: string, partition: number): boolean {
-    const derived = this.hosted.derived.byName.get(view);
-    if (derived !== undefined) return derived.serving(partition)?.isReady === true;
-    const start = (this.hosted.get(view) ?? this.hosted.projected.serving(view))?.starts.get(partition);
-    return start?.isReady === true && start.served!.lastingStall === null;
-  }
-
-  isShared(view: string): boolean {
-    return ((this.hosted.get(view) ?? this.hosted.projected.serving(view))?.shared ?? null) !== null;
+    this.projected.change([...planned.projections, ...planned.hidden]);
+    this.derived.change(planned);
+    this.streams.writers = planned.writers;
   }
 
   /** Returns the reports for the leader of group 0. They cover only topics of this cluster, not shared ones. */
@@ -577,12 +391,11 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
   }
 
   get viewNames(): string[] {
-    const { projected, derived } = this.hosted;
-    return [...projected.names.filter((name) => ownerOfPartials(name) === null), ...derived.byName.keys()];
+    return [...this.hosted.declared.keys()].filter((name) => ownerOfPartials(name) === null);
   }
 
   splitObstacles(): readonly SplitObstacle[] {
-    return splitObstaclesOf(this.hosted);
+    return [...splitObstaclesOf(this.hosted), ...this.derived.splitObstacles()];
   }
 
   /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
@@ -591,35 +404,22 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
   }
 
   close(): void {
-    if (this.closed) return;
-    this.closed = true;
+    if (this.subscription.closed) return;
+    this.leftovers.close();
     this.rounds?.close();
     this.digestCheck?.close();
     this.options.snapshots?.peers?.close();
     this.subscription.unsubscribe();
-    this.hosted.streams.fullHosts.close();
-    this.hosted.derived.close();
-    this.hosted.projected.close();
-    for (const view of this.hosted.values()) closeView(view);
-    this.hosted.clear();
+    this.streams.fullHosts.close();
+    this.derived.close();
+    this.projected.close();
+    for (const view of this.hosted.values()) this.hosted.close(view);
+    this.hosted.declared.clear();
   }
 }
 
-/** Whether the id is this projection's name and version followed by an edition. */
-const isEditionOf = (id: string, name: string): boolean => id.startsWith(`${name}@`) && /@\d+-/.test(id);
-
-const keyOf = ({ topicId, view, partition }: SnapshotSource): string => `${topicId}/${view}/${partition}`;
-
-type Placed = 'here' | 'coming' | 'elsewhere' | 'unknown';
-
 const elsewhere = (view: string, partition: number): TidelineError =>
   new TidelineError('not-ready', `view ${view}, partition ${partition} is on other nodes now`);
-
-const sourceOf = ({ id }: LogTopic, view: string, partition: number): SnapshotSource => ({
-  topicId: id,
-  view,
-  partition: asPartitionId(partition),
-});
 
 const firstCountOf = ({ splits, partitions }: Layout): number => splits?.[0].from ?? partitions;
 

@@ -4,7 +4,7 @@ import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import type { DigestMismatch, HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
-import type { PartitionStats } from './reads/view-stats.js';
+import type { PartitionStats } from './partition/served-view.js';
 import type { ViewHost } from './view-host.js';
 
 /** Number of characters of a key that a log line shows. */
@@ -128,7 +128,7 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
   metrics.keepWhileExisting('view', () => [
     ...host.hosted.keys(),
     ...host.hosted.partitionStats().map(({ view }) => view),
-    ...host.hosted.derived.byName.keys(),
+    ...host.hosted.declared.keys(),
     ...host.hosted.problems.map(({ view }) => view),
   ]);
   const labelsOf = ({ view, partition }: PartitionStats) => ({ view, partition: String(partition) });

@@ -80,7 +80,7 @@ export class TestWaits {
   /** Waits until all streams have sent the records of their sources' events and timers so far. */
   streamsDrained(): Promise<void> {
     const topics = this.log.topics.map(({ name }) => name);
-    return this.host.hosted.streams.upstream.drain(topics, WAIT_MS_MAX);
+    return this.host.streams.upstream.drain(topics, WAIT_MS_MAX);
   }
 
   /** Waits until the group has committed the end of each of its partitions. */

@@ -17,7 +17,7 @@ export interface StandaloneParts {
 /** Views that this node does not host are read from other nodes. */
 const viewsOfCluster =
   (machine: Machine, transport: Transport) =>
-  (views: ViewHost, { cluster, beats }: LogPorts): RoutingViewQuery =>
+  ({ reader: views }: ViewHost, { cluster, beats }: LogPorts): RoutingViewQuery =>
     new RoutingViewQuery({
       ...machine,
       transport,

@@ -9,7 +9,7 @@ let host: ViewHost;
 let client: TidelineClient;
 beforeAll(async () => {
   gateway = await startTestGateway({
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
 });

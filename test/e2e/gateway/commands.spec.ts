@@ -19,7 +19,7 @@ const start = async () => {
   const platform = openPlatform(options);
   const app = await createApp(
     platform,
-    GatewayModule.forRoot({ platform, commandLog: { useValue: log.ports }, viewQuery: { useValue: host } }),
+    GatewayModule.forRoot({ platform, commandLog: { useValue: log.ports }, viewQuery: { useValue: host.reader } }),
   );
   await log.topic('default');
   await app.listen(0, '127.0.0.1');

@@ -13,7 +13,7 @@ beforeAll(async () => {
       name,
       partitions: name === 'order' ? 4 : 1,
     })),
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
 });
 afterAll(async () => {

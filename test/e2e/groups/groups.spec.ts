@@ -37,7 +37,7 @@ beforeAll(async () => {
     viewQuery: (log) => {
       const host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler });
       hosts.push(host);
-      return host;
+      return host.reader;
     },
   });
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });

@@ -17,7 +17,7 @@ beforeAll(async () => {
       { name: 'wide', partitions: 8 },
       { name: 'relaxed', reads: { consistency: 'stale', maxLagMs: null } },
     ],
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
   client = new GrpcClient(gateway.grpcPort);
 });

@@ -45,7 +45,7 @@ const open = (memoryBytes: number, clock: Clock = systemClock, scheduler: Schedu
 };
 /** Reads the view's current state without a barrier. */
 const getStale = (host: ViewHost, key: string) =>
-  host.get({
+  host.reader.get({
     view: 'orders',
     partition: 0,
     key: Buffer.from(key),
@@ -76,7 +76,7 @@ const MEMORY_BYTES = 3.5 * 1024 * 1024;
 
 /** Sets the bytes that the host counts for other views than that of the topic. */
 const setOtherBytes = (host: ViewHost, bytes: number): void => {
-  host.hosted.derived['feedMemory'].bytes = bytes;
+  host.derived['feedMemory'].bytes = bytes;
 };
 const untilStopped = (host: ViewHost): Promise<void> =>
   untilTrue('the view to stop', async () => (host.hosted.health[0]?.problem ?? null) !== null);

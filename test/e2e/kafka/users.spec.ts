@@ -35,7 +35,7 @@ let host: ViewHost;
 
 beforeAll(async () => {
   gateway = await startTestGateway({
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
   const users = { root: ['admin'], ada: ['read,write orders*'] };
   for (const [name, allow] of Object.entries(users)) {

@@ -106,7 +106,7 @@ describe.each(['REST', 'an injected view'])('%s', (kind) => {
     const host = app.get(ViewHost, { strict: false });
     host.changeProjections([external, view].map((each) => viewDefinitionOf(each)));
     await untilTrue('the view', async () =>
-      (await host.projections()).every(({ state, building }) => state === 'live' && building === null),
+      (await host.reader.projections()).every(({ state, building }) => state === 'live' && building === null),
     );
   };
 

@@ -31,7 +31,7 @@ const lost = (): Promise<never> => Promise.reject(new TidelineError('connection-
 const losesAnswer: Forward = (request) => atLeader(request).then(lost);
 
 const startGateway = async (ports: LogPorts) => {
-  const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...ports, views });
+  const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...ports, views: views.reader });
   const access = new Access({ cluster: null, time: systemMachine, usersRequired: false });
   const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 100, databases: ['default'] };
   const parts = { loadInterpreter: loadLua, report: { stopped: () => undefined } };
@@ -119,8 +119,8 @@ describe('a forwarded script', () => {
 
 test('a gateway of a split cluster repeats a transaction whose results it could not fetch', async () => {
   const client = (await startSplitGateway()).connect();
-  const results = views.results.bind(views);
-  views.results = () => ((views.results = results), lost());
+  const results = views.reader.results.bind(views.reader);
+  views.reader.results = () => ((views.reader.results = results), lost());
   const replies = await client.multi().eval(INCR, 1, 'n').ping().incr('n').exec();
   expect(replies!.map(([, reply]) => reply)).toEqual([1, 'PONG', 2]);
   expect(await client.get('n')).toBe('2');
@@ -128,10 +128,13 @@ test('a gateway of a split cluster repeats a transaction whose results it could 
 
 test('a script waits for a host that does not know its view yet', async () => {
   const client = (await startSplitGateway()).connect();
-  const [copiesNow, readCommands] = [views.copiesNow.bind(views), views.readCommands.bind(views)];
-  views.copiesNow = () => null;
-  views.readCommands = () => {
-    Object.assign(views, { copiesNow, readCommands });
+  const [copiesNow, readCommands] = [
+    views.reader.copiesNow.bind(views.reader),
+    views.reader.readCommands.bind(views.reader),
+  ];
+  views.reader.copiesNow = () => null;
+  views.reader.readCommands = () => {
+    Object.assign(views.reader, { copiesNow, readCommands });
     return Promise.reject(new TidelineError('unknown-view', 'no view default'));
   };
   expect(await client.eval(INCR, 1, 'n')).toBe(1);

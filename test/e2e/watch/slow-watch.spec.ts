@@ -34,7 +34,7 @@ beforeAll(async () => {
   gateway = await startTestGateway({
     time,
     limits: { slowReaderMs: SLOW_READER_MS, streamBufferBytesMax: 64 * 1024 },
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
   for (let n = 0; n < ENTRIES; n++) await put(keyOf(n), VALUE);
 });

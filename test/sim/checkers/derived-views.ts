@@ -102,7 +102,7 @@ export class DerivedViewsChecker {
     for (const { id, views } of up) {
       if (views === null || this.followed.has(views)) continue;
       this.followed.add(views);
-      views.hosted.derived.parts.worked.subscribe((view) => quietly(() => this.check(id, view)));
+      views.derived.parts.worked.subscribe((view) => quietly(() => this.check(id, view)));
     }
     if (queue.now >= swarm.safetyMs) return;
     for (let i = 0; i < WRITES_PER_SAMPLE; i++) queue.after(randomBelow(this.rng, SPREAD_MS), 0, () => this.write());
@@ -144,11 +144,13 @@ export class DerivedViewsChecker {
     );
     const request = { partition: 0, at: { offset: NO_OFFSET, time: null, maxLagMs: 0 }, timeoutMs: READ_MS };
     for (const { id, views } of world.up) {
-      const read = views?.hosted.derived.byName.get('best')?.read(request, ({ offset }, { dataflow: { inputs } }) => {
-        const isFresh = offset >= total && inputs.every((input) => input.offset >= committed[input.partition]);
-        const offsets = inputs.map((input) => input.offset).join();
-        must(isFresh, 46, () => `a read on node ${id} is at ${offset} of ${offsets}, before ${committed.join()}`);
-      });
+      const read = views?.derived['byName']
+        .get('best')
+        ?.['whenFresh'](request, ({ position: { offset } }, { dataflow: { inputs } }) => {
+          const isFresh = offset >= total && inputs.every((input) => input.offset >= committed[input.partition]);
+          const offsets = inputs.map((input) => input.offset).join();
+          must(isFresh, 46, () => `a read on node ${id} is at ${offset} of ${offsets}, before ${committed.join()}`);
+        });
       read?.catch(() => undefined);
     }
   }

@@ -61,7 +61,7 @@ export class PublishedRowsChecker implements Checker {
       this.world.up.some(({ id, views }) => {
         const isSuperseded = [...this.highest.values()].some((row) => row > SECOND_VERSION_ADDS);
         if (isSuperseded && innerVersionOn(this.world.swarm, id) === 1) return false;
-        const view = views?.hosted.derived.byName.get('writes')?.newest;
+        const view = views?.derived['byName'].get('writes')?.newest;
         const rows = view?.isLive === true ? view.dataflow.result.partitions.get(0)! : null;
         const has = ([key, row]: [string, number]): boolean =>
           rows!.get(Buffer.from(key), rows!.logTime)?.value.toString() === String(row);

@@ -126,7 +126,7 @@ export class SplitsChecker {
         const at = { offset: asOffset(world.record(group).commitMax), time: null };
         const all = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: 1e9, values: true };
         differences.add(`${host} does not answer`);
-        void views.scan({ ...all, view: GROWING, partition, at, timeoutMs: 500 }).then(
+        void views.reader.scan({ ...all, view: GROWING, partition, at, timeoutMs: 500 }).then(
           ({ entries }) => {
             // An entry that expires is missed or surplus only in the wrong partition.
             const isOwnExpiring = (key: Buffer): boolean =>

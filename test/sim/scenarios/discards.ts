@@ -28,7 +28,7 @@ const appendBad = (world: World, count: number, idempotencyKey: string): void =>
 };
 
 const projectionsOf = ({ machines }: World): Projection[] =>
-  machines.flatMap(({ views }) => views?.hosted.projected.serving(VIEW)?.partitions[0]?.projection ?? []);
+  machines.flatMap(({ views }) => views?.hosted.find(VIEW)?.partitions[0]?.projection ?? []);
 
 /** A projection halts with too many dead letters. They are discarded while one host is down, and later ones are replayed and discarded. */
 export const DISCARDS: Script = {

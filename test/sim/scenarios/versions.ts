@@ -59,7 +59,7 @@ const release = (world: World, view: ViewType): void => {
 
 /** Waits until all hosts serve the version, and compares each partition with the log. */
 const expectServed = (world: World, version: number): void => {
-  const servedBy = ({ views }: Machine) => views?.hosted.projected.serving(TALLIES) ?? null;
+  const servedBy = ({ views }: Machine) => views?.hosted.find(TALLIES) ?? null;
   const isServed = (machine: Machine): boolean => {
     const view = servedBy(machine);
     const topic = topicOf(world, TOPIC);

@@ -120,7 +120,7 @@ export class Streams {
     const partitions = topicOf(world, source)?.partitions.map((group, partition) =>
       usable
         .filter(({ id }) => world.topicFolders.hosts(group).includes(id))
-        .map(({ views }) => views?.hosted.projected.serving(viewOfStream(name))?.partitions[partition]?.stream),
+        .map(({ views }) => views?.hosted.find(viewOfStream(name))?.partitions[partition]?.stream),
     );
     const isLive = (stream?: StreamProjection | null): boolean =>
       stream?.definition.version === operator.version && stream.halt === null;

@@ -89,14 +89,14 @@ const start = async (settings: Partial<ViewSettings> = {}) => {
   const get = async (views: ViewHost, name: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const { entry } = await time.until(
-      views.get({ view: VIEW, partition: 0, key: Buffer.from(name), at, timeoutMs: 1000 }),
+      views.reader.get({ view: VIEW, partition: 0, key: Buffer.from(name), at, timeoutMs: 1000 }),
     );
     return entry === null ? null : String(entry.value);
   };
   const barrier = (): Promise<Barrier> => time.until(log.barrier(TARGET));
   const lookBack = async (views: ViewHost, name: string, at: ReadPoint): Promise<string | null> => {
     const request = { view: VIEW, partition: 0, key: Buffer.from(name), at, timeoutMs: 1000 };
-    const { entry, removed: gone } = await views.getOrRemoved(request);
+    const { entry, removed: gone } = await views.reader.getOrRemoved(request);
     expect(entry === null || gone === null).toBe(true);
     if (entry !== null) return `${String(entry.value)} live`;
     if (gone === null) return null;
@@ -246,7 +246,7 @@ describe('a view with an archive', () => {
     archive.down = false;
     await time.advance(40_000);
     expect(await get(views, 'z')).toBe('last');
-    expect((await views.stats())[0].partitions[0].offset).toBeGreaterThanOrEqual(last);
+    expect((await views.reader.stats())[0].partitions[0].offset).toBeGreaterThanOrEqual(last);
     expect(archive.stored).toHaveLength(100);
   });
 
@@ -287,7 +287,7 @@ describe('a view with an archive', () => {
     await time.advance(40_000);
     expect([evicted, expired()]).toEqual([3, 1]);
     const query = { view: VIEW, key: null, from: null, to: null, limit: 9, cursor: null };
-    const { entries } = await views.archive(query);
+    const { entries } = await views.reader.archive(query);
     expect(entries.map(({ key, evicted: wasEvicted }) => [String(key), wasEvicted])).toEqual([
       ['k1', true],
       ['k2', true],
@@ -310,18 +310,18 @@ describe('a view with an archive', () => {
     await append(put('a', '1', 1000), put('b', '2', 2000));
     await time.advance(10_000);
     const all = { view: VIEW, key: null, from: null, to: null, limit: 1, cursor: null };
-    const first = await views.archive(all);
+    const first = await views.reader.archive(all);
     expect(first.entries.map(({ key, partition }) => [String(key), partition])).toEqual([['a', 0]]);
-    const second = await views.archive({ ...all, cursor: first.cursor });
+    const second = await views.reader.archive({ ...all, cursor: first.cursor });
     expect(second.entries.map(({ key }) => String(key))).toEqual(['b']);
     expect(second.cursor).toBeNull();
-    const { entries } = await views.archive({ ...all, key: Buffer.from('b') });
+    const { entries } = await views.reader.archive({ ...all, key: Buffer.from('b') });
     expect(entries.map(({ value }) => String(value))).toEqual(['2']);
     await append(put('b', '3', 1000));
     await time.advance(10_000);
     expect(await readAtBarrier(views, 'b')).toBe('3 expired, archived');
     expect(await readAtBarrier(views, 'z')).toBeNull();
-    await expect(views.archive({ ...all, view: 'nowhere' })).rejects.toMatchObject({ code: 'unknown-view' });
+    await expect(views.reader.archive({ ...all, view: 'nowhere' })).rejects.toMatchObject({ code: 'unknown-view' });
   });
 });
 

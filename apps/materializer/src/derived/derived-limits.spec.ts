@@ -54,7 +54,7 @@ const open = (
   /** Returns the row, or the error's code and message. */
   const get = (view: string, key: string = '0'): Promise<string> => {
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-    return time.until(host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 })).then(
+    return time.until(host.reader.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 })).then(
       ({ entry }) => String(entry?.value),
       (error: unknown) => `${toTidelineError(error).code}: ${toTidelineError(error).message}`,
     );
@@ -86,9 +86,9 @@ test('a large view halts on a full node, says what helps, and is built again whe
   expect(await get('large')).toMatch(/^view-halted/);
   await fillCache(0.5);
   const delayingReadiness: string[] = [];
-  host.hosted.derived.parts.worked.subscribe(() => delayingReadiness.push(...host.hosted.derived.building));
+  host.derived.parts.worked.subscribe(() => delayingReadiness.push(...host.derived.building));
   await time.advance(10_000);
-  expect([await get('large'), halts, host.hosted.derived.problems(), delayingReadiness]).toEqual([
+  expect([await get('large'), halts, host.hosted.declaredProblems, delayingReadiness]).toEqual([
     ROW,
     ['large'],
     [],
@@ -102,8 +102,8 @@ test('small views that together take a real share halt until they no longer do, 
   await put('a', ROWS / 6);
   await fillCache(1);
   await time.advance(5000);
-  expect(host.hosted.derived.bytes / MEMORY_BYTES).toBeGreaterThan(0.15);
-  expect(host.hosted.derived.bytes / MEMORY_BYTES).toBeLessThan(0.25);
+  expect(host.derived.bytes / MEMORY_BYTES).toBeGreaterThan(0.15);
+  expect(host.derived.bytes / MEMORY_BYTES).toBeLessThan(0.25);
   const halted = [...halts];
   await fillCache(0);
   await time.advance(60_000);

@@ -154,10 +154,7 @@ export class DerivedLimits {
   }
 
   private sourceEntriesOf({ sources }: DerivedPlan): number {
-    const { hosted } = this;
-    const partitions = sources.flatMap(
-      ({ view }) => (hosted.get(view) ?? hosted.projected.serving(view))?.partitions ?? [],
-    );
+    const partitions = sources.flatMap(({ view }) => this.hosted.find(view)?.partitions ?? []);
     return sumOf(partitions, (partition) => partition?.view.entries ?? 0);
   }
 }

@@ -1,19 +1,18 @@
-import { SLOTS, asOffset } from '#kernel';
+import { asOffset } from '#kernel';
 import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
 import type { DerivedDigest } from '#wire';
-import type { PartitionStats } from '../reads/view-stats.js';
 import type { DerivedVersions } from './derived-versions.js';
 import type { FeedReader } from './feed-reader.js';
 import type { RunningView } from './running-view.js';
 
-const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number): number =>
+export const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number): number =>
   items.reduce((sum, item) => sum + pick(item), 0);
 
 const lagOf = (feeds: readonly FeedReader[]): number =>
   sumOf(feeds, ({ commitOffset, input }) => Math.max(0, commitOffset - input.offset));
 
 /** The figures of each partition that the host serves. The heap of the operators is divided among them. */
-const partitionsOf = (view: RunningView | null): ViewStats['partitions'] => {
+export const partitionsOf = (view: RunningView | null): ViewStats['partitions'] => {
   if (view === null) return [];
   const { result } = view.dataflow;
   return [...result.partitions].map(([partition, { map }]) => ({
@@ -27,33 +26,8 @@ const partitionsOf = (view: RunningView | null): ViewStats['partitions'] => {
   }));
 };
 
-export const derivedStatsOf = (versions: DerivedVersions): ViewStats => {
-  const partitions = partitionsOf(versions.serving());
-  return {
-    view: versions.name,
-    topic: firstTopicOf(versions.plans[0]),
-    kind: 'projection',
-    slots: SLOTS,
-    partitions,
-    entries: sumOf(partitions, ({ entries }) => entries),
-    bytes: sumOf(partitions, ({ bytes }) => bytes),
-  };
-};
-
-const lateEventsOf = ({ dataflow: { plan, inputs } }: RunningView): number | null =>
+export const lateEventsOf = ({ dataflow: { plan, inputs } }: RunningView): number | null =>
   plan.sources.some(({ partials }) => partials !== null) ? sumOf(inputs, ({ lateEvents }) => lateEvents) : null;
-
-export const derivedGaugesOf = (versions: DerivedVersions, wallMs: number): PartitionStats[] => {
-  const view = versions.serving();
-  return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
-    ...figures,
-    view: view!.dataflow.plan.definition.id,
-    lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, wallMs - logTime) / 1000 : 0,
-    parked: i === 0 ? view!.dataflow.deadRows.size : 0,
-    lateEvents: i === 0 ? lateEventsOf(view!) : null,
-    archiveIncomplete: null,
-  }));
-};
 
 /** Describes the view. If none of its partitions on this host is among `places`, the description has no figures. */
 export const derivedDescriptionOf = (

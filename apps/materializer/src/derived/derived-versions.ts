@@ -1,26 +1,32 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
-import { TidelineError, repartitioned } from '#kernel';
+import { NO_OFFSET, SLOTS, TidelineError, repartitioned } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
-import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type Projection, type ReadPoint } from '#views';
+import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type ViewStats, type ReadPoint } from '#views';
+import type { DrainRequest, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { assertCount } from '../reads/readable.js';
 import { RunningView, haltOf, placementIdOf, type Placement, type RunningViewHost } from './running-view.js';
 import { HERE } from './source-hosts.js';
+import { assertVersion } from '../partition/served-view.js';
+import type {
+  PartitionStats,
+  ReadRequest,
+  ReadablePartition,
+  ServedView,
+  ViewStatus,
+} from '../partition/served-view.js';
+import { rejectionProblem } from '../projections/projected-view.js';
+import { derivedDescriptionOf, lateEventsOf, partitionsOf, sumOf } from './derived-reports.js';
 
-export interface DerivedRead {
-  readonly partition: number;
-  readonly at: ReadPoint;
-  readonly timeoutMs: number;
-  /** Dead letters can be listed while they halt the view. */
-  readonly ignoresHalt?: boolean;
-}
+export const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
+const STALE: ReadPoint = { offset: NO_OFFSET, time: null };
 
 /**
  * One derived view on this host. A new version, or one for other partitions, is built beside the one that serves, and takes over when it
  * has reached its first barriers.
  */
-export class DerivedVersions {
+export class DerivedVersions implements ServedView {
   /** Why the view is not hosted; empty if it is. */
   rejection = 'the topics are not known yet';
   /** Set when the view was dropped. It stays dropped until it is resumed, or its code or its placement changes. */
@@ -162,7 +168,7 @@ export class DerivedVersions {
   }
 
   /** @throws TidelineError `not-ready` | `unknown-partition` | `view-halted` */
-  viewOf(partition: number): RunningView {
+  private viewOf(partition: number): RunningView {
     const { name, rejection, halt } = this;
     const view = this.serving(partition);
     if (view !== null) return view;
@@ -175,9 +181,12 @@ export class DerivedVersions {
     throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
   }
 
-  /** Calls `read` when the partition is as fresh as the request demands. A read that waits for a replaced version moves to its successor. */
-  read<T>(request: DerivedRead, read: (rows: Projection, view: RunningView) => T): Promise<T> {
-    const { partition, at, timeoutMs, ignoresHalt = false } = request;
+  read<T>(request: ReadRequest, answer: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {
+    return this.host.upstream.after(this, request, (timeoutMs) => this.whenFresh({ ...request, timeoutMs }, answer));
+  }
+
+  private whenFresh<T>(request: ReadRequest, read: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {
+    const { partition, at = STALE, timeoutMs, ignoresHalt = false, versionMin } = request;
     const { clock } = this.host;
     const untilMs = clock.monotonicMs() + timeoutMs;
     return new Promise((resolve, reject) => {
@@ -195,12 +204,20 @@ export class DerivedVersions {
           if (partitions < this.partitions || (partitions > this.partitions && at.placement !== undefined))
             throw repartitioned(this.partitions);
         }
+        assertCount(this.name, request.statedCount, this.partitions);
         const view = this.viewOf(partition);
+        const { watches, dataflow } = view;
+        const { plan, deadRows, result } = dataflow;
+        if (versionMin)
+          assertVersion(this.name, { served: plan.definition.version, versionMin, refusal: this.refusal });
+        if (request.at === undefined && view.haltedError !== null) throw view.haltedError;
         assertCount(this.name, partitions, this.partitions);
         const answer = (): void => {
-          const reason = ignoresHalt ? null : view.dataflow.deadRows.haltReason;
+          const reason = ignoresHalt ? null : deadRows.haltReason;
           if (reason !== null) throw haltOf(this.name, reason);
-          resolve(read(view.dataflow.result.partitions.get(partition)!, view));
+          const rows = result.partitions.get(partition)!;
+          const position = { offset: rows.offset, logTime: rows.logTime };
+          resolve(read({ view: rows.map, projection: rows, content: rows, position, watches, deadRows }, view));
         };
         view.whenReadable(at, Math.max(1, Math.ceil(untilMs - clock.monotonicMs())), (error) => {
           if (error === null) orReject(answer);
@@ -210,6 +227,61 @@ export class DerivedVersions {
       };
       attempt();
     });
+  }
+
+  /** Resolves when the topic of `publishTo` has the rows that a default read would find now. */
+  async drain({ partition, partitions, timeoutMs }: DrainRequest): Promise<void> {
+    const at = { ...STALE, maxLagMs: 0, partitions };
+    const { publisher, placement } = await this.read({ partition, at, timeoutMs }, (_rows, view) => view);
+    if (placement.target === null) return;
+    if (publisher === null) throw new TidelineError('not-ready', `view ${this.name} does not publish yet`);
+    const late = (): string => `view ${this.name} has not published its changes in time. ${publisher.problem}`.trim();
+    await new Promise<void>((resolve, reject) => {
+      const cancel = this.host.scheduler.after(timeoutMs, () => reject(new TidelineError('not-ready', late())));
+      publisher.drain(partition).then(resolve, reject).finally(cancel);
+    });
+  }
+
+  isReady(partition: number): boolean {
+    return this.serving(partition)?.isReady === true;
+  }
+
+  stats(): ViewStats {
+    const partitions = partitionsOf(this.serving());
+    return {
+      view: this.name,
+      topic: firstTopicOf(this.plans[0]),
+      kind: 'projection',
+      slots: SLOTS,
+      partitions,
+      entries: sumOf(partitions, ({ entries }) => entries),
+      bytes: sumOf(partitions, ({ bytes }) => bytes),
+    };
+  }
+
+  gauges(wallMs: number): PartitionStats[] {
+    const view = this.serving();
+    return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
+      ...figures,
+      view: view!.dataflow.plan.definition.id,
+      lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, wallMs - logTime) / 1000 : 0,
+      parked: i === 0 ? view!.dataflow.deadRows.size : 0,
+      lateEvents: i === 0 ? lateEventsOf(view!) : null,
+      archiveIncomplete: null,
+    }));
+  }
+
+  report(places?: readonly PartitionPlace[]): ViewStatus {
+    const description = derivedDescriptionOf(this, places);
+    const { view, version, rejection, halted } = description;
+    // A rolling upgrade must be able to go on, so it is no problem.
+    const problems =
+      rejection !== '' && rejection !== NOT_UPGRADED
+        ? [rejectionProblem(view, this.older && version, rejection)]
+        : halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
+    const deadLetterError = (): string | undefined =>
+      this.serving()?.dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0]?.error;
+    return { description, problems, deadLetterError };
   }
 
   close(): void {

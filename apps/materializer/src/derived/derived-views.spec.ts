@@ -39,7 +39,7 @@ const open = (projections: readonly ViewDeclaration[], options: Partial<ViewHost
   };
   const read = async (view: string, key: string, isStale = false): Promise<unknown> => {
     const at = { offset: NO_OFFSET, time: null, ...(!isStale && { maxLagMs: 0 }) };
-    const { entry } = await host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 600_000 });
+    const { entry } = await host.reader.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 600_000 });
     return entry && JSON.parse(entry.value.toString());
   };
   return {
@@ -89,7 +89,7 @@ test('the older version serves until the newer one has been built', async () => 
   host.changeProjections([viewDefinitionOf(totalOf(2, 100))]);
   expect(await read('total', 'all', true)).toEqual({ total: 1 });
   await wait(100);
-  expect([await get(), (await host.projections())[0].version]).toEqual([{ total: 100 }, 2]);
+  expect([await get(), (await host.reader.projections())[0].version]).toEqual([{ total: 100 }, 2]);
 });
 
 test('no read sees a part of a batch, although the work takes many turns', async () => {
@@ -126,8 +126,8 @@ test.each([
   await put('a', 4000);
   await wait(2000);
   await expect(get('large')).rejects.toMatchObject({ code: 'view-halted', message: expect.stringContaining(advice) });
-  expect([await get(), host.hosted.derived.problems().length]).toEqual([{ total: 4000 }, 1]);
-  expect(host.hosted.derived.bytes).toBeLessThan(200_000);
+  expect([await get(), host.hosted.declaredProblems.length]).toEqual([{ total: 4000 }, 1]);
+  expect(host.derived.bytes).toBeLessThan(200_000);
 });
 
 test('a view with onError halt refuses reads only while a bad row exists', async () => {
@@ -143,7 +143,7 @@ test('a view of an unknown source is rejected with its name and the cause', asyn
   await wait(100);
   const message = 'view lost is not hosted: there is no view nothing';
   await expect(get('lost')).rejects.toMatchObject({ code: 'not-ready', message });
-  expect(host.hosted.derived.problems()).toMatchObject([{ code: 'view-rejected', detail: message }]);
+  expect(host.hosted.declaredProblems).toMatchObject([{ code: 'view-rejected', detail: message }]);
 });
 
 test('of a key in two partitions the latest entry counts, whenever the view is built', async () => {

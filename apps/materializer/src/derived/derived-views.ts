@@ -1,45 +1,32 @@
-import type { BookmarkedLog, ClusterDescription, CommandLog, LogTopic } from '#command-log';
-import { LEVEL_OF, type Clock, type TurnBudget } from '#kernel';
+import type { ClusterDescription, LogTopic } from '#command-log';
+import { LEVEL_OF } from '#kernel';
 import { firstTopicOf, type PlannedViews } from '#views';
-import type { DerivedDigest, FeedRequest, NodeProblem } from '#wire';
+import type { DerivedDigest, FeedRequest, DrainRequest, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
-import type { HostEvent } from '../host-events.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
-import { rejectionProblem } from '../projections/projection-versions.js';
 import { assertCount } from '../reads/readable.js';
 import { DerivedLimits, bytesOf, type DerivedLimitsOptions } from './derived-limits.js';
-import { derivedDescriptionOf, derivedDigestsOf } from './derived-reports.js';
-import { DerivedVersions } from './derived-versions.js';
+import { derivedDigestsOf } from './derived-reports.js';
+import { DerivedVersions, NOT_UPGRADED } from './derived-versions.js';
 import { feedPartition, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
 import type { RunningView, RunningViewHost } from './running-view.js';
-import { HERE, SourceHosts, type SourceHostsOptions } from './source-hosts.js';
+import { HERE } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
+import type { Leftovers } from '../snapshots/leftovers.js';
 
 const MAINTENANCE_MS = 1_000;
 /** The part of the heap that the changes which wait in feeds may fill. */
 const FEEDS_HEAP_SHARE = 1 / 8;
 
-const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
-
-export interface DerivedViewsOptions extends SourceHostsOptions, DerivedLimitsOptions {
-  readonly log: CommandLog;
-  readonly bookmarks?: BookmarkedLog;
-  readonly clock: Clock;
-  readonly share: TurnBudget;
+export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'>, DerivedLimitsOptions {
   /** Without it, digests are not compared. */
   readonly digestIntervalMs?: number | undefined;
 }
 
-interface DerivedViewsHost {
-  readonly hosted: HostedViews;
-  readonly events: Subject<HostEvent>;
-  isReady(view: string, partition: number): boolean;
-}
-
 /** The derived views of a host, and the feeds that it serves to those of any host. */
 export class DerivedViews {
-  readonly byName = new Map<string, DerivedVersions>();
+  private readonly byName = new Map<string, DerivedVersions>();
   readonly parts: RunningViewHost;
   private readonly feedMemory: FeedMemory;
   private readonly limits: DerivedLimits;
@@ -53,22 +40,29 @@ export class DerivedViews {
 
   constructor(
     private readonly options: DerivedViewsOptions,
-    private readonly host: DerivedViewsHost,
+    private readonly hosted: HostedViews,
+    private readonly leftovers: Leftovers,
   ) {
-    const local = { feed: (request: FeedRequest) => this.feed(request), isReady: host.isReady.bind(host) };
-    this.parts = { ...options, events: host.events, hosts: new SourceHosts(options, local), worked: new Subject() };
+    this.parts = { ...options, worked: new Subject() };
+    hosted.holders.add(this);
     this.feedMemory = { bytes: 0, bytesMax: (options.heapBytes ?? Infinity) * FEEDS_HEAP_SHARE };
-    this.limits = new DerivedLimits(options, host.hosted);
+    this.limits = new DerivedLimits(options, hosted);
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
   }
 
   /** Replaces all registered views. A served version continues until its successor is live. */
   change({ derived }: PlannedViews): void {
-    for (const [name, versions] of this.byName) if (!derived.has(name) && this.byName.delete(name)) versions.close();
+    const { declared } = this.hosted;
+    for (const [name, versions] of this.byName) {
+      // A projection may have taken the name.
+      if (declared.get(name) === versions) declared.delete(name);
+      if (!derived.has(name) && this.byName.delete(name)) versions.close();
+    }
     for (const [name, plans] of derived) {
       const versions = this.byName.get(name) ?? new DerivedVersions(name, plans, this.parts);
       versions.plans = plans;
       this.byName.set(name, versions);
+      declared.set(name, versions);
     }
     if (derived.size > 0) this.timers ??= this.startTimers();
     this.follow(this.topics);
@@ -116,9 +110,7 @@ export class DerivedViews {
   feed(request: FeedRequest): Observable<ReleasedChunk> {
     const feedHost = { share: this.options.share, memory: this.feedMemory };
     return defer(() => {
-      const outdated = this.host.hosted.outdatedFor(request.view, request.partition, request.versionMin);
-      if (outdated !== null) throw outdated;
-      const hosted = this.host.hosted.partition(request.view, request.partition);
+      const hosted = this.hosted.partition(request.view, request.partition, request.versionMin);
       if (hosted.shared === null) assertCount(request.view, request.partitions, hosted.view.partitions);
       return feedPartition(hosted, request, feedHost);
     });
@@ -133,14 +125,25 @@ export class DerivedViews {
     return this.running.reduce((sum, view) => sum + bytesOf(view), this.feedMemory.bytes);
   }
 
-  /** The faults of derived views, if any. A rolling upgrade must be able to go on, and is none. */
-  problems(): NodeProblem[] {
-    if (this.topics.length === 0) return [];
-    return [...this.byName.values()].flatMap((versions) => {
-      const { view, version, rejection, halted } = derivedDescriptionOf(versions);
-      if (rejection !== '' && rejection !== NOT_UPGRADED)
-        return [rejectionProblem(view, versions.older === null ? null : version, rejection)];
-      return halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
+  /** Returns undefined if no derived view has the name. */
+  drain(request: DrainRequest): Promise<void> | undefined {
+    return this.byName.get(request.view)?.drain(request);
+  }
+
+  splitObstacles(): SplitObstacle[] {
+    return [...this.byName.values()].flatMap(({ name, plans: [plan] }) => {
+      if (plan.publishTo === null) return [];
+      const source = {
+        topic: firstTopicOf(plan),
+        reason: `the partitioned view ${name} publishes to topic ${plan.publishTo}, whose count must be a multiple of the view's`,
+        dividesTopic: plan.publishTo,
+      };
+      const target = {
+        topic: plan.publishTo,
+        reason: `view ${name} publishes to it, and not all nodes run 0.4.0 or later`,
+      };
+      const hasLevel = this.parts.hosts.level >= LEVEL_OF.splitTargets;
+      return [...(plan.isPartitioned ? [source] : []), ...(hasLevel ? [] : [target])];
     });
   }
 
@@ -162,7 +165,8 @@ export class DerivedViews {
       this.served.add(view);
       versions.promote();
       this.publish(view);
-      this.host.events.next({ type: 'version-served', view: name, version });
+      void this.leftovers.discardPartials(name);
+      this.parts.events.next({ type: 'version-served', view: name, version });
     }
     this.keepLimits();
   }
@@ -178,7 +182,7 @@ export class DerivedViews {
   private drop(view: RunningView, reason: string): void {
     const { name } = view.placement.plan.definition;
     this.byName.get(name)?.drop(view, reason);
-    this.host.events.next({ type: 'derived-halted', view: name, reason });
+    this.parts.events.next({ type: 'derived-halted', view: name, reason });
   }
 
   /** Hosts of 0.3.0 compute other rows from the same sources, and their feeds give other rows. So nothing is compared while there are any. */
@@ -208,7 +212,7 @@ export class DerivedViews {
       const verdict = hasMajority(own) ? 'majority' : all.some(hasMajority) ? 'minority' : 'undecided';
       if (verdict === 'undecided' && this.rebuilt.has(versions)) continue;
       const { offset } = versions.newest.dataflow.result.partitions.get(partition)!;
-      this.host.events.next({ type: 'mismatch', view, partition, offset, hosts: all.length, verdict });
+      this.parts.events.next({ type: 'mismatch', view, partition, offset, hosts: all.length, verdict });
       if (verdict === 'undecided') this.rebuilt.add(versions);
       if (verdict !== 'majority') versions.rebuild(verdict === 'minority');
     }

@@ -1,12 +1,13 @@
-import type { BookmarkedLog, CommandLog, LogTopic } from '#command-log';
-import { TidelineError, toTidelineError, type Clock, type MsLeft, type Scheduler, type TurnBudget } from '#kernel';
+import type { LogTopic } from '#command-log';
+import { TidelineError, toTidelineError, type MsLeft } from '#kernel';
 import { Dataflow, isRejection, type DataflowLayout, type DerivedPlan, type ReadPoint, type Work } from '#views';
 import { Subscription, merge, type Observable, type Subject } from 'rxjs';
-import type { HostEvent } from '../host-events.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { FeedReader } from './feed-reader.js';
 import { ReadRounds } from './read-rounds.js';
 import type { SourceHosts } from './source-hosts.js';
+import type { PartitionHost } from '../partition/hosted-partition.js';
+import type { Upstream } from './upstream.js';
 
 /** The timeout of the rounds that no reader has asked for. */
 const OWN_ROUND_MS = 5_000;
@@ -16,14 +17,8 @@ const RECLAIM_BYTES = 256 * 1024;
 /** A build without progress for this long holds nothing up, so that one lost partition does not take out every node. */
 const BUILD_STALLED_MS = 10_000;
 
-export interface RunningViewHost {
-  readonly log: CommandLog;
-  /** Present if the log is a Tideline cluster. */
-  readonly bookmarks?: BookmarkedLog;
-  readonly events: Subject<HostEvent>;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly share: TurnBudget;
+export interface RunningViewHost extends PartitionHost {
+  readonly upstream: Upstream;
   readonly hosts: SourceHosts;
   /** Emits a view after each turn of its work, in which it may have grown or become live. */
   readonly worked: Subject<RunningView>;

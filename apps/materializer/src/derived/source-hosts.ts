@@ -29,8 +29,8 @@ export class SourceHosts {
   constructor(
     private readonly options: SourceHostsOptions,
     private readonly local: {
-      feed(request: FeedRequest): Observable<ReleasedChunk>;
-      isReady(view: string, partition: number): boolean;
+      readonly derived: { feed(request: FeedRequest): Observable<ReleasedChunk> };
+      readonly reader: { isReady(view: string, partition: number): boolean };
     },
   ) {}
 
@@ -95,11 +95,11 @@ export class SourceHosts {
   }
 
   isReadyHere(view: string, partition: number): boolean {
-    return this.local.isReady(view, partition);
+    return this.local.reader.isReady(view, partition);
   }
 
   feed(host: SourceHost | undefined, request: FeedRequest): Observable<ReleasedChunk> {
-    if (host === HERE) return this.local.feed(request);
+    if (host === HERE) return this.local.derived.feed(request);
     const peer = host === undefined ? null : this.peer(host);
     if (peer === null) return throwError(() => new TidelineError('not-ready', 'no host can be reached'));
     return new Observable(readChunks(peer, feedServiceV1.feed, request, FEED_CREDIT_BYTES)).pipe(

@@ -1,20 +1,14 @@
-import { viewOffsetOf, type CommandLog, type LogTopic } from '#command-log';
+import { viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
-import type { Clock, Scheduler } from '#kernel';
-import { isLasting, topicOfSource, type TopicWriter, type TopicWriters } from '#views';
+import { isLasting, topicOfSource, type DerivedPlan, type TopicWriter, type TopicWriters } from '#views';
 import { feedServiceV1, type DrainRequest } from '#wire';
-import type { DerivedRead, DerivedVersions } from './derived-versions.js';
+import type { ReadRequest } from '../partition/served-view.js';
 import { HERE, type SourceHosts } from './source-hosts.js';
+import type { PartitionHost } from '../partition/hosted-partition.js';
 
 /** The first host of a writer has this long before the next one is asked. Each further attempt has twice the time. */
 const FIRST_ATTEMPT_MS = 500;
 const RETRY = { minMs: 5, maxMs: 200 };
-
-export interface UpstreamParts {
-  readonly log: CommandLog;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-}
 
 /** The writers of this host. */
 export interface LocalWriters {
@@ -38,18 +32,18 @@ export class Upstream {
   private next: { readonly run: Run; readonly begun: Promise<void> } | null = null;
 
   constructor(
-    private readonly parts: UpstreamParts,
+    private readonly parts: Pick<PartitionHost, 'log' | 'clock' | 'scheduler'>,
     private readonly hosts: SourceHosts,
     private readonly local: LocalWriters,
   ) {}
 
   /** Calls `read` with the time that is left. Reads that ask for no new barriers do not wait. */
   after<T>(
-    { name, plans }: DerivedVersions,
-    { at, timeoutMs }: Pick<DerivedRead, 'at' | 'timeoutMs'>,
+    { name, plans }: { readonly name: string; readonly plans: readonly DerivedPlan[] },
+    { at, timeoutMs, ignoresHalt }: ReadRequest,
     read: (timeoutMs: number) => Promise<T>,
   ): Promise<T> {
-    if (at.maxLagMs !== 0) return read(timeoutMs);
+    if (at?.maxLagMs !== 0 || ignoresHalt) return read(timeoutMs);
     const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
     if (topics.every((topic) => this.writersOf(topic).length === 0)) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;

@@ -55,7 +55,7 @@ const open = (target: object = {}, partitions = 1) => {
 };
 
 const problemOf = async (host: ViewHost): Promise<string | undefined> =>
-  (await host.projections()).at(-1)!.derived?.publishTo?.problem;
+  (await host.reader.projections()).at(-1)!.derived?.publishTo?.problem;
 
 test('two hosts publish each change once, and a restart appends only what changed meanwhile', async () => {
   const { start, put, published } = open();
@@ -133,7 +133,7 @@ test.each([
   const { start, wait } = open(target, 2);
   const host = start(multiples(1, { partitioned: true }));
   await wait(100);
-  expect((await host.projections())[0].rejection).toBe(`publishTo names changes, which ${reason}`);
+  expect((await host.reader.projections())[0].rejection).toBe(`publishTo names changes, which ${reason}`);
 });
 
 test.each([

@@ -63,7 +63,7 @@ test('a view that does not fit twice waits with its conversion, says why, and is
     bytesMax: 1000,
     timeoutMs: 1000,
   };
-  await expect(time.until(host.compacted(request))).rejects.toMatchObject({
+  await expect(time.until(host.reader.compacted(request))).rejects.toMatchObject({
     code: 'not-ready',
     message: expect.stringMatching(reason),
   });

@@ -2,21 +2,16 @@ import { partitionOf } from '#kernel';
 import { expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#views';
 import type { RecordInput } from '#wire';
 import { repeat } from 'rxjs';
-import { Forwarder, type ForwardTarget, type Lane, type Outbox } from '../partition/forwarder.js';
+import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { after } from '../partition/scheduled.js';
+import type { ExpiryTarget } from '../partition/placement.js';
 
 /** While the archive fails, log time is asked for this often. */
 const TIME_POLL_MS = 500;
 const BATCH_RECORDS_MAX = 1000;
 const BATCH_BYTES = 1024 * 1024;
-
-/** Where the removed entries of one partition go. */
-export interface ExpiryTarget extends ForwardTarget {
-  /** Entries that are removed before this log time are not forwarded. */
-  readonly since: number;
-}
 
 /** Appends the expired and evicted entries of one view partition to the topic of `expiredTo`. They stay in its snapshots until then. */
 class ExpiryForwarder implements Outbox<Removal, RemovalRound> {

@@ -164,7 +164,7 @@ test('a backup, an operator and a stop get their snapshots of a large view at on
     return offset;
   };
   const from = asOffset(await applied());
-  const offered = await time.until(host.backups.offerSnapshots({ ...source, topic: TOPIC, from }));
+  const offered = await time.until(host.reader.backups.offerSnapshots({ ...source, topic: TOPIC, from }));
   expect(offered).toMatchObject([{ offset: from }]);
   const second = await applied();
   expect(await snapshot()).toMatchObject([{ offset: second }]);

@@ -58,7 +58,7 @@ const afterOneRecord = async (retention: Retention, records: RecordInput[] = [RE
       Promise.all(snapshots.map((offset) => store.piece(source, { offset, position: 0, length: 65_536 }))),
     );
     const hasValue = files.some(({ bytes }) => bytes.includes(RECORD.value));
-    const [{ partitions }] = await host.stats();
+    const [{ partitions }] = await host.reader.stats();
     seen.push({ snapshots, end: partitions[0].offset, hasValue });
   }
   host.close();

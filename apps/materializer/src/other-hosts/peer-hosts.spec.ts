@@ -117,11 +117,11 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
   const get = async ({ views }: Host, key: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const { entry } = await time.until(
-      views.get({ view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 }),
+      views.reader.get({ view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 }),
     );
     return entry === null ? null : String(entry.value);
   };
-  const stats = async ({ views }: Host) => (await views.stats())[0].partitions[0];
+  const stats = async ({ views }: Host) => (await views.reader.stats())[0].partitions[0];
   return { time, log, network, host, append, fill, get, stats, disks };
 };
 

@@ -1,11 +1,13 @@
 import type { LogTopic } from '#command-log';
-import { TidelineError } from '#kernel';
+import type { TidelineError } from '#kernel';
 import type { HostedPartition } from './hosted-partition.js';
 import type { PartitionStart, PartitionedView } from './partition-start.js';
+import type { ServedView } from './served-view.js';
 
 export interface HostedView extends PartitionedView {
   /** The topic's name for a map view; name and version, such as `totals@2`, for a projection. */
   readonly name: string;
+  readonly served: ServedView;
   /** The topic's partitions as last described. */
   layout: Pick<LogTopic, 'partitions' | 'nextPartitions' | 'splits'>;
   /** One for each partition that this host has. */
@@ -19,11 +21,4 @@ export const closePartition = ({ partitions, starts }: HostedView, partition: nu
   starts.delete(partition);
   partitions[partition]?.close(why);
   partitions[partition] = null;
-};
-
-export const closeView = (
-  view: HostedView,
-  why: TidelineError = new TidelineError('not-ready', 'the view is being closed'),
-): void => {
-  for (const partition of view.starts.keys()) closePartition(view, partition, why);
 };

@@ -1,28 +1,32 @@
 import type { CommandLog } from '#command-log';
 import { TidelineError, viewNameOf, type Clock } from '#kernel';
-import { lastingRefusal, versionRejection, type PartitionHealth, type ViewStats } from '#views';
-import type { NodeProblem } from '#wire';
+import { lastingRefusal, type PartitionHealth } from '#views';
+import type { NodeProblem, PartitionPlace } from '#wire';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { derivedGaugesOf, derivedStatsOf } from '../derived/derived-reports.js';
-import type { DerivedViews } from '../derived/derived-views.js';
 import type { HostedPartition } from './hosted-partition.js';
-import type { HostedView } from './hosted-view.js';
+import { closePartition, type HostedView } from './hosted-view.js';
 import type { PartitionStart } from './partition-start.js';
-import type { ProjectionVersions } from '../projections/projection-versions.js';
-import { partitionStatsOf, statsOf, type PartitionStats } from '../reads/view-stats.js';
-import type { HostedStreams } from '../streams/hosted-streams.js';
-import { isInheriting } from '../split/host-splits.js';
+import { assertVersion, type PartitionStats, type ServedView, type ViewStatus } from './served-view.js';
 
-const POLL_MS = { inheriting: 2, held: 20 };
+/** The versions of a projection. Each open one is a HostedView. */
+export interface Versions {
+  readonly newest: HostedView | null;
+  /** The version that is served under the projection's name; null if none is hosted. */
+  readonly serving: HostedView | null;
+  /** Why the newest version cannot begin; empty if it can. The older one serves on. */
+  readonly refusal: string;
+  /** Whether the partition has applied only part of its log, and no older version can serve instead. */
+  isFirstBuild(hosted: HostedPartition): boolean;
+  /** Returns the error for reads if the name is the projection's and it is not hosted. Feeds name hidden ones by id. */
+  rejectionOf(name: string): TidelineError | null;
+}
 
-/** The views of a host by name, with their lag and health. */
+/** The registry of a host's views. Its own entries are those that apply a log: map views, and the open versions of projections. */
 export class HostedViews extends Map<string, HostedView> {
-  /** Decides which version of a projection is served. ViewHost sets it. */
-  projected!: ProjectionVersions;
-  /** The derived views, which are not in this map because they have no log. ViewHost sets it. */
-  derived!: DerivedViews;
-  /** Sends the records of streams, and lets reads wait for them. ViewHost sets it. */
-  streams!: HostedStreams;
+  /** The views that code declares. Each kind enters and removes its own. */
+  readonly declared = new Map<string, ServedView & { readonly versions?: Versions }>();
+  /** Whatever holds memory outside the partitions that apply a log. */
+  readonly holders = new Set<{ readonly bytes: number }>();
   private readonly loaded = new WeakSet<HostedView>();
 
   constructor(
@@ -32,18 +36,42 @@ export class HostedViews extends Map<string, HostedView> {
     super();
   }
 
-  /** Returns the view, or the served version of the projection, with this name. @throws TidelineError `unknown-view` | `not-ready` */
+  served(name: string): ServedView | undefined {
+    return this.declared.get(name) ?? this.get(name)?.served;
+  }
+
+  /** Returns the view, or the served version of the projection, with this name. */
+  find(name: string): HostedView | null {
+    return this.get(name) ?? this.declared.get(name)?.versions?.serving ?? null;
+  }
+
+  /** Returns the versions among which this one is the newest, if it is. */
+  headedBy(view: HostedView): Versions | null {
+    const versions = view.definition && this.declared.get(view.definition.name)?.versions;
+    return versions?.newest === view ? versions : null;
+  }
+
+  /** Whether another version is served in this one's place, so that its lag does not affect readiness. */
+  isBuilding(view: HostedView): boolean {
+    const versions = this.headedBy(view);
+    return versions !== null && versions.serving !== view;
+  }
+
+  /** Like `find`. A refused version is open only to hold the log. @throws TidelineError `unknown-view` | `not-ready` */
   named(name: string): HostedView {
-    const found = this.get(name) ?? this.projected.serving(name);
-    if (found !== null && !this.projected.isRefused(found)) return found;
+    const found = this.find(name);
+    if (found !== null && !this.headedBy(found)?.refusal) return found;
     if (this.log.topics.length === 0) throw new TidelineError('not-ready', 'the views are not known yet');
-    const rejection = this.projected.rejectionOf(name);
-    if (rejection !== null) throw rejection;
+    const [rejection] = [...this.declared.values()].flatMap(({ versions }) => versions?.rejectionOf(name) ?? []);
+    if (rejection !== undefined) throw rejection;
     throw new TidelineError('unknown-view', `no view named ${JSON.stringify(name)}`, { details: { view: name } });
   }
 
   /** @throws TidelineError `unknown-view` | `unknown-partition` | `not-ready` */
-  partition(name: string, partition: number): HostedPartition {
+  partition(name: string, partition: number, versionMin?: number): HostedPartition {
+    const versions = versionMin === undefined ? null : this.declared.get(name)?.versions;
+    if (versions)
+      assertVersion(name, { served: versions.serving?.definition!.version, versionMin, refusal: versions.refusal });
     const view = this.named(name);
     const hosted = view.partitions[partition];
     if (hosted && !this.isLoaded(view)) return this.partition(name, view.partitions.indexOf(null));
@@ -63,24 +91,10 @@ export class HostedViews extends Map<string, HostedView> {
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
   }
 
-  /** Returns the error for a reader that understands only later versions than this host serves, or null. */
-  outdatedFor(name: string, partition: number, versionMin = 0): TidelineError | null {
-    const derived = this.derived.byName.get(name);
-    const served = derived ? derived.serving(partition)?.placement.plan : this.projected.serving(name);
-    const version = served?.definition?.version ?? Infinity;
-    if (version >= versionMin) return null;
-    const needed = `it needs version ${versionMin} of view ${name}, which`;
-    const refusal = derived?.refusal ?? this.projected.refusalOf(name);
-    if (refusal !== '') return versionRejection(`${needed} is rejected: ${refusal}`);
-    return new TidelineError('not-ready', `${needed} is still at version ${version}`);
-  }
-
-  /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */
-  beginningPollMs(name: string, partition: number): number | null {
-    const view = this.get(name) ?? this.projected.serving(name);
-    if (view === null) return null;
-    if (view.starts.get(partition)?.heldBy) return POLL_MS.held;
-    return isInheriting(view, partition) ? POLL_MS.inheriting : null;
+  /** With the reason REPLACED, reads that wait on the view move to its successor. */
+  close(view: HostedView, why: TidelineError = new TidelineError('not-ready', 'the view is being closed')): void {
+    this.delete(view.name);
+    for (const partition of view.starts.keys()) closePartition(view, partition, why);
   }
 
   /** Until all partitions of a shared topic have been loaded once, it is not known where its keys are, and none of them answers. */
@@ -90,17 +104,9 @@ export class HostedViews extends Map<string, HostedView> {
     return this.loaded.has(view);
   }
 
-  /** Whether the partition is in its first build, so that its states reflect only a part of the log. */
-  isFirstBuild(name: string, hosted: HostedPartition): boolean {
-    return this.projected.isFirstBuild(this.named(name), hosted);
-  }
-
   /** The error of any partition's last archive write; null if all succeeded. */
   get archiveError(): TidelineError | null {
-    for (const { partitions } of this.values()) {
-      for (const hosted of partitions) if (hosted?.archiver?.lastError) return hosted.archiver.lastError;
-    }
-    return null;
+    return this.starts.map(({ served }) => served?.archiver?.lastError).find(Boolean) ?? null;
   }
 
   /** The archive copies that are still incomplete. */
@@ -113,7 +119,7 @@ export class HostedViews extends Map<string, HostedView> {
     if (this.size === 0) return null;
     let lag = 0;
     for (const view of this.values()) {
-      if (this.projected.isBuilding(view)) continue;
+      if (this.isBuilding(view)) continue;
       for (const { served: hosted, isMovingHere, heldBy } of view.starts.values()) {
         if (isMovingHere || heldBy !== null) continue;
         if (hosted === null) return null;
@@ -130,27 +136,37 @@ export class HostedViews extends Map<string, HostedView> {
     return this.starts.reduce((sum, start) => sum + start.progress, 0);
   }
 
+  reports(places?: readonly PartitionPlace[]): ViewStatus[] {
+    return [...this.declared.values()].flatMap((view) => view.report?.(places) ?? []);
+  }
+
+  /** The rejections and halts of declared views. */
+  get declaredProblems(): NodeProblem[] {
+    return this.log.topics.length === 0 ? [] : this.reports().flatMap(({ problems }) => problems);
+  }
+
   /** The views that do not answer as they should, each with its first fault. */
   get problems(): NodeProblem[] {
-    const ofStarts = [...this.values()]
-      .filter((view) => !this.projected.isRefused(view))
-      .flatMap(({ name, starts }) =>
-        [...starts.values()].flatMap(({ fault }) => (fault === null ? [] : [{ ...fault, view: viewNameOf(name) }])),
-      );
-    const all = [...this.projected.problems(), ...this.derived.problems(), ...ofStarts];
+    const ofStarts = this.unrefusedStarts.flatMap(({ fault, source }) =>
+      fault === null ? [] : { ...fault, view: viewNameOf(source.view) },
+    );
+    const all = [...this.declaredProblems, ...ofStarts];
     const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
     return [...firsts.values()].toReversed();
   }
 
   /** Bytes of all views, including those that are being built. */
   get bytes(): number {
-    return this.starts.reduce((sum, start) => sum + start.bytes, this.derived.bytes);
+    return [...this.starts, ...this.holders].reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Health of every partition that is not simply served. A rejected version is reported as a whole, among the `problems`. */
   get health(): readonly PartitionHealth[] {
-    const views = [...this.values()].filter((view) => !this.projected.isRefused(view));
-    return views.flatMap(({ starts }) => [...starts.values()].flatMap(({ health }) => health ?? []));
+    return this.unrefusedStarts.flatMap(({ health }) => health ?? []);
+  }
+
+  private get unrefusedStarts(): PartitionStart[] {
+    return [...this.values()].flatMap((view) => (this.headedBy(view)?.refusal ? [] : [...view.starts.values()]));
   }
 
   private get starts(): PartitionStart[] {
@@ -161,18 +177,11 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** Figures of each partition of each view, for the metrics. */
   partitionStats(): readonly PartitionStats[] {
-    const now = this.clock.wallMs();
-    const derived = [...this.derived.byName.values()].flatMap((view) => derivedGaugesOf(view, now));
-    return [...[...this.values()].flatMap((view) => partitionStatsOf(view, now)), ...derived];
+    return this.allServed.flatMap((view) => view.gauges(this.clock.wallMs()));
   }
 
-  /** Returns the figures of the served views, under the names by which clients read them. */
-  stats(): readonly ViewStats[] {
-    const ofLogs = [...this.values()].flatMap((view) => {
-      const { name, definition } = view;
-      if (definition === null) return [statsOf(name, view)];
-      return this.projected.serving(definition.name) === view ? [statsOf(definition.name, view)] : [];
-    });
-    return [...ofLogs, ...[...this.derived.byName.values()].map(derivedStatsOf)];
+  get allServed(): ServedView[] {
+    const maps = [...this.values()].flatMap(({ definition, served }) => (definition === null ? served : []));
+    return [...maps, ...this.declared.values()];
   }
 }

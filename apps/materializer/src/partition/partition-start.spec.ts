@@ -81,7 +81,7 @@ const start = async () => {
   };
   const get = async (view: string): Promise<string> => {
     const at = { offset: asOffset(0), time: null };
-    const read = host.get({ view, partition: 0, key: Buffer.from('k7'), at, timeoutMs: 1000 });
+    const read = host.reader.get({ view, partition: 0, key: Buffer.from('k7'), at, timeoutMs: 1000 });
     return String((await time.until(read)).entry?.value);
   };
   const snapshot = (view: string) => time.until(host.upkeep.createSnapshots({ view, partition: null }));

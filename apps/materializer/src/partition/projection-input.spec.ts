@@ -50,7 +50,7 @@ const beforeTheUpgrade = async (): Promise<World> => {
 };
 
 const outcomesOf = (world: World, host: ViewHost, range: OffsetRange) =>
-  host.outcomes({ ...range, view: 'events', partition: 0, topicId: world.log.topics[0].id, timeoutMs: 1000 });
+  host.reader.outcomes({ ...range, view: 'events', partition: 0, topicId: world.log.topics[0].id, timeoutMs: 1000 });
 
 /** Returns the value and outcome of each record that a reader gets. */
 const read = async (world: World, host: ViewHost): Promise<string[]> => {

@@ -33,7 +33,7 @@ class Visits extends World {
   async row(host: ViewHost): Promise<unknown> {
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
     const request = { view: 'visits', partition: 0, key: Buffer.from('all'), at, timeoutMs: 5000 };
-    return JSON.parse(String((await this.time.until(host.get(request))).entry!.value));
+    return JSON.parse(String((await this.time.until(host.reader.get(request))).entry!.value));
   }
 
   get switches(): number {

@@ -15,8 +15,7 @@ import { isLasting, lastingRefusal, MapView, ViewState, type MapViewOptions } fr
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
-import type { Inheritance } from '../split/inheritance.js';
-import type { PartitionHistory, VersionBeginning } from '../projections/version-beginning.js';
+import type { StartRecords } from './start-records.js';
 import { outdatedBy } from './shared-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 
@@ -73,6 +72,28 @@ interface Candidate extends ChosenSnapshot {
   open(): SnapshotBytes;
 }
 
+/** The way of a child to its share of its parent's view. Inheritance implements it. */
+export interface ParentShare {
+  readonly birth: { readonly fence: number };
+  readonly isImminent: boolean;
+  readonly isExpected: boolean;
+  untilFenceIsStable(request: StartRequest): Promise<void>;
+  awaited(request: StartRequest): Promise<ViewState | null>;
+  computed(request: StartRequest, wanted?: Wanted): Promise<ViewState>;
+}
+
+export type PartitionHistory = Pick<StartSources, 'whole' | 'logHas'>;
+
+/** The place where a version without a snapshot begins. VersionBeginning implements it. */
+export interface Beginning {
+  readonly records: StartRecords;
+  isRecordKnown: boolean;
+  readonly beginsAtRecord: boolean;
+  readonly wayOn: string;
+  whole(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null>;
+  find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null>;
+}
+
 export interface StartSourcesOptions {
   readonly log: CommandLog;
   readonly clock: Clock;
@@ -89,13 +110,13 @@ export interface StartSourcesOptions {
   readonly loads: ConcurrencyLimit;
   readonly report: (error: TidelineError) => void;
   /** Present for a partition that a split has made. */
-  readonly inheritance: Inheritance | null;
+  readonly inheritance: ParentShare | null;
   /** Decides where a projection's version begins; null for a map view. */
-  readonly version: VersionBeginning | null;
+  readonly version: Beginning | null;
 }
 
 /** Finds where a view of a partition can begin: at a snapshot on this host, at one on another, or in the log. */
-export class StartSources implements PartitionHistory {
+export class StartSources {
   /** The first offset of the log, as it was when the log refused a tail. */
   private logStartOffset = asOffset(1);
 
@@ -110,11 +131,11 @@ export class StartSources implements PartitionHistory {
     return { view: new MapView(this.options.mapOptions), name: 'the beginning of the log', archiveIncomplete: false };
   }
 
-  get inheritance(): Inheritance | null {
+  get inheritance(): ParentShare | null {
     return this.options.inheritance;
   }
 
-  get version(): VersionBeginning | null {
+  get version(): Beginning | null {
     return this.options.version;
   }
 

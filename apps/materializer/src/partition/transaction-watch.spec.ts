@@ -15,7 +15,9 @@ const started = () => {
   };
   const read = async (view: string, timeoutMs = 1_000): Promise<string | undefined> => {
     const at = readPointOf(await log.barrier(TARGET));
-    return (await host.get({ view, partition: 0, key: Buffer.from('k'), at, timeoutMs })).entry?.value.toString();
+    return (
+      await host.reader.get({ view, partition: 0, key: Buffer.from('k'), at, timeoutMs })
+    ).entry?.value.toString();
   };
   return { world, time, append, read };
 };

@@ -3,20 +3,13 @@ import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
-
-/** The hosts of one partition. */
-export interface PartitionHosts {
-  readonly count: number;
-  readonly hasThisOne: boolean;
-  /** The addresses of the other hosts' view services. */
-  readonly addresses: readonly string[];
-}
+import type { HostPlacement } from '../partition/placement.js';
 
 export interface HeldVersionsOptions {
   readonly views: ReadonlyMap<string, HostedView>;
   readonly store: SnapshotStore | null;
   readonly peers: PeerHosts | null;
-  hostsOf(part: ViewPart): PartitionHosts;
+  readonly placement: HostPlacement;
 }
 
 /** Finds out what the hosts of a partition have of a view, in any version, registered or not. */
@@ -56,7 +49,7 @@ export class HeldVersions {
    */
   async anywhere(part: ViewPart, needed: 'most' | 'all' = 'most'): Promise<HeldVersion[]> {
     const answers = (await this.options.peers?.askAll(versionServiceV1.heldVersions, part)) ?? [];
-    const { count, hasThisOne, addresses } = this.options.hostsOf(part);
+    const { count, hasThisOne, addresses } = this.options.placement.hostsOf(part);
     const answered = Number(hasThisOne) + answers.filter(({ address }) => addresses.includes(address)).length;
     if (needed === 'all' ? answered < count : 2 * answered <= count)
       throw new TidelineError(

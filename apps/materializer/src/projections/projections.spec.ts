@@ -27,7 +27,7 @@ describe('a projection on a host', () => {
     const getMany = async (bytesMax: number) => {
       const at = { offset: asOffset(3), time: null };
       const request = { view: 'counts', partition: 0, keys, bytesMax, at, timeoutMs: 1000 };
-      const read = await world.time.until(host.getMany(request));
+      const read = await world.time.until(host.reader.getMany(request));
       return readAllFound(read.found, keys.length).map(
         (entry) => entry && (JSON.parse(String(entry.value)) as unknown),
       );
@@ -35,7 +35,7 @@ describe('a projection on a host', () => {
     expect(await getMany(1000)).toEqual([{ count: 1, last: 'y' }, null, { count: 2, last: 'y' }]);
     expect(await getMany(1)).toEqual([{ count: 1, last: 'y' }, undefined, undefined]);
     const lookup = (partition: number, index: string) =>
-      host.lookup({
+      host.reader.lookup({
         view: 'counts',
         partition,
         index,
@@ -50,7 +50,7 @@ describe('a projection on a host', () => {
     const found = await world.time.until(Promise.all([lookup(0, 'last'), lookup(1, 'last')]));
     expect(found.map(({ entries }) => entries.map(({ key }) => String(key)))).toEqual([['a', 'b'], ['c']]);
     expect(await errorOf(lookup(0, 'first'))).toMatchObject({ code: 'bad-request' });
-    const stats = (await host.stats()).find(({ view }) => view === 'counts')!;
+    const stats = (await host.reader.stats()).find(({ view }) => view === 'counts')!;
     expect(stats).toMatchObject({ kind: 'projection', topic: 'events', entries: 3 });
     await world.time.advance(1000);
     expect(await world.described(host)).toMatchObject({
@@ -89,7 +89,7 @@ describe('a projection on a host', () => {
     await world.time.advance(1000);
     expect(Math.min(...tailed)).toBeGreaterThan(1);
     expect(await world.get(second, 'b')).toEqual({ count: 1, last: 'y' });
-    const lookup = second.lookup({
+    const lookup = second.reader.lookup({
       view: 'counts',
       partition: 0,
       index: 'last',
@@ -122,7 +122,7 @@ describe('a projection on a host', () => {
     await world.append(0, event('a', 'x'));
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
     await world.time.advance(500);
-    const rejections = (await host.projections()).map(({ state, rejection }) => [state, rejection]);
+    const rejections = (await host.reader.projections()).map(({ state, rejection }) => [state, rejection]);
     expect(rejections).toEqual([
       ['rejected', expect.stringMatching(/has 2 partitions.*Append the events under the keys of the states/)],
       ['rejected', 'topic events has a map view of that name'],
@@ -152,7 +152,7 @@ describe('a projection on a host', () => {
     const parked = async (after: number): Promise<(readonly [number, string, number])[]> => {
       const at = await world.time.until(world.log.barrier({ topic: 'events', partition: 0 }));
       const request = { view: 'counts', partition: 0, after: asOffset(after), limit: 1, at, timeoutMs: 1000 };
-      const { events } = await world.time.until(host.parked(request));
+      const { events } = await world.time.until(host.reader.parked(request));
       return events.map(({ offset, error, attempts }) => [offset, error, attempts]);
     };
     const { lastOffset } = await world.append(0, event('a', 'x'), event('b', 'x'));
@@ -174,7 +174,7 @@ describe('a projection on a host', () => {
     await world.append(0, event('a', 'x'));
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
     const waiting = errorOf(
-      host.get({
+      host.reader.get({
         view: 'counts',
         partition: 0,
         key: Buffer.from('a'),
@@ -240,11 +240,11 @@ describe('a new version of a projection', () => {
     });
     expect((await world.described(host)).building!.target).toBeGreaterThan(20);
     const ends: TidelineError[] = [];
-    host
+    host.reader
       .watch({ view: 'counts', partition: 0, prefix: Buffer.alloc(0) })
       .subscribe({ error: (error: TidelineError) => ends.push(error) });
     // A read that waits on the old version gets its answer from the new one.
-    const waiting = host.get({
+    const waiting = host.reader.get({
       view: 'counts',
       partition: 0,
       key: Buffer.from('a'),
@@ -456,7 +456,7 @@ test("a watch reads entries only as its reader consumes them, and shows each key
     }
     waiting.push(release);
   };
-  const watching = host.watch({ view: 'counts', partition: 0, prefix: Buffer.from('k') }).subscribe(take);
+  const watching = host.reader.watch({ view: 'counts', partition: 0, prefix: Buffer.from('k') }).subscribe(take);
   await world.time.advance(10);
   const deliveredCount = types.length;
   expect(deliveredCount).toBeLessThan(1500);

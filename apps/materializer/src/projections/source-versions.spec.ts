@@ -37,7 +37,7 @@ const totalOf = (source: ReturnType<typeof statsOf>) =>
 
 const total = async (world: World, host: ViewHost): Promise<unknown> => {
   const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-  const read = host.get({ view: 'total', partition: 0, key: Buffer.from('all'), at, timeoutMs: 5000 });
+  const read = host.reader.get({ view: 'total', partition: 0, key: Buffer.from('all'), at, timeoutMs: 5000 });
   return JSON.parse((await world.time.until(read)).entry!.value.toString());
 };
 

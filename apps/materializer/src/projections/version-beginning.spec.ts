@@ -73,7 +73,7 @@ const trimmedUnder = async (...projections: ViewDeclaration[]) => {
   const read = async (name: Name, key = 'a', view = 'totals'): Promise<unknown> => {
     const at = await time.until(log.barrier(target));
     const request = { view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
-    const { entry } = await time.until(hosts[name].views.get(request));
+    const { entry } = await time.until(hosts[name].views.reader.get(request));
     return entry && JSON.parse(entry.value.toString());
   };
   return {
@@ -84,7 +84,7 @@ const trimmedUnder = async (...projections: ViewDeclaration[]) => {
     read,
     readAll: async () => [await read('one'), await read('two'), await read('three')],
     described: async (name: Name, view = 'totals') =>
-      (await hosts[name].views.projections()).find((each) => each.view === view)!,
+      (await hosts[name].views.reader.projections()).find((each) => each.view === view)!,
     digests: () => new Set(NAMES.map((name) => hosts[name].views.hosted.named('totals').partitions[0]!.view.digest)),
     records: (id: string) => new StartRecords({ log, bookmarks: log }, target, id),
     trimAll: () => world.trim(log.cluster.log(VIEW, 0).lastOffset + 1),
@@ -352,7 +352,7 @@ describe('migrate', () => {
     const first: Host[] = [];
     for (const name of NAMES) first.push(await world.host(name, { projections: [inCents()] }));
     await world.time.advance(5000);
-    expect((await first[0].views.projections())[0].version).toBe(2);
+    expect((await first[0].views.reader.projections())[0].version).toBe(2);
     for (const host of first) await host.crash();
     const hosts: Host[] = [];
     for (const name of NAMES) {
@@ -539,7 +539,7 @@ test('migrate is rejected over a log that takes no start records, and the earlie
   const host = new ViewHost({ log, clock: time, scheduler: time, projections: [inCents()] });
   cleanups.push(() => host.close());
   await time.advance(2000);
-  expect(await host.projections()).toMatchObject([
+  expect(await host.reader.projections()).toMatchObject([
     { state: 'rejected', version: 1, rejection: expect.stringContaining('is of another Kafka') },
   ]);
 });

@@ -29,7 +29,7 @@ import {
 import type { HeldVersion, StartRecord } from '#wire';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import type { Start, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { Beginning, PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
 import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
 import { StartRecords, type LocatedStart } from '../partition/start-records.js';
@@ -37,13 +37,6 @@ import { untilStable } from '../partition/transaction-watch.js';
 
 /** The answer to a request for a view below an offset, if the version begins after that offset. */
 export const BEGINS_LATER = lastingRefusal('the version begins later in the log');
-
-/** The part of StartSources that reads the log. */
-export interface PartitionHistory {
-  /** Returns the start for the partition's whole history, or null if its log is trimmed. */
-  whole(wanted: Wanted, request: StartRequest): Promise<Start | null>;
-  logHas(offset: number): Promise<boolean>;
-}
 
 export interface VersionBeginningOptions {
   readonly host: PartitionHost;
@@ -63,7 +56,7 @@ export interface VersionBeginningOptions {
  * A record is replaced only if no host can go on from it, as when the log was trimmed before it was held. A host that has begun elsewhere
  * meets the record in the log, and begins again. So all hosts end up with the same states, whatever their own logs have kept.
  */
-export class VersionBeginning {
+export class VersionBeginning implements Beginning {
   readonly records: StartRecords;
   /** Set once a view of this partition has met a start record, which a whole log does not make obsolete. */
   isRecordKnown = false;

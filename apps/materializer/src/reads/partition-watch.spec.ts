@@ -20,7 +20,7 @@ const start = () => {
   const remove = (name: string): void => {
     view.applyBatches(source.records([{ key: Buffer.from(name), value: null }]));
   };
-  const open = new Set<unknown>();
+  const open = new Set<(why: TidelineError) => void>();
   const recent = new RecentChanges(view, time);
   const watch = (current = true, after?: Offset | null) => {
     const unread: WatchChunk[] = [];
@@ -28,16 +28,12 @@ const start = () => {
     let ended: TidelineError | null = null;
     let position: Offset | undefined;
     const stop = new Subject<void>();
-    const opened = (end: unknown): (() => void) => {
-      open.add(end);
-      return () => open.delete(end);
-    };
     watchPartition(view, {
       partition: 0,
       prefix: Buffer.alloc(0),
       scheduler: time,
       current,
-      opened,
+      watches: open,
       changesMax: CHANGES_MAX,
       ...(after !== undefined && { resume: { recent, after } }),
     })

@@ -32,8 +32,8 @@ export const watchPartition = (
     readonly partition: number;
     readonly prefix: Buffer;
     readonly scheduler: Scheduler;
-    /** Registers a function that ends the watch, and returns a function that unregisters it. */
-    readonly opened: (end: (why: TidelineError) => void) => () => void;
+    /** Has the function that ends the watch for as long as it is open. */
+    readonly watches: Set<(why: TidelineError) => void>;
     readonly changesMax?: number;
     /** Limits the waiting changes together with those of the host's other watches. */
     readonly backlog?: Pick<BacklogShare, 'keeps'>;
@@ -182,12 +182,13 @@ export const watchPartition = (
     };
     let cancelPosition = resume === undefined ? undefined : scheduler.after(POSITION_INTERVAL_MS, sendPositionIfIdle);
     const stopListening = view.onChange(take, prefix);
-    const unregister = options.opened((why) => {
+    const end = (why: TidelineError): void => {
       if (isEnded) return;
       failure ??= why;
       stop();
       subscriber.error(failure);
-    });
+    };
+    options.watches.add(end);
     // A watch that the host ends is stopped again when it is unsubscribed.
     const stop = (): void => {
       if (isEnded) return;
@@ -196,7 +197,7 @@ export const watchPartition = (
       stopListening();
       stopKeeping?.();
       cancelPosition?.();
-      unregister();
+      options.watches.delete(end);
     };
     schedule();
     return stop;

@@ -13,9 +13,7 @@ import {
 } from '#views';
 import { writeFound, writeNotAnswered } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
-
-/** The part of a partition that reads need, which that of a derived view has too. */
-export type ReadablePartition = Pick<HostedPartition, 'view' | 'projection' | 'position'>;
+import type { ReadablePartition } from '../partition/served-view.js';
 
 /** Returns the time by which a read judges expiry. An unlogged time stops short of the next expiry, which a later leader could undo. */
 export const timeAt = (view: MapView, { time, isTimeUnlogged }: ReadPoint): LogTime => {

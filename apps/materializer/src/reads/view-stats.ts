@@ -1,5 +1,5 @@
 import type { PartitionDescription } from '#command-log';
-import { NO_OFFSET, SLOTS, asLogTime, type Offset } from '#kernel';
+import { NO_OFFSET, SLOTS, asLogTime } from '#kernel';
 import type { ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
@@ -7,25 +7,7 @@ import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import { streamLagOf } from './stream-figures.js';
-
-/** The figures of a partition for the metrics. */
-export interface PartitionStats {
-  readonly view: string;
-  readonly partition: number;
-  readonly offset: Offset;
-  readonly commitOffset: Offset;
-  readonly lagSeconds: number;
-  readonly entries: number;
-  readonly bytes: number;
-  /** The parked events of a projection; null for a map view. */
-  readonly parked: number | null;
-  /** The events that came after their windows had expired; null unless the view aggregates events or is a stream. */
-  readonly lateEvents: number | null;
-  /** The committed records whose results a stream has not sent yet; absent for other views. */
-  readonly streamLag?: number;
-  /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
-  readonly archiveIncomplete: number | null;
-}
+import type { PartitionStats } from '../partition/served-view.js';
 
 export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: number): PartitionStats[] =>
   partitions.filter(isOpen).map((hosted) => {

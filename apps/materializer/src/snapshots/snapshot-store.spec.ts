@@ -77,7 +77,7 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
   };
   /** The offset is left out, because a time record may come at any time. */
   const state = async (views: ViewHost): Promise<unknown> => {
-    const stats = (await views.stats()).find(({ view }) => view === VIEW)!;
+    const stats = (await views.reader.stats()).find(({ view }) => view === VIEW)!;
     return stats.partitions.map(({ digest, entries }) => ({ digest, entries }));
   };
   /** The snapshots of partition 0, newest first. */
@@ -140,7 +140,7 @@ describe('a host with snapshots', () => {
       const [entry] = await listed();
       if (entry === undefined || entry.offset === newest) return;
       newest = entry.offset;
-      const stats = (await views.stats()).find(({ view }) => view === VIEW)!;
+      const stats = (await views.reader.stats()).find(({ view }) => view === VIEW)!;
       written.push({ at: applied, viewBytes: stats.partitions[0].bytes });
     };
     for (let n = 0; n < 500; n++) await write(`k${n}`);
@@ -423,9 +423,9 @@ describe('a host with snapshots', () => {
     expect(views.hosted.lagRecords).toBeNull();
     const request = { view: VIEW, partition: 0, key: Buffer.from('later'), timeoutMs: 1000 };
     const at = { offset: asOffset(0), time: null };
-    await expect(views.get({ ...request, at })).rejects.toMatchObject({ code: 'not-ready' });
+    await expect(views.reader.get({ ...request, at })).rejects.toMatchObject({ code: 'not-ready' });
     await time.settle();
     expect(views.hosted.lagRecords).not.toBeNull();
-    expect(String((await time.until(views.get({ ...request, at }))).entry?.value)).toBe('1');
+    expect(String((await time.until(views.reader.get({ ...request, at }))).entry?.value)).toBe('1');
   });
 });

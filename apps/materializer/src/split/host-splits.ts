@@ -1,5 +1,4 @@
-import { LEVEL_OF, childrenOf } from '#kernel';
-import { firstTopicOf } from '#views';
+import { childrenOf } from '#kernel';
 import type { SplitObstacle } from '#wire';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
@@ -23,14 +22,6 @@ export const prepareShares = (view: HostedView): void => {
 /** Whether a child still waits for its share from this host's parent: it is not published yet, or is here and has no view. */
 const awaitsShare = ({ partitions, starts }: HostedView, child: number): boolean =>
   child >= partitions.length || starts.get(child)?.served === null;
-
-/** Whether a split is about to give this host the partition, with its share of its parent's view, so that a read should wait for it. */
-export const isInheriting = ({ partitions, layout, starts }: HostedView, partition: number): boolean => {
-  if (partition >= partitions.length) return partition < (layout.nextPartitions ?? 0);
-  const start = starts.get(partition);
-  if (start?.served !== null) return false;
-  return start.buildStart?.isShare === true || start.sources.inheritance?.isImminent === true;
-};
 
 /** Replaces each view of the partition that meets a fence by its share, and leaves the other shares to the children. */
 export const crossFences = (start: PartitionStart, view: HostedView, { log }: PartitionHost): void => {
@@ -71,28 +62,10 @@ export const awaitsChildren = (view: HostedView, hosted: HostedPartition, store:
     .some((child) => view.starts.has(child) && store.offsets(view.starts.get(child)!.source).length === 0);
 };
 
-/** Returns why topics cannot be split, as far as this host's projections and derived views are the reason. */
-export const splitObstaclesOf = (views: HostedViews): SplitObstacle[] => [
-  ...[...views.values()].flatMap(({ topic, definition }) =>
-    definition?.rekeyed
-      ? {
-          topic,
-          reason: `projection ${definition.name} has its own \`key\`, so the events of one state would be in several partitions`,
-        }
-      : [],
-  ),
-  ...[...views.derived.byName.values()].flatMap(({ name, plans: [plan] }) => {
-    if (plan.publishTo === null) return [];
-    const source = {
-      topic: firstTopicOf(plan),
-      reason: `the partitioned view ${name} publishes to topic ${plan.publishTo}, whose count must be a multiple of the view's`,
-      dividesTopic: plan.publishTo,
-    };
-    const target = {
-      topic: plan.publishTo,
-      reason: `view ${name} publishes to it, and not all nodes run 0.4.0 or later`,
-    };
-    const hasLevel = views.derived.parts.hosts.level >= LEVEL_OF.splitTargets;
-    return [...(plan.isPartitioned ? [source] : []), ...(hasLevel ? [] : [target])];
-  }),
-];
+/** Returns why topics cannot be split, as far as this host's projections are the reason. */
+export const splitObstaclesOf = (views: HostedViews): SplitObstacle[] =>
+  [...views.values()].flatMap(({ topic, definition }) => {
+    if (!definition?.rekeyed) return [];
+    const reason = `projection ${definition.name} has its own \`key\`, so the events of one state would be in several partitions`;
+    return { topic, reason };
+  });

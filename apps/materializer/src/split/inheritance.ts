@@ -5,7 +5,7 @@ import { REPLACED, type HostedPartition, type PartitionHost } from '../partition
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { Replay, silently, type ReplayParts } from '../partition/replay.js';
-import type { StartRequest, Wanted } from '../partition/start-sources.js';
+import type { ParentShare, StartRequest, Wanted } from '../partition/start-sources.js';
 import { untilStable } from '../partition/transaction-watch.js';
 
 const SHARE_POLL_MS = 5;
@@ -22,7 +22,7 @@ export interface InheritanceOptions {
  * The beginning of a child's view: its share of its parent's view at the fence. The parent on this host hands that over when it passes the
  * fence. Otherwise the parent's history is applied once more, in a view that serves nothing.
  */
-export class Inheritance {
+export class Inheritance implements ParentShare {
   constructor(
     private readonly view: HostedView,
     private readonly partition: number,

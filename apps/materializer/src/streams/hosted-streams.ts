@@ -1,4 +1,4 @@
-import type { PartitionDescription, Target } from '#command-log';
+import type { Target } from '#command-log';
 import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#kernel';
 import {
   FullHosts,
@@ -11,10 +11,9 @@ import {
 } from '#views';
 import { memoryServiceV1, streamWriterOf, type DrainRequest, type FullHost } from '#wire';
 import { exhaustMap, filter, repeat } from 'rxjs';
-import type { DerivedVersions } from '../derived/derived-versions.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
-import { hostsBefore, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
@@ -24,16 +23,20 @@ import { StreamSender } from './stream-sender.js';
 import { TableRows } from './table-rows.js';
 import { Upstream, type LocalWriters } from '../derived/upstream.js';
 import { VersionTurn } from './version-turn.js';
+import type { DerivedViews } from '../derived/derived-views.js';
+import type { SourceHosts } from '../derived/source-hosts.js';
+import type { HostPlacement } from '../partition/placement.js';
 
 /** A stream that applies nothing learns of new records this often, for its lag. */
 const LOG_END_POLL_MS = 1_000;
 
 /** The part of ViewHost that streams work with. */
-export interface StreamsHost extends ViewQuery {
+export interface StreamsHost {
   readonly hosted: HostedViews;
+  readonly reader: ViewQuery;
   readonly memoryMax: ViewMemoryMax;
-  /** Returns a partition as the cluster describes it, if there is a cluster. */
-  describedPartition(topicId: string, partition: number): PartitionDescription | undefined;
+  readonly placement: HostPlacement;
+  readonly derived: DerivedViews;
 }
 
 /** Sends the records of a host's streams, and answers those who wait for them or for the changes of `publishTo`. */
@@ -47,11 +50,10 @@ export class HostedStreams implements LocalWriters {
   constructor(
     private readonly host: StreamsHost,
     private readonly parts: PartitionHost,
-    private readonly node: NodeId | undefined,
+    hosts: SourceHosts,
   ) {
-    const { hosts } = host.hosted.derived.parts;
-    this.rows = new TableRows(parts, host, hosts);
-    const local = { node: node ?? NO_NODE, fullness: () => host.memoryMax.fullness() };
+    this.rows = new TableRows(parts, host.reader, hosts);
+    const local = { node: host.placement.node ?? NO_NODE, fullness: () => host.memoryMax.fullness() };
     const fullnessOf = (id: NodeId, timeoutMs: number): Promise<FullHost | null> =>
       hosts.ask(id, memoryServiceV1.fullness, undefined, timeoutMs);
     this.fullHosts = new FullHosts({ local, others: () => hosts.others(), fullnessOf }, parts);
@@ -63,20 +65,18 @@ export class HostedStreams implements LocalWriters {
     { name, version }: Pick<ProjectionDefinition, 'name' | 'version'>,
     { id = '', partition }: Target,
   ): WriterIdentity {
-    const described = (): PartitionDescription | undefined => this.host.describedPartition(id, partition);
-    return {
-      writer: streamWriterOf(name, version, partition, described()?.group ?? 0),
-      hostsBefore: () => hostsBefore(this.node, described()?.hosts),
-    };
+    const { placement } = this.host;
+    const writer = streamWriterOf(name, version, partition, placement.described(id, partition)?.group ?? 0);
+    return { writer, hostsBefore: () => placement.hostsBefore(id, partition) };
   }
 
   /** Whether this host loads or builds a view that is no stream. */
   get areOthersBuilding(): boolean {
-    const { hosted } = this.host;
+    const { hosted, derived } = this.host;
     const isBuilding = ({ definition, starts }: HostedView): boolean =>
       !(definition instanceof StreamDefinition) &&
       [...starts.values()].some((start) => start.isBuilding && start.fault === null && !start.served?.haltedError);
-    return hosted.derived.building.length > 0 || [...hosted.values()].some(isBuilding);
+    return derived.building.length > 0 || [...hosted.values()].some(isBuilding);
   }
 
   /** Equips a partition before it applies anything, if it is that of a stream. For `rounds`, see VersionTurn. */
@@ -114,10 +114,9 @@ export class HostedStreams implements LocalWriters {
   /** See `feedServiceV1.drain`. */
   async drain(request: DrainRequest): Promise<void> {
     const { view: name, partition, partitions, offset, timeoutMs } = request;
-    const { hosted: views } = this.host;
-    const derived = views.derived.byName.get(name);
-    if (derived !== undefined) return this.drainPublisher(derived, request);
-    const hosted = this.newest(request) ?? views.partition(name, partition);
+    const published = this.host.derived.drain(request);
+    if (published !== undefined) return published;
+    const hosted = this.newest(request) ?? this.host.hosted.partition(name, partition);
     const untilMs = this.parts.clock.monotonicMs() + timeoutMs;
     const wait = (add: (leftMs: number, done: PositionCallback) => void): Promise<void> =>
       new Promise((resolve, reject) => {
@@ -135,27 +134,6 @@ export class HostedStreams implements LocalWriters {
     if (hosted.view.offset < offset) await wait((leftMs, done) => hosted.waiters.add(offset, leftMs, done));
     if (hosted.view.partitions > partitions) throw repartitioned(hosted.view.partitions);
     if (hosted.stream!.sentOffset < offset) await wait((leftMs, done) => this.senders.get(hosted)!.drain(leftMs, done));
-  }
-
-  private async drainPublisher(versions: DerivedVersions, request: DrainRequest): Promise<void> {
-    const { partition, partitions, timeoutMs } = request;
-    const read = { partition, at: { offset: NO_OFFSET, time: null, maxLagMs: 0, partitions }, timeoutMs };
-    const { publisher, placement } = await this.upstream.after(versions, read, (leftMs) =>
-      versions.read({ ...read, timeoutMs: leftMs }, (_rows, view) => view),
-    );
-    if (placement.target === null) return;
-    if (publisher === null) throw new TidelineError('not-ready', `view ${versions.name} does not publish yet`);
-    await new Promise<void>((resolve, reject) => {
-      const late = (): void =>
-        reject(
-          new TidelineError(
-            'not-ready',
-            `view ${versions.name} has not published its changes in time. ${publisher.problem}`.trim(),
-          ),
-        );
-      const cancel = this.parts.scheduler.after(timeoutMs, late);
-      publisher.drain(partition).then(resolve, reject).finally(cancel);
-    });
   }
 }
 

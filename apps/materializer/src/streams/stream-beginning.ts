@@ -11,11 +11,11 @@ import {
 } from '#views';
 import { NO_BOOKMARK, type HeldVersion, type StartRecord, type StreamTurn } from '#wire';
 import { silently, type ReplayParts } from '../partition/replay.js';
-import type { Start, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
 import { TopicBookmarks } from '../partition/topic-bookmarks.js';
 import { migratedView } from '../projections/state-migration.js';
 import { BEGINS_LATER, VersionBeginning, countAt } from '../projections/version-beginning.js';
-import type { PartitionHistory, VersionBeginningOptions } from '../projections/version-beginning.js';
+import type { VersionBeginningOptions } from '../projections/version-beginning.js';
 import type { HostedStreams } from './hosted-streams.js';
 import { StreamTurns } from './stream-turns.js';
 import { assertStreamsLevel } from './version-turn.js';

@@ -66,7 +66,7 @@ class Streams extends World {
 
   async dead(host: ViewHost) {
     const request = { view: 'stream.copy', partition: 0, at: { offset: NO_OFFSET, time: null }, timeoutMs: 1000 };
-    return (await this.time.until(host.parked({ ...request, after: NO_OFFSET, limit: 100 }))).events;
+    return (await this.time.until(host.reader.parked({ ...request, after: NO_OFFSET, limit: 100 }))).events;
   }
 
   async replay(): Promise<void> {
@@ -78,7 +78,7 @@ class Streams extends World {
   async row(host: ViewHost, view: string, key = 'all'): Promise<unknown> {
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
     const { entry } = await this.time.until(
-      host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 }),
+      host.reader.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 }),
     );
     return entry && JSON.parse(entry.value.toString());
   }
@@ -210,7 +210,7 @@ describe('a stream', () => {
     world.level = LEVEL_OF.streams - 1;
     const published = tagged(1).aggregate({ n: count() }).view({ name: 'counted', version: 1, publishTo: 'rows' });
     const host = world.host([published, table('rows').view({ name: 'last', version: 1 })]);
-    host.hosted.derived.parts.hosts.follow({ ...world.log.describe(), level: world.level });
+    host.derived.parts.hosts.follow({ ...world.log.describe(), level: world.level });
     await world.write(1);
     expect((await errorOf(world.row(host, 'last'))).message).toContain('cannot have all writes');
   });

@@ -180,18 +180,18 @@ export const startHosts = async (cleanups: (() => Promise<void> | void)[]) => {
   const get = async ({ views }: Host, key: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const request = { view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 };
-    const { entry } = await time.until(views.get(request));
+    const { entry } = await time.until(views.reader.get(request));
     return entry === null ? null : String(entry.value);
   };
   const readRemoved = async ({ views }: Host, key: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const request = { view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 };
-    const { removed } = await time.until(views.getOrRemoved(request));
+    const { removed } = await time.until(views.reader.getOrRemoved(request));
     return removed === null ? null : String(removed.value);
   };
   const list = async ({ views }: Host): Promise<number> => {
     const request = { view: VIEW, key: null, from: null, to: null, limit: 1000, cursor: null };
-    return (await time.until(views.archive(request))).entries.length;
+    return (await time.until(views.reader.archive(request))).entries.length;
   };
   return { time, log, network, disks, members, host, append, snapshot, rows, archived, trim, get, readRemoved, list };
 };

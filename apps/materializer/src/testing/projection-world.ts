@@ -104,7 +104,7 @@ export class World {
   async get(host: ViewHost, key: string, linearizable = true, view = 'counts'): Promise<unknown> {
     const barrier = await this.time.until(this.log.barrier({ topic: 'events', partition: 0 }));
     const at = linearizable ? barrier : { offset: asOffset(0), time: null };
-    const read = host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 });
+    const read = host.reader.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 });
     const { entry } = await this.time.until(read);
     return entry === null ? null : JSON.parse(entry.value.toString());
   }
@@ -114,13 +114,13 @@ export class World {
     const barrier = await this.time.until(this.log.barrier({ topic: 'events', partition: 0 }));
     const at = linearizable ? barrier : { offset: asOffset(0), time: null };
     const request = { view: 'leases', partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
-    const { entry, removed } = await this.time.until(host.getOrRemoved(request));
+    const { entry, removed } = await this.time.until(host.reader.getOrRemoved(request));
     const { value } = entry ?? removed ?? { value: Buffer.from('null') };
     return { state: JSON.parse(value.toString()) as unknown, archived: removed && removed.archivedAt !== null };
   }
 
   async described(host: ViewHost): Promise<ProjectionDescription> {
-    return (await host.projections())[0];
+    return (await host.reader.projections())[0];
   }
 }
 

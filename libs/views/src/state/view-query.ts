@@ -123,6 +123,8 @@ export interface ViewQuery extends Reads {
     readonly after?: Offset | null;
     /** The reader's count of partitions. A host with another one refuses with `not-ready`. */
     readonly partitions?: number;
+    /** The watch opens when a read at this point would be answered. By default it opens at once. */
+    readonly from?: { readonly at: ReadPoint; readonly timeoutMs: number };
   }): Observable<WatchChunk>;
   /** `places` restricts the figures to these partitions. By default they cover all partitions on the host. */
   projections(request?: {

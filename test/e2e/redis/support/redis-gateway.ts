@@ -9,7 +9,7 @@ export const startRedisGateway = async (
   let host: ViewHost | null = null;
   const gateway = await startTestGateway({
     ...settings,
-    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
   return {
     ...gateway,

@@ -1,0 +1,68 @@
+import { TidelineError, type Offset } from '#kernel';
+import { versionRejection, type Dataflow, type ProjectionDescription, type ViewStats } from '#views';
+import type { NodeProblem, PartitionPlace, ReadPoint } from '#wire';
+import type { HostedPartition } from './hosted-partition.js';
+
+/** A view of any kind, in whichever version answers under its name. */
+export interface ServedView {
+  /** Calls `answer` when the partition has reached the read point. A read that waits for a replaced version moves to its successor. */
+  read<T>(request: ReadRequest, answer: (partition: ReadablePartition) => T): Promise<T>;
+  /** Whether this host has the partition and can answer as well as any other. */
+  isReady(partition: number): boolean;
+  /** Returns null if no version is served. */
+  stats(): ViewStats | null;
+  gauges(wallMs: number): PartitionStats[];
+  /** A map view has no code, and no report. `places` restricts the figures to these partitions. */
+  report?(places?: readonly PartitionPlace[]): ViewStatus;
+}
+
+export interface ReadRequest {
+  readonly partition: number;
+  /** Without it, the partition is taken as it is. */
+  readonly at?: ReadPoint;
+  readonly timeoutMs: number;
+  /** The earliest version that the reader understands. */
+  readonly versionMin?: number;
+  /** See `assertCount`. */
+  readonly statedCount?: number;
+  /** Dead letters can be listed while they halt the view, or a stream before it is paused. */
+  readonly ignoresHalt?: boolean;
+}
+
+/** The partition of a derived view has no archive and no recent changes, and its dead letters are rows. */
+export type ReadablePartition = Pick<HostedPartition, 'view' | 'projection' | 'content' | 'position' | 'watches'> &
+  Partial<Pick<HostedPartition, 'source' | 'isArchiveComplete' | 'recentChanges'> & Pick<Dataflow, 'deadRows'>>;
+
+export interface ViewStatus {
+  readonly description: ProjectionDescription;
+  readonly problems: readonly NodeProblem[];
+  /** Returns the error of one of the dead letters. */
+  deadLetterError(): string | null | undefined;
+}
+
+/** The figures of a partition for the metrics. */
+export interface PartitionStats {
+  readonly view: string;
+  readonly partition: number;
+  readonly offset: Offset;
+  readonly commitOffset: Offset;
+  readonly lagSeconds: number;
+  readonly entries: number;
+  readonly bytes: number;
+  /** The parked events of a projection; null for a map view. */
+  readonly parked: number | null;
+  /** The events that came after their windows had expired; null unless the view aggregates events or is a stream. */
+  readonly lateEvents: number | null;
+  /** The committed records whose results a stream has not sent yet; absent for other views. */
+  readonly streamLag?: number;
+  /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
+  readonly archiveIncomplete: number | null;
+}
+
+/** `refusal` says why the newest version cannot begin. @throws TidelineError if the served version is too early for the reader */
+export const assertVersion = (view: string, { served = Infinity, versionMin = 0, refusal = '' }): void => {
+  if (served >= versionMin) return;
+  const needed = `it needs version ${versionMin} of view ${view}, which`;
+  if (refusal !== '') throw versionRejection(`${needed} is rejected: ${refusal}`);
+  throw new TidelineError('not-ready', `${needed} is still at version ${served}`);
+};
