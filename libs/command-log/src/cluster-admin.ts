@@ -43,6 +43,16 @@ export interface ClusterAdmin {
   describe(): ClusterDescription;
   /** Requests the cluster's description now, and resolves when the request has succeeded or failed. It never rejects. */
   refresh(): Promise<void>;
+  /**
+   * Like `refresh`, but also learns of the acknowledged changes that this node has missed, from the other nodes of its region. It needs
+   * no leader, waits only briefly for silent nodes, and never rejects.
+   */
+  catchUp(): Promise<void>;
+  /**
+   * Resolves when every log node that is up has applied the metadata to this offset, or has had two seconds for it. A change is
+   * acknowledged only then, because nodes judge requests by their own copy. It never rejects.
+   */
+  untilApplied(offset: Offset): Promise<void>;
   /** The current description, then each that differs by more than offsets. */
   readonly changes: Observable<ClusterDescription>;
   /** Returns the last known leader, without I/O; NO_NODE and NO_TERM when there is none. */

@@ -28,6 +28,7 @@ import {
 import type { LogTopic, Target } from './command-log.js';
 import type { LogNodeDirectory } from './log-node-directory.js';
 import type { LogNode } from './log-node.js';
+import { sharedRequest } from './shared-request.js';
 
 /** The leaders of deleted partitions are forgotten when there are this many more than twice the partitions. */
 const SPARE_LEADERS = 64;
@@ -44,6 +45,10 @@ export const NO_CLUSTER: ClusterDescription = {
 
 /** Minimum pause between two requests for the cluster's description, because many readers may want a refresh at once. */
 export const REFRESH_PAUSE_MS = 50;
+
+/** The most other nodes that `catchUp` asks, and its longest wait for them. */
+const CATCH_UP_NODES_MAX = 4;
+const CATCH_UP_WAIT_MS = 500;
 
 /** Returns whether two descriptions are equal apart from offsets, which move with every append and do not affect routing. */
 const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
@@ -204,6 +209,33 @@ export class ClusterMap {
     else await this.refresh();
   }
 
+  /** See `ClusterAdmin.catchUp`. */
+  async catchUp(): Promise<void> {
+    await this.refreshPreferred();
+    await this.askRegion();
+  }
+
+  /** Learns the newest topics of a majority of the nodes in the preferred node's region, which counts as one of them. */
+  private readonly askRegion = sharedRequest(() => {
+    const { nodes, node: own, clusterId } = this.known;
+    const region = nodes.find(({ id }) => id === own)?.region;
+    const asked = nodes
+      .filter((node) => node.id !== own && node.region === region)
+      .sort((a, b) => Number(b.alive) - Number(a.alive))
+      .flatMap((node) => this.options.directory.node(node) ?? [])
+      .slice(0, this.closed ? 0 : CATCH_UP_NODES_MAX);
+    let missing = Math.ceil(asked.length / 2);
+    return new Promise((resolve) => {
+      const answers = asked.map(async (node) => {
+        const description = await this.describe(node, CATCH_UP_WAIT_MS);
+        if (description?.clusterId !== clusterId || description.metadataOffset === NO_OFFSET) return;
+        if (description.metadataOffset > this.known.metadataOffset) this.learnTopics(description);
+        if (--missing === 0) resolve();
+      });
+      void Promise.all(answers).then(() => resolve());
+    });
+  });
+
   private async ask(): Promise<void> {
     if (this.closed) return;
     const preferred = this.preferred;
@@ -266,9 +298,10 @@ export class ClusterMap {
     return [...found];
   }
 
-  private describe(node: LogNode): Promise<ClusterDescription | null> {
+  /** Resolves with null if the node fails or does not answer in time. */
+  describe(node: LogNode, timeoutMs = this.options.describeTimeoutMs): Promise<ClusterDescription | null> {
     return new Promise((resolve) => {
-      const cancel = this.options.deadlines.after(this.options.describeTimeoutMs, () => resolve(null));
+      const cancel = this.options.deadlines.after(timeoutMs, () => resolve(null));
       node.describe().then(
         (description) => {
           cancel();

@@ -11,6 +11,7 @@ import {
   type Clock,
   type GroupId,
   type NodeId,
+  type Offset,
   type Rng,
   type Scheduler,
 } from '#kernel';
@@ -19,9 +20,13 @@ import type { ClusterDescription } from './cluster-admin.js';
 import { NO_CLUSTER, type ClusterMap } from './cluster-map.js';
 import type { Target } from './command-log.js';
 import type { LogNode } from './log-node.js';
+import { sharedRequest } from './shared-request.js';
 
 /** The most `not-leader` hints that are followed without a pause, so that two nodes that point at each other cause no busy loop. */
 const HINTS_FOLLOWED_MAX = 3;
+/** The longest time for which a node that lags delays the acknowledgement of a change of the metadata. */
+const APPLIED_WAIT_MS = 2_000;
+const APPLIED_PAUSE = { minMs: 2, maxMs: 100 };
 
 /** The target for group 0, which belongs to no topic. */
 export const METADATA: Target = { topic: '__meta', partition: 0 };
@@ -55,9 +60,6 @@ export class LeaderCalls {
   /** Close listeners of the calls that wait for their next attempt, and of tails. */
   private readonly closeListeners = new Set<() => void>();
   isClosed = false;
-  /** Resolves when the current refresh of the topics has ended. */
-  private topicRefresh: Promise<unknown> = Promise.resolve();
-  private nextTopicRefresh: Promise<void> | null = null;
 
   constructor(
     private readonly parts: {
@@ -222,14 +224,22 @@ export class LeaderCalls {
     if (this.isClosed) throw new TidelineError('shutting-down', 'the command log is closed');
   }
 
-  /** Refreshes the topics from the leader of the metadata. Callers share a request only if it starts after their call. */
-  refreshTopics(): Promise<void> {
-    this.nextTopicRefresh ??= this.topicRefresh.then(() => {
-      this.topicRefresh = this.nextTopicRefresh!.catch(() => undefined);
-      this.nextTopicRefresh = null;
-      return this.parts.describe().then((description) => this.map.learnTopics(description));
+  /** Refreshes the topics from the leader of the metadata. */
+  readonly refreshTopics = sharedRequest(() =>
+    this.parts.describe().then((description) => this.map.learnTopics(description)),
+  );
+
+  /** See `ClusterAdmin.untilApplied`. */
+  async untilApplied(offset: Offset): Promise<void> {
+    const deadline = this.clock.monotonicMs() + APPLIED_WAIT_MS;
+    const waits = this.map.logNodes.map(async (node) => {
+      for (let attempt = 0; !this.isClosed && this.clock.monotonicMs() < deadline; attempt++) {
+        const description = await this.map.describe(node, deadline - this.clock.monotonicMs());
+        if (description === null || description.metadataOffset >= offset) return;
+        await this.sleep(retryDelayMs(attempt, APPLIED_PAUSE));
+      }
     });
-    return this.nextTopicRefresh;
+    await Promise.all(waits);
   }
 }
 

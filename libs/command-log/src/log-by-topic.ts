@@ -153,6 +153,8 @@ const clusterBeside = (cluster: ClusterAdmin, shared: CommandLog): ClusterAdmin 
   return {
     describe: () => describedWith(cluster.describe(), shared.topics),
     refresh: () => cluster.refresh(),
+    catchUp: () => cluster.catchUp(),
+    untilApplied: (offset) => cluster.untilApplied(offset),
     changes: combineLatest([cluster.changes, shared.topicChanges]).pipe(
       map(([description, topics]) => describedWith(description, topics)),
     ),

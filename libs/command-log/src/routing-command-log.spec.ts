@@ -548,7 +548,7 @@ describe('topics', () => {
   });
 
   test('recreated under the same name get no calls that were meant for the old topic', async () => {
-    const { time, cluster, log } = setUp();
+    const { time, cluster, log, partitionLog } = setUp();
     const { id } = await time.until(log.topic('orders'));
     const before = { ...TARGET, id };
     await time.until(log.append(before, batchOf('old')));
@@ -556,7 +556,7 @@ describe('topics', () => {
     const pending = errorOf(log.append(TARGET, batchOf('late')));
     await time.advance(100);
     cluster.topics = [];
-    cluster.logs.clear();
+    cluster.logs.delete(partitionLog.group);
     cluster.createTopic({ name: 'orders' });
     cluster.elect(asNodeId(1));
     expect(await time.until(pending)).toMatchObject({ code: 'unknown-topic', outcome: 'rejected' });

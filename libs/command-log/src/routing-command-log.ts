@@ -231,6 +231,14 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     return this.map.refreshPreferred();
   }
 
+  catchUp(): Promise<void> {
+    return this.map.catchUp();
+  }
+
+  untilApplied(offset: Offset): Promise<void> {
+    return this.calls.untilApplied(offset);
+  }
+
   leaderOf(target: Target): PartitionLeader {
     return this.map.leaderOf(target);
   }
@@ -258,6 +266,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       const message = `topic ${name} is created and has no leader yet`;
       throw new TidelineError('no-leader', message, { outcome: 'unknown', cause });
     });
+    await this.untilApplied(this.map.current.metadataOffset);
   }
 
   async alterTopic(name: string, changes: ConfiguredTopicChanges): Promise<void> {
@@ -273,11 +282,13 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       ...(configs && { configs }),
     });
     await this.calls.refreshTopics();
+    await this.untilApplied(this.map.current.metadataOffset);
   }
 
   async deleteTopic(name: string): Promise<void> {
     await this.controller.deleteTopic({ group: await this.firstGroupOf(name) });
     await this.calls.refreshTopics();
+    await this.untilApplied(this.map.current.metadataOffset);
   }
 
   async historyOf(id: NodeId): Promise<Buffer> {
@@ -519,6 +530,9 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       },
       asOffset(1),
       TAIL_CREDIT_BYTES,
+    ).pipe(
+      // A process without a log node would otherwise learn of changed topics only by its next poll.
+      tap(() => this.directory.local === null && void this.map.refreshPreferred()),
     );
   }
 

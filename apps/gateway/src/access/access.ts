@@ -10,7 +10,7 @@ import {
 } from '#access';
 import { ClusterMetadata } from '#cluster';
 import type { ClusterAdmin } from '#command-log';
-import { TidelineError, ConcurrencyLimit } from '#kernel';
+import { TidelineError, ConcurrencyLimit, type Offset } from '#kernel';
 import type { Subscription } from 'rxjs';
 import type { Machine } from '#platform';
 import type { GatewayTime } from '../service/gateway-options.js';
@@ -57,6 +57,7 @@ const DERIVATIONS_MAX = 1;
 /** The fake salt for an unknown name is as long as a real one. */
 const SALT_BYTES = 16;
 const UNTIL_TIMEOUT_MS = 5_000;
+const CATCH_UP_WAIT_MS = 2_000;
 
 const CREDENTIALS_NEEDED: ClosedReason = {
   code: 'unauthorized',
@@ -114,6 +115,11 @@ export class Access {
 
   get users(): ReadonlyMap<string, KnownUser> {
     return this.metadata.users.all;
+  }
+
+  /** The offset of the metadata that `users` reflects. */
+  get offset(): Offset {
+    return this.metadata.offset;
   }
 
   /** Whether the list of users has been loaded. */
@@ -174,6 +180,7 @@ export class Access {
   /** @throws (rejects) TidelineError `unauthorized` · `overloaded` (too many wrong passwords) · `not-ready` */
   async identify(credentials: Credentials | null, visitor: Visitor): Promise<User> {
     await this.until(() => this.caughtUp, STARTING.message);
+    if (credentials !== null && this.identifyNow(credentials, visitor.door) === null) await this.catchUp();
     const known = this.identifyNow(credentials, visitor.door);
     if (known !== null) return known;
     const reject = (reason: Rejection, error: TidelineError): TidelineError => {
@@ -199,8 +206,17 @@ export class Access {
     return account.by(visitor.door);
   }
 
+  /** Waits for the acknowledged changes of users that this node has missed. A node that cannot get them goes on with those it knows. */
+  async catchUp(): Promise<void> {
+    const { cluster } = this.options;
+    if (cluster === null) return;
+    await cluster.catchUp();
+    const { metadataOffset } = cluster.describe();
+    await this.until(() => this.offset >= metadataOffset, STARTING.message, CATCH_UP_WAIT_MS).catch(() => undefined);
+  }
+
   /** Resolves when a change of the users makes the condition true. @throws (rejects) TidelineError `not-ready` after a timeout */
-  until(condition: () => boolean, message: string): Promise<void> {
+  until(condition: () => boolean, message: string, timeoutMs = UNTIL_TIMEOUT_MS): Promise<void> {
     if (condition()) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const check = (): void => {
@@ -210,7 +226,7 @@ export class Access {
         if (this.closed) reject(new TidelineError('shutting-down', 'the gateway is stopping'));
         else resolve();
       };
-      const cancel = this.options.time.scheduler.after(UNTIL_TIMEOUT_MS, () => {
+      const cancel = this.options.time.scheduler.after(timeoutMs, () => {
         this.waiting.delete(check);
         reject(new TidelineError('not-ready', message));
       });
@@ -242,6 +258,7 @@ export class Access {
   /** Returns the verifier of the user's newest password, for a SCRAM login. @throws (rejects) TidelineError as `identify` */
   async verifierFor(name: string, { address }: Visitor): Promise<PasswordVerifier> {
     await this.until(() => this.caughtUp, STARTING.message);
+    await this.catchUp();
     if (this.isOpen) throw new TidelineError('unauthorized', 'there are no users yet: connect without credentials');
     await this.attempts.turn(name, address);
     const verifier = this.users.get(name)?.record.passwords.at(-1);

@@ -64,7 +64,8 @@ export class UserAdministration {
     return access.until(() => access.isKnown, 'this node does not know yet which users there are');
   }
 
-  list(user: User): readonly UserRecord[] {
+  async list(user: User): Promise<readonly UserRecord[]> {
+    await this.parts.access.catchUp();
     user.allowEverywhere('admin');
     return [...this.parts.access.users.values()].map(({ record }) => record);
   }
@@ -166,7 +167,7 @@ export class UserAdministration {
     });
   }
 
-  /** Resolves when this gateway has applied the change. */
+  /** Resolves when this gateway and the log nodes have applied the change. */
   private async change(name: string, decide: (record: UserRecord | null) => UserRecord | null): Promise<void> {
     const { access, cluster } = this.parts;
     if (!USER_NAME_PATTERN.test(name)) {
@@ -176,6 +177,7 @@ export class UserAdministration {
     if (cluster === null) {
       throw new TidelineError('method-not-allowed', 'the log behind this gateway is not a cluster of ours: no users');
     }
+    await access.catchUp();
     for (let tries = 1; ; tries++) {
       const known: KnownUser | undefined = access.users.get(name);
       const record = decide(known?.record ?? null);
@@ -198,7 +200,7 @@ export class UserAdministration {
       }
       if (json === (known ? JSON.stringify(known.record) : null)) return;
       await access.until(changed, `user ${name} is changed; this node has not heard of it yet`);
-      return;
+      return cluster.untilApplied(access.offset);
     }
   }
 }

@@ -38,7 +38,7 @@ export const userOperations = (users: UserAdministration) => [
     route: 'GET /v1/users',
     summary: 'Lists all users, without their secrets',
     answers: { 200: json('Users', object({ users: array(ref('User')) })) },
-    run: (_asked, { user }) => ({ json: { users: users.list(user).map(toJson) } satisfies UserList }),
+    run: async (_asked, { user }) => ({ json: { users: (await users.list(user)).map(toJson) } satisfies UserList }),
   }),
   operation({
     id: 'createUser',

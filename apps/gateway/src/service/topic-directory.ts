@@ -106,7 +106,7 @@ export class TopicDirectory extends ViewDirectory {
   async describe(user: User): Promise<ClusterDescription> {
     user.enter();
     const { log, cluster } = this.ports;
-    await cluster?.refresh();
+    await cluster?.catchUp();
     const { topics, ...rest } = cluster?.describe() ?? {
       clusterId: '',
       level: THIS_PROGRAM.level,

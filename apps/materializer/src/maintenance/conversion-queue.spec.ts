@@ -43,7 +43,7 @@ const compact = async (share: number, partitions: number) => {
     return after(time, 3000).pipe(concatMap(() => tail.call(log, target, from, options)));
   };
   log.cluster.topics[0] = { ...log.cluster.topics[0], compact: true, retention: { ms: 3_600_000, bytes: null } };
-  log.cluster.metadata.offset++;
+  log.cluster.recordChange();
   await time.advance(30_000);
   const converted = (): boolean[] => prices.partitions.map((hosted) => hosted!.view.compacted.isConverted);
   return { time, host, fill, seen, converted, topicId: prices.topicId };

@@ -32,6 +32,7 @@ import type { Gateway, GatewayPool } from './gateway-pool.js';
 
 /** Time for one attempt at a repeatable request, ms. After it another gateway is asked. */
 export const ATTEMPT_TIMEOUT_MS = 4_000;
+const LAG_MS_MAX = 10_000;
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
 /** The least time with which a rejected call is retried. An unanswered retry would make the call's outcome unknown. */
@@ -71,6 +72,7 @@ interface Call<Request, Response> {
  */
 export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   private known: GatewayDescription | null = null;
+  private olderSinceMs: number | null = null;
   private readonly topics = new Map<string, TopicDescriptionMessage>();
   /** Leaders by topic and partition, learned from descriptions and append receipts. */
   private readonly leaders = new Map<string, { leader: NodeId; term: Term }[]>();
@@ -112,28 +114,29 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         from = gateway;
       },
     );
-    this.learn(description, from!);
-    return description;
+    return this.closed ? description : this.learn(description, from!);
   }
 
-  private learn(description: GatewayDescription, from: Gateway): void {
-    if (this.closed) return;
+  private learn(description: GatewayDescription, from: Gateway): GatewayDescription {
+    const { known } = this;
+    const nowMs = this.clock.monotonicMs();
+    // A gateway may lag behind another. Metadata that stay older were rolled back by a recovery.
+    if (known?.clusterId === description.clusterId && description.metadataOffset < known.metadataOffset) {
+      if (nowMs - (this.olderSinceMs ??= nowMs) < LAG_MS_MAX) return known;
+    }
+    this.olderSinceMs = null;
     this.known = description;
     this.options.pool.learn(description, from);
     this.learnRegion(description, from);
-    const before = new Map(this.topics);
     this.topics.clear();
     for (const topic of description.topics) {
-      // A gateway may lag behind the one that told of a split.
-      const known = before.get(topic.name);
-      const isOutdated =
-        known?.partitions[0].group === topic.partitions[0].group && known.partitions.length > topic.partitions.length;
-      this.topics.set(topic.name, isOutdated ? known : topic);
+      this.topics.set(topic.name, topic);
       for (const { partition, leader, term } of topic.partitions) {
         this.learnLeader({ topic: topic.name, partition }, leader, term);
       }
     }
     this.described.next();
+    return description;
   }
 
   /** The client's own region is the region of the first seed address that describes the cluster. */
@@ -204,15 +207,16 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
 
   /** Returns the topic, refreshing the description if needed. Errors: `unknown-topic` · `forbidden` (the user may not do `action`) */
   async topic(name: string, action: 'read' | 'write' = 'read'): Promise<TopicDescriptionMessage> {
-    const known = this.topics.get(name);
-    if (known) return known;
-    await this.describe();
+    if (!this.topics.has(name)) await this.describe();
+    if (!this.topics.has(name)) {
+      // Descriptions omit topics that the user may not see. A request for such a name is `forbidden`, whether or not the topic exists.
+      const target = { topic: name, partition: 0 };
+      if (action === 'write') await this.ask(gatewayServiceV1.openSession, target, null);
+      else await this.ask(gatewayServiceV1.barrier, target, null);
+      await this.describe();
+    }
     const found = this.topics.get(name);
     if (found) return found;
-    // Descriptions omit topics that the user may not see. A request for such a name is `forbidden`, whether or not the topic exists.
-    const target = { topic: name, partition: 0 };
-    if (action === 'write') await this.ask(gatewayServiceV1.openSession, target, null);
-    else await this.ask(gatewayServiceV1.barrier, target, null);
     throw unknownTopic(name);
   }
 

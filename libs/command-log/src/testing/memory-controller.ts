@@ -2,7 +2,6 @@ import {
   NO_NODE,
   TidelineError,
   asOffset,
-  META_GROUP,
   type GroupId,
   type NodeId,
   type Offset,
@@ -12,7 +11,6 @@ import {
   type TopicSettings,
 } from '#kernel';
 import {
-  encodeBatch,
   type Admission,
   type Beat,
   type BeatAnswer,
@@ -28,7 +26,7 @@ export class MemoryMetadata {
   /** The last change that was asked of each node. */
   readonly wishes = new Map<NodeId, string>();
   leader: NodeId = NO_NODE;
-  /** Grows with each change of the topics. */
+  /** The offset of the last change in the log of group 0. */
   offset = 0;
   readonly beats = new Map<NodeId, Beat>();
   /** The offset of each user's record, by the user's name. */
@@ -153,7 +151,7 @@ export class MemoryController implements ControllerCalls {
     reads,
     configs,
   }: { readonly group: GroupId } & ConfiguredTopicChanges): Promise<void> {
-    const metadata = this.leading();
+    this.leading();
     const { topics } = this.cluster;
     const index = topics.findIndex(({ groups }) => groups[0] === group);
     if (index < 0) throw new TidelineError('unknown-topic', 'the topic is deleted');
@@ -167,17 +165,17 @@ export class MemoryController implements ControllerCalls {
       reads: reads ?? topic.reads,
       ...(configs && { configs: changedConfigs(topic.configs, configs) }),
     };
-    metadata.offset++;
+    this.cluster.recordChange();
   }
 
   async deleteTopic({ group }: { readonly group: GroupId }): Promise<void> {
-    const metadata = this.leading();
+    this.leading();
     const { cluster } = this;
     const topic = cluster.topics.find(({ groups }) => groups[0] === group);
     if (topic === undefined) return;
     cluster.topics = cluster.topics.filter((each) => each !== topic);
     for (const each of topic.groups) cluster.logs.delete(each);
-    metadata.offset++;
+    cluster.recordChange();
   }
 
   giveUp(): Promise<void> {
@@ -188,8 +186,7 @@ export class MemoryController implements ControllerCalls {
     const { users } = this.leading();
     if ((users.get(name) ?? 0) !== expected) throw new TidelineError('condition-failed', `${name} was changed`);
     const value = record === null ? null : Buffer.from(record);
-    const batch = encodeBatch([{ key: Buffer.from(`user/${name}`), value }], { createTime: 0 });
-    const { lastOffset } = this.cluster.logs.get(META_GROUP)!.append(batch);
+    const lastOffset = this.cluster.recordChange({ key: Buffer.from(`user/${name}`), value });
     if (record === null) users.delete(name);
     else users.set(name, lastOffset);
   }

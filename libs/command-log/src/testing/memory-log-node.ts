@@ -26,7 +26,7 @@ import {
   type WithConfigs,
   withConfigs,
 } from '#kernel';
-import { batchLastOffset, forEachBatch, type Bookmark, rosterServiceV1 } from '#wire';
+import { encodeBatch, batchLastOffset, forEachBatch, type Bookmark, rosterServiceV1, type RecordInput } from '#wire';
 import { Observable } from 'rxjs';
 import { LateService } from '#net';
 import { ChannelHub } from '../channels.js';
@@ -114,7 +114,13 @@ export class MemoryLogCluster {
       ...(compact && { compact }),
       ...(expiredTo !== undefined && { expiredTo }),
     });
-    this.metadata.offset++;
+    this.recordChange();
+  }
+
+  /** Appends to the log of group 0. The topics are kept beside that log, so their changes are empty records. */
+  recordChange(record: RecordInput = { value: null }): Offset {
+    const { lastOffset } = this.logs.get(META_GROUP)!.append(encodeBatch([record], { createTime: 0 }));
+    return (this.metadata.offset = lastOffset);
   }
 
   /** The log of a partition. @throws when there is none */

@@ -1,0 +1,34 @@
+import { expect, test } from '@jest/globals';
+import { asOffset } from '#kernel';
+import { setUp } from '../testing/connected-client.js';
+
+/** A client that has seen the metadata at offset 9, and whose gateways then describe offset 8, without topics. */
+const setUpBehind = async (clusterId: string) => {
+  const { time, cluster, client, one } = await setUp();
+  const description = cluster.describe(one.id);
+  cluster.describe = (node) => ({ ...description, node, metadataOffset: asOffset(9) });
+  await time.until(client.describe());
+  cluster.describe = (node) => ({ ...description, node, clusterId, metadataOffset: asOffset(8), topics: [] });
+  return { time, client };
+};
+
+test('an older description takes no topic away, unless the cluster stays at it', async () => {
+  const { time, client } = await setUpBehind('fake');
+  expect(await time.until(client.describeTopic('orders'))).toMatchObject({ name: 'orders' });
+  await time.advance(30_000);
+  expect((await time.until(client.describe())).topics).toEqual([]);
+});
+
+test('the description of a restored cluster is taken at once, although its offset is lower', async () => {
+  const { time, client } = await setUpBehind('fake.1');
+  expect((await time.until(client.describe())).topics).toEqual([]);
+});
+
+test('a topic that a description omits is written if the gateway finds it', async () => {
+  const { time, cluster, client } = await setUp();
+  const describe = cluster.describe.bind(cluster);
+  let omissions = 2;
+  cluster.describe = (node) => ({ ...describe(node), ...(omissions-- > 0 && { topics: [] }) });
+  await time.until(client.describe());
+  expect(await time.until(client.set('orders', 'key', 'value'))).toMatchObject({ partition: 0 });
+});
