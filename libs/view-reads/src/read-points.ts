@@ -81,6 +81,17 @@ export class ReadPoints {
     return { ...(await this.pointFor(topic, partition, consistency, deadlineMs)), partitions: topic.partitions };
   }
 
+  /** Returns the `from` of a watch. The point states no count and no placement, since no reader of a watch retries after `repartitioned`. */
+  async watchFrom(
+    topic: ViewTopic,
+    partition: number,
+    consistency: Consistency,
+    deadlineMs: number,
+  ): Promise<{ at: ReadPoint; timeoutMs: number }> {
+    const at = await this.pointFor(topic, partition, consistency, deadlineMs);
+    return { at: { ...at, partitions: undefined, placement: undefined }, timeoutMs: this.remainingMs(deadlineMs) };
+  }
+
   /** Returns null if the read needs a new barrier. */
   pointNow(topic: ViewTopic, partition: number, consistency: Consistency): ReadPoint | null {
     const point = this.knownPoint(topic, partition, consistency);

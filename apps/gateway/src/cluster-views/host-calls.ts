@@ -11,7 +11,7 @@ import {
   type RequestCall,
   type MemoryUse,
 } from '#wire';
-import { Observable, catchError, concat, map, of } from 'rxjs';
+import { Observable, catchError, concat, defer, map, of, switchMap } from 'rxjs';
 
 /* One call to one host of views, in this process or in another. */
 
@@ -47,6 +47,8 @@ export const askHost = <N extends Name>(
 ): Promise<Response<N>> =>
   ask(host, CALLS[name] as unknown as RequestCall<Request<N>, Response<N>, never>, request, timeoutMs);
 
+/** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
+export const ANSWER_SLACK_MS = 500;
 /** The credit covers a few chunks. The host stops reading ahead when it is used up. */
 const WATCH_CREDIT_BYTES = 1024 * 1024;
 
@@ -54,8 +56,14 @@ type WatchHost = Pick<Connection, 'openStream' | 'level'>;
 type WatchRequest = Parameters<ViewQuery['watch']>[0];
 
 /** Opens a watch on a host in another process. */
-export const watchAt = (host: WatchHost, request: WatchRequest): Observable<WatchChunk> => {
-  const { after } = request;
+export const watchAt = (host: ReconnectingPeer, { from, ...request }: WatchRequest): Observable<WatchChunk> => {
+  const { view, partition, after } = request;
+  if (from !== undefined) {
+    // The messages of a watch have no read point, so a read of no keys waits for it on the same host.
+    const read = { view, partition, ...from, keys: [], bytesMax: 0 };
+    const reached = defer(() => askHost(host, 'getMany', read, from.timeoutMs + ANSWER_SLACK_MS));
+    return reached.pipe(switchMap(() => watchAt(host, request)));
+  }
   if (after === undefined) return withoutPositions(host, request);
   const asked = { current: true, ...request, after };
   return new Observable(readChunks(host, viewServiceV1.resumableWatch, asked, WATCH_CREDIT_BYTES)).pipe(

@@ -34,6 +34,7 @@ import { viewServiceV1, type OfferedSnapshot } from '#wire';
 import { Observable, defer, from, switchMap } from 'rxjs';
 import { PeerMemory } from './peer-memory.js';
 import {
+  ANSWER_SLACK_MS,
   answerHere,
   askHost,
   watchAt,
@@ -60,8 +61,6 @@ export interface RoutingViewQueryOptions {
   readonly local: { readonly node: NodeId; readonly views: LocalViews } | null;
 }
 
-/** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
-const ANSWER_SLACK_MS = 500;
 const STATS_TIMEOUT_MS = 2_000;
 /** The catalog may be a remote database. */
 const ARCHIVE_TIMEOUT_MS = 10_000;

@@ -233,7 +233,7 @@ export class GatewayServices {
     this.history = new EntryHistory({ ...parts, reads: this.reads, search: this.search });
     this.entrySearch = new EntrySearch({ ...parts, reads: this.reads, history: this.history });
     this.streams = new OpenStreams(this.limits.streamsMax);
-    this.streamParts = { ...parts, records: this.records, streams: this.streams };
+    this.streamParts = { ...parts, records: this.records, streams: this.streams, points: this.reads.points };
   }
 
   /** Runs a data type's command: a write is appended, a read goes to the view. @throws (rejects) `unknown-command` · `wrong-type` … */

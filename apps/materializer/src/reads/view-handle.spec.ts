@@ -7,7 +7,12 @@ import { ViewHandle } from './view-handle.js';
 
 const handleOf = (watched: readonly Observable<unknown>[]) => {
   const views = { watch: ({ partition }: { partition: number }) => watched[partition] };
-  const log = { topics: [{ name: 'orders', partitions: watched.length, view: { kind: 'map' } }], topicChanges: NEVER };
+  const barrier = () => Promise.resolve({ offset: 0, time: 0 });
+  const log = {
+    topics: [{ name: 'orders', partitions: watched.length, view: { kind: 'map' } }],
+    topicChanges: NEVER,
+    barrier,
+  };
   return new ViewHandle('orders', 'orders', views as unknown as ViewQuery, log as unknown as CommandLog);
 };
 

@@ -10,6 +10,7 @@ import {
   ViewDirectory,
   ViewScans,
   cursorOf,
+  partitionsOf,
   type Consistency,
   type ReadableView,
   type ScanRequest,
@@ -144,15 +145,17 @@ export class ViewHandle<State = unknown> {
    * over: subscribe again, and start over.
    */
   changes(prefix = ''): Observable<ViewStateChange<State>> & AsyncIterable<ViewStateChange<State>> {
-    const watched = (partition: number, partitions: number) =>
-      this.views.watch({ view: this.name, partition, partitions, prefix: Buffer.from(prefix) }).pipe(
+    const { points, views, name: view } = this;
+    const watched = (topic: ReadableView['topic'], partition: number) =>
+      defer(() => points.watchFrom(topic, partition, LINEARIZABLE, points.deadlineMs(TIMEOUT_MS))).pipe(
+        mergeMap((from) =>
+          views.watch({ view, partition, partitions: topic.partitions, prefix: Buffer.from(prefix), from }),
+        ),
         map(({ events, release }) => ({ parts: [events.map((event) => changeOf<State>(event, partition))], release })),
         endWith(null),
       );
     const batches = defer(() => this.directory.current(this.name)).pipe(
-      mergeMap(({ topic: { partitions } }) =>
-        merge(...Array.from({ length: partitions }, (_, partition) => watched(partition, partitions))),
-      ),
+      mergeMap(({ topic }) => merge(...partitionsOf(topic).map((partition) => watched(topic, partition)))),
       // The stream ends when any partition's watch ends, since the view would be incomplete.
       takeWhile((batch) => batch !== null),
     );

@@ -129,7 +129,7 @@ export interface ReadPathParts {
 
 /** Reads of views at a stated consistency. */
 export class ReadPath {
-  protected readonly points: ReadPoints;
+  readonly points: ReadPoints;
   private readonly views: BudgetedReads;
   private readonly scans: ViewScans;
   readonly places: KeyPlaces;

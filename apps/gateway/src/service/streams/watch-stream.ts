@@ -1,5 +1,5 @@
 import { NO_OFFSET, TidelineError, type Offset } from '#kernel';
-import { checkPartition, partitionsOf } from '#view-reads';
+import { checkPartition, partitionsOf, type ReadPoints } from '#view-reads';
 import type { ViewQuery, WatchChunk, WatchEvent } from '#views';
 import { tap } from 'rxjs';
 import type { User } from '../../access/user.js';
@@ -12,7 +12,7 @@ export interface WatchRequest {
   readonly view: string;
   readonly partition: number | null;
   readonly prefix: Buffer;
-  /** Whether the stream begins with the current entries. The default is true. */
+  /** Whether the stream begins with the entries that a default read would find. The default is true. */
   readonly current?: boolean;
   /** The position up to which the reader has received all changes. Null marks a new reader; undefined one that wants no positions. */
   readonly after?: StreamPosition | null;
@@ -47,7 +47,11 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
   private isRestart = false;
 
   private constructor(
-    protected override readonly parts: StreamParts & { readonly views: ViewQuery; readonly topics: TopicDirectory },
+    protected override readonly parts: StreamParts & {
+      readonly views: ViewQuery;
+      readonly topics: TopicDirectory;
+      readonly points: ReadPoints;
+    },
     private readonly request: WatchRequest,
   ) {
     super(parts);
@@ -72,8 +76,13 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
     for (const named of after?.keys() ?? []) checkPartition(topic, named);
     if (partition !== null) checkPartition(topic, partition);
     this.partitions = partition === null ? partitionsOf(topic) : [partition];
+    const { points } = this.parts;
+    const deadlineMs = points.deadlineMs(undefined);
+    const starts = current
+      ? await Promise.all(this.partitions.map((each) => points.watchFrom(topic, each, { kind: 'default' }, deadlineMs)))
+      : [];
     const opened = new Set<number>();
-    for (const each of this.partitions) {
+    for (const [i, each] of this.partitions.entries()) {
       const position = after && (after.get(each) ?? null);
       const chunks = this.parts.views.watch({
         view: name,
@@ -82,6 +91,7 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
         current,
         after: position,
         partitions: topic.partitions,
+        from: starts[i],
       });
       this.follow(
         each,
