@@ -144,7 +144,7 @@ describe('a program written against release 0.4.0', () => {
       code: 0,
     });
     expect(await node.ask('GET', '/v1/views/default/entries?values=true&where=pieces>1')).toMatchObject({
-      entries: [{ key: 'rice', value: { pieces: 3, code: '20' } }],
+      entries: [{ key: 'rice', value: JSON.stringify({ id: 'rice', pieces: 3, code: '20' }) }],
     });
   });
 
