@@ -1,4 +1,4 @@
-import { THIS_PROGRAM, TidelineError, type NodeId } from '#kernel';
+import { THIS_PROGRAM, TidelineError, nodeStopping, type NodeId } from '#kernel';
 import type {
   Connection,
   ConnectionHandler,
@@ -93,7 +93,13 @@ export class ProcessTransport implements Transport {
       for (const end of open) if (end.handler === handler) end.close();
       return Promise.resolve();
     };
-    return Promise.resolve({ address, port, connections: 0, close });
+    const drain = (): boolean => {
+      if (doors.get(address) === door) doors.delete(address);
+      const ends = [...open].filter((end) => end.handler === handler);
+      for (const end of ends) end.isDraining = true;
+      return ends.every(({ unanswered }) => unanswered === 0);
+    };
+    return Promise.resolve({ address, port, connections: 0, drain, close });
   }
 
   connect(
@@ -183,6 +189,8 @@ class ConnectionEnd implements Connection {
   other!: ConnectionEnd;
   private hasPosted = false;
   private hasReceivedPost = false;
+  isDraining = false;
+  unanswered = 0;
   /** The close listeners, including those of calls and streams in flight. */
   private readonly listeners = new Set<(error: TidelineError | null) => void>();
 
@@ -252,11 +260,19 @@ class ConnectionEnd implements Connection {
       },
       ok: (answer) => {
         const bytes = joined(answer);
+        other.unanswered--;
         other.send(() => finish(null, bytes));
       },
-      fail: (error) => other.send(() => finish(error)),
+      fail: (error) => {
+        other.unanswered--;
+        other.send(() => finish(error));
+      },
     };
-    this.send(() => other.handler!.request(method, question, responder, other));
+    this.send(() => {
+      other.unanswered++;
+      if (other.isDraining) responder.fail(nodeStopping());
+      else other.handler!.request(method, question, responder, other);
+    });
   }
 
   openStream(

@@ -18,8 +18,8 @@ export interface Gateway extends Platform {
 export interface OpenDoor {
   /** The bound port, which the system chose if port 0 was requested. */
   readonly port: number;
-  /** Ends the connections in good order while the gateway's services still work, within `timeoutMs`. */
-  drain?(timeoutMs: number): Promise<void>;
+  /** Begins no further request, and returns whether all earlier ones are answered. A stop calls it until they are. */
+  drain(): boolean;
   close(): Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export const listenForSockets = async (
   port: number,
   serve: (socket: Socket) => void,
   { name, alpn, refusalOf = () => '', ...more }: ListenOptions,
-): Promise<OpenDoor> => {
+): Promise<Omit<OpenDoor, 'drain'>> => {
   const accept = (socket: Socket): void => {
     const refusal = connections.refusalOf(socket);
     if (refusal === null) return serve(socket);

@@ -1,10 +1,4 @@
-import {
-  Inject,
-  Injectable,
-  type BeforeApplicationShutdown,
-  type OnApplicationBootstrap,
-  type OnModuleDestroy,
-} from '@nestjs/common';
+import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { HealthRegistry, PLATFORM, type Platform } from '#platform';
 import { whenShortOfFiles } from '#storage';
 import { Access } from './access/access.js';
@@ -27,10 +21,9 @@ const DOORS = {
 
 /** The protocols with ports of their own. REST is on the port of the Nest application (rest/http-endpoint.ts). */
 @Injectable()
-export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown {
+export class Doors implements OnApplicationBootstrap {
   private readonly gateway: Gateway;
   private readonly open = new Map<string, OpenDoor>();
-  private stopShedding = (): void => undefined;
 
   constructor(
     @Inject(PLATFORM) platform: Platform,
@@ -40,6 +33,8 @@ export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApp
     @Inject(HealthRegistry) health: HealthRegistry,
   ) {
     this.gateway = { ...platform, services, access, users, health };
+    platform.stop.at('requests', () => services.streams.close());
+    platform.stop.at('services', () => services.close().finally(() => access.close()));
   }
 
   /** Returns the bound port, which the system chose if port 0 was requested. */
@@ -48,20 +43,17 @@ export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApp
   }
 
   async onApplicationBootstrap(): Promise<void> {
-    const { options, connections, machine } = this.gateway;
-    this.stopShedding = whenShortOfFiles(() => connections.shed());
-    for (const [name, door] of Object.entries<Door>(machine.hasSockets ? DOORS : { native: nativeDoor }))
-      this.open.set(name, await door.listen(this.gateway, options[door.portOption]));
-  }
-
-  /** Nest calls this before anything closes. Most of the shutdown timeout is left to the views and the log. */
-  async onModuleDestroy(): Promise<void> {
-    const timeoutMs = this.gateway.options.shutdownTimeoutMs / 5;
-    await Promise.all([...this.open.values()].map(async (door) => door.drain?.(timeoutMs)));
-  }
-
-  async beforeApplicationShutdown(): Promise<void> {
-    this.stopShedding();
-    await Promise.all([...this.open.values()].map((door) => door.close()));
+    const { options, connections, machine, stop } = this.gateway;
+    stop.at(
+      'logs',
+      whenShortOfFiles(() => connections.shed()),
+    );
+    for (const [name, door] of Object.entries<Door>(machine.hasSockets ? DOORS : { native: nativeDoor })) {
+      if (stop.hasBegun) return;
+      const open = await door.listen(this.gateway, options[door.portOption]);
+      this.open.set(name, open);
+      stop.until('requests', () => open.drain());
+      stop.at('services', () => open.close());
+    }
   }
 }

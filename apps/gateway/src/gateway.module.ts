@@ -119,7 +119,7 @@ export class GatewayModule {
           provide: UncheckedTopics,
           inject: [COMMAND_LOG, DECLARED_TOPICS],
           useFactory: ({ cluster }: LogPorts, declared: DeclaredTopics) =>
-            cluster ? new UncheckedTopics(cluster, declared, scheduler, warnOfTopic) : null,
+            cluster ? new UncheckedTopics(cluster, declared, parts.platform, warnOfTopic) : null,
         },
         Rejections,
         {

@@ -1,7 +1,6 @@
 import 'reflect-metadata';
-import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
-import { NO_NODE, systemClock, systemRng, systemScheduler, type NodeId } from '#kernel';
+import { NO_NODE, systemRng, type NodeId } from '#kernel';
 import type { Transport } from '#net';
 import {
   FaultJudge,
@@ -16,40 +15,6 @@ import { ViewFiles } from '#view-files';
 import { DeclaredTopics, topicsOf, type PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
-
-const REMOTE_LOG = Symbol('ports of log nodes elsewhere');
-
-/** Provides the ports of log nodes and materializers that run in other processes. */
-@Module({})
-class RemotePortsModule implements OnApplicationShutdown {
-  constructor(
-    @Inject(REMOTE_LOG) private readonly ports: LogPorts,
-    @Inject(RoutingViewQuery) private readonly views: RoutingViewQuery,
-  ) {}
-
-  static forRoot(platform: Platform): DynamicModule {
-    const { options } = platform;
-    const transport = platform.peerTransport();
-    return {
-      module: RemotePortsModule,
-      imports: [platform.module],
-      providers: [
-        { provide: REMOTE_LOG, useFactory: () => remoteLog(options, transport) },
-        {
-          provide: RoutingViewQuery,
-          inject: [HealthRegistry, REMOTE_LOG],
-          useFactory: (health: HealthRegistry, ports: LogPorts) => remoteViews(options, transport, health, ports),
-        },
-      ],
-      exports: [REMOTE_LOG, RoutingViewQuery],
-    };
-  }
-
-  async onApplicationShutdown(): Promise<void> {
-    this.views.close();
-    await this.ports.log.close();
-  }
-}
 
 const remoteLog = (options: TidelineOptions, transport: Transport): LogPorts => {
   const directory = new RemoteLogNodeDirectory({
@@ -66,21 +31,20 @@ const HOST_GRACE_MS = 15_000;
 
 /** Routes queries to the hosts of views, which the cluster's metadata names. */
 const remoteViews = (
-  options: TidelineOptions,
+  { options, machine, stop }: Platform,
   transport: Transport,
   health: HealthRegistry,
   { cluster }: LogPorts,
 ): RoutingViewQuery => {
   const views = new RoutingViewQuery({
+    ...machine,
     transport,
-    clock: systemClock,
-    scheduler: systemScheduler,
-    rng: systemRng,
     changes: cluster!.changes,
     region: options.region,
     local: null,
   });
-  const judge = new FaultJudge(systemClock, HOST_GRACE_MS);
+  stop.at('views', () => views.close());
+  const judge = new FaultJudge(machine.clock, HOST_GRACE_MS);
   health.register('views', () => {
     const { unreachable } = views;
     if (unreachable.length === 0) return judge.passed();
@@ -117,14 +81,19 @@ await runServer({
   app: 'gateway',
   usage: 'node dist/apps/gateway/src/main.js --join host,… [options]',
   argv: process.argv.slice(2),
-  module: async (platform) =>
-    GatewayModule.forRoot({
+  module: async (platform) => {
+    const declared = await declaredTopics(platform);
+    const transport = platform.peerTransport();
+    const ports = remoteLog(platform.options, transport);
+    platform.stop.at('logs', () => ports.log.close());
+    const views = (health: HealthRegistry): RoutingViewQuery => remoteViews(platform, transport, health, ports);
+    return GatewayModule.forRoot({
       platform,
-      imports: [RemotePortsModule.forRoot(platform)],
-      commandLog: { useExisting: REMOTE_LOG },
-      viewQuery: { useExisting: RoutingViewQuery },
-      declared: { useValue: await declaredTopics(platform) },
-    }),
+      commandLog: { useValue: ports },
+      viewQuery: { useFactory: views, inject: [HealthRegistry] },
+      declared: { useValue: declared },
+    });
+  },
   started: ({ options, logger }) =>
     logger.log(
       portsOf(options)

@@ -1,5 +1,6 @@
 import type { ClusterAdmin } from '#command-log';
-import { LEVEL_OF, type Scheduler } from '#kernel';
+import { LEVEL_OF } from '#kernel';
+import type { Platform } from '#platform';
 import type { DeclaredTopics } from '#views';
 
 /** The first look comes when the nodes have reported themselves. */
@@ -14,16 +15,17 @@ export class UncheckedTopics {
   constructor(
     private readonly cluster: ClusterAdmin,
     private readonly declared: DeclaredTopics,
-    private readonly scheduler: Scheduler,
+    private readonly platform: Platform,
     private readonly warn: (line: string) => void,
   ) {}
 
   onModuleInit(): void {
     this.lookAfter(FIRST_LOOK_MS);
+    this.platform.stop.at('services', () => this.cancel?.());
   }
 
   private lookAfter(ms: number): void {
-    this.cancel = this.scheduler.after(ms, () => {
+    this.cancel = this.platform.machine.scheduler.after(ms, () => {
       this.lookAfter(LOOK_EVERY_MS);
       // If the cluster does not answer, the next look follows.
       this.look().catch(() => undefined);
@@ -43,9 +45,5 @@ export class UncheckedTopics {
         `writes through this process are not checked for topics that other nodes declare: ${names}. Give it the same --views`,
       );
     this.said = names;
-  }
-
-  beforeApplicationShutdown(): void {
-    this.cancel?.();
   }
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
-import { CATALOG, CatalogModule, type Catalog } from '#catalog';
+import { openOrAwait, openCatalog, type Catalog } from '#catalog';
 import type { LogPorts } from '#command-log';
 import { TidelineError } from '#kernel';
 import type { Transport } from '#net';
@@ -25,6 +25,7 @@ import { ViewHost } from './view-host.js';
 import { logEvent } from './view-reports.js';
 import { FOLLOWED_VIEWS, PEER_TRANSPORT, ViewService } from './view-service.js';
 
+const CATALOG = Symbol('Catalog');
 const COMMAND_LOG = Symbol('materializer command log');
 
 /** The source of the command log: a factory, or a provider of one of the imported modules. */
@@ -110,8 +111,8 @@ export class MaterializerModule {
   /** @throws TidelineError `bad-option` for a view that is invalid, or has the name of a topic's map view */
   static forRoot(parts: MaterializerModuleOptions): DynamicModule {
     const { views = [], viewFiles: files = null } = parts;
-    const { options, machine } = parts.platform;
-    const { scheduler, openCatalog: open } = machine;
+    const { options, machine, stop } = parts.platform;
+    const { scheduler, openCatalog: open = openCatalog } = machine;
     const others = declarationsAmong(views);
     const declarations = joinedDeclarations(others, files);
     const { definitions } = declarations;
@@ -130,11 +131,20 @@ export class MaterializerModule {
       module: MaterializerModule,
       imports: [
         parts.platform.module,
-        CatalogModule.forRoot(options.catalogUrl, { open, scheduler }),
+
         ...(parts.imports ?? []),
       ],
       providers: [
         { provide: COMMAND_LOG, ...parts.commandLog } as never,
+        {
+          provide: CATALOG,
+          useFactory: async () => {
+            const report = (message: string): void => new Logger('Catalog').warn(message);
+            const catalog = await openOrAwait({ url: options.catalogUrl, open, scheduler, report });
+            stop.at('logs', () => catalog.close());
+            return catalog;
+          },
+        },
         {
           provide: ViewHost,
           inject: [COMMAND_LOG, CATALOG],

@@ -1,5 +1,5 @@
-import { Inject, Logger, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
-import type { Hello, Listener, Transport } from '#net';
+import { Inject, Logger, type OnModuleInit } from '@nestjs/common';
+import type { Hello, Transport } from '#net';
 import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics, joinedDeclarations, topicsOf, type Declarations } from '#views';
@@ -18,10 +18,7 @@ export const FOLLOWED_VIEWS = Symbol('followed views');
 export const PEER_TRANSPORT = Symbol('transport between nodes');
 
 /** Serves gateways in other processes, and reports the views' health and metrics. */
-export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
-  private listener: Listener | null = null;
-  private stopMetrics: (() => void) | null = null;
-
+export class ViewService implements OnModuleInit {
   constructor(
     @Inject(PLATFORM) private readonly platform: Platform,
     @Inject(PEER_TRANSPORT) private readonly transport: Transport,
@@ -31,24 +28,29 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     @Inject(FOLLOWED_VIEWS) private readonly followed: FollowedViews | null,
     @Inject(DeclaredTopics) private readonly declared: DeclaredTopics,
     @Inject(TopicCreation) private readonly creation: TopicCreation | null,
-  ) {}
+  ) {
+    const { stop, options } = platform;
+    stop.at('services', () => {
+      viewHealth.close();
+      creation?.close();
+      followed?.files.stop();
+    });
+    // A snapshot that begins in the second half of the time would hardly end.
+    stop.at('snapshots', (withinMs) => host.finish(Math.min(withinMs, options.shutdownTimeoutMs / 2)));
+    stop.at('views', () => host.close());
+  }
 
   async onModuleInit(): Promise<void> {
     const { host } = this;
-    const { options, metrics } = this.platform;
+    const { options, metrics, stop } = this.platform;
     this.viewHealth.start(this.health);
-    this.stopMetrics = reportMetrics(metrics, host);
+    stop.at('services', reportMetrics(metrics, host));
     this.followFiles();
     this.createTopics();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
-    this.listener = await this.transport.listen(
-      { host: options.bind, port: options.viewPort },
-      hello,
-      serveViewQuery(host),
-      {
-        connectionsMax: options.connectionsMax,
-      },
-    );
+    const { bind, viewPort: port, connectionsMax } = options;
+    const listener = await this.transport.listen({ host: bind, port }, hello, serveViewQuery(host), { connectionsMax });
+    stop.at('services', () => listener.close());
   }
 
   private createTopics(): void {
@@ -77,16 +79,5 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
       },
       failed: ({ message }) => logger.error(`${message}; the views stay as they were`),
     });
-  }
-
-  async beforeApplicationShutdown(): Promise<void> {
-    this.stopMetrics?.();
-    this.viewHealth.close();
-    this.creation?.close();
-    this.followed?.files.stop();
-    await this.listener?.close();
-    // The other half of the shutdown timeout is left to the other modules.
-    await this.host.finish(this.platform.options.shutdownTimeoutMs / 2);
-    this.host.close();
   }
 }

@@ -3,7 +3,7 @@ import type { DynamicModule, INestApplication, LoggerService } from '@nestjs/com
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { StandaloneModule as Standalone, type StandaloneParts } from '#apps/standalone';
 import { TidelineError } from '#kernel';
-import { httpEdgeOf, loadOptions, openPlatform } from '#platform';
+import { httpEdgeOf, loadOptions, openPlatform, listen } from '#platform';
 
 export { InjectView, ViewHandle } from '#apps/materializer';
 
@@ -41,10 +41,7 @@ export class StandaloneModule {
       module: Standalone.forRoot(platform, parts),
       adapter,
       logger: platform.logger,
-      listen: async (app) => {
-        app.useGlobalFilters(filter);
-        await app.listen(options.httpPort, options.bind);
-      },
+      listen: (app) => listen(platform, app.useGlobalFilters(filter)),
     };
   }
 }

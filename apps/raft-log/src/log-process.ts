@@ -31,6 +31,7 @@ import {
   TidelineError,
   isTidelineError,
   nodeOfCopy,
+  waitAtMost,
   type Clock,
   type GroupId,
   type NodeId,
@@ -556,19 +557,13 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   /** Transfers this node's leaderships before a stop, so that writes continue without waiting for an election timeout. */
-  handOver(): Promise<void> {
+  async handOver(): Promise<void> {
     this.beats.announceStop();
-    return new Promise((resolve) => {
-      const cancel = this.environment.scheduler.after(HAND_OVER_MS, resolve);
-      this.node.handOver(() => {
-        cancel();
-        resolve();
-      });
-    });
+    await waitAtMost(this.environment.scheduler, HAND_OVER_MS, new Promise<void>((done) => this.node.handOver(done)));
   }
 
-  /** Stops the node, and waits for the writes in flight. */
-  async close(): Promise<void> {
+  /** Stops the node, and waits for the writes in flight. Other nodes get `connectionsMs` to close their connections. */
+  async close(connectionsMs = HAND_OVER_MS): Promise<void> {
     this.closed = true;
     this.cancelGreeting();
     this.cancelRefreshPause?.();
@@ -577,9 +572,9 @@ export class LogProcess implements LogCopies, LogNodes {
     this.local.leader?.close();
     await this.commandLog.close();
     await this.remotes.close();
-    await this.logListener?.close();
+    const listenerClosed = this.logListener?.close();
     this.follower?.close();
-    await this.network.close();
+    await waitAtMost(this.environment.scheduler, connectionsMs, Promise.all([listenerClosed, this.network.close()]));
     await new Promise<void>((resolve) => this.node.close(resolve));
     this.disk.close();
     this.directory.close();

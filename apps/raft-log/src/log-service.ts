@@ -1,12 +1,6 @@
-import {
-  Inject,
-  type BeforeApplicationShutdown,
-  type OnApplicationShutdown,
-  type OnModuleDestroy,
-  type OnModuleInit,
-} from '@nestjs/common';
+import { Inject, type OnModuleInit } from '@nestjs/common';
 import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
-import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, Metrics, MetricsHistory } from '#platform';
+import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, MetricsHistory, PLATFORM, type Platform } from '#platform';
 import type { Group } from '#replica';
 import { LogProcess } from './log-process.js';
 import { openMsOf } from './node-transactions.js';
@@ -43,17 +37,20 @@ const TRANSACTION_METRICS = {
 };
 
 /** Starts and stops the log with the app, and reports on it. */
-export class LogService implements OnModuleInit, OnModuleDestroy, OnApplicationShutdown, BeforeApplicationShutdown {
-  private readonly stopReporting: (() => void)[] = [];
+export class LogService implements OnModuleInit {
   /** The groups as of an offset of the metadata. */
   private named: { readonly offset: Offset | undefined; readonly groups: readonly NamedGroup[] } | null = null;
 
   constructor(
     @Inject(LogProcess) private readonly log: LogProcess,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
-    @Inject(Metrics) private readonly metrics: Metrics,
+    @Inject(PLATFORM) private readonly platform: Platform,
     @Inject(MetricsHistory) private readonly history: MetricsHistory,
-  ) {}
+  ) {
+    platform.stop.at('handOver', () => log.handOver());
+    platform.stop.at('views', () => log.handOver());
+    platform.stop.at('logs', (withinMs) => log.close(withinMs));
+  }
 
   async onModuleInit(): Promise<void> {
     const { log } = this;
@@ -119,11 +116,13 @@ export class LogService implements OnModuleInit, OnModuleDestroy, OnApplicationS
   }
 
   private report(): void {
-    const { metrics, log } = this;
+    const { log } = this;
+    const { metrics, stop } = this.platform;
+    const untilStop = (...removals: (() => void)[]): void => removals.forEach((remove) => stop.at('views', remove));
     metrics.keepWhileExisting('topic', () => this.groups().map(({ topic }) => topic));
     for (const [name, valueOf] of Object.entries({ ...PARTITION_METRICS, ...TRANSACTION_METRICS })) {
       const isOfAll = name in PARTITION_METRICS;
-      this.stopReporting.push(
+      untilStop(
         metrics.collect(name as keyof typeof PARTITION_METRICS, (series) => {
           for (const { id, topic, partition } of this.groups()) {
             const group = log.node.group(id);
@@ -133,7 +132,7 @@ export class LogService implements OnModuleInit, OnModuleDestroy, OnApplicationS
         }),
       );
     }
-    this.stopReporting.push(
+    untilStop(
       metrics.collect('tideline_raft_peer_rtt_seconds', (series) => {
         for (const peer of log.node.peerIds) {
           const rttMs = log.node.peerRttMs(peer);
@@ -149,22 +148,6 @@ export class LogService implements OnModuleInit, OnModuleDestroy, OnApplicationS
         for (const { code } of log.local.leader?.problems ?? []) series.set({ code }, 1);
       }),
     );
-  }
-
-  /** Nest calls this before the gateway closes. A leader's gateway coordinates and runs scripts, and the views' last snapshots take seconds. */
-  async onModuleDestroy(): Promise<void> {
-    await this.log.handOver();
-  }
-
-  /** The node may have won an election since. */
-  async beforeApplicationShutdown(): Promise<void> {
-    for (const stop of this.stopReporting) stop();
-    await this.log.handOver();
-  }
-
-  /** Nest calls this after the gateway and the views have stopped asking. */
-  async onApplicationShutdown(): Promise<void> {
-    await this.log.close();
   }
 }
 

@@ -1,11 +1,4 @@
-import {
-  Inject,
-  Logger,
-  Module,
-  type DynamicModule,
-  type OnApplicationShutdown,
-  type OnModuleInit,
-} from '@nestjs/common';
+import { Inject, Logger, Module, type DynamicModule, type OnModuleInit } from '@nestjs/common';
 import { COMMAND_LOG } from '#apps/raft-log';
 import { withSharedTopics, type LogPorts } from '#command-log';
 import { ClientProperties, KafkaCommandLog } from '#kafka-log';
@@ -19,13 +12,15 @@ const UNREADABLE = 'kafka-unreadable';
 
 /** Topics of a Kafka beside those of the cluster. */
 @Module({})
-export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
+export class KafkaTopicsModule implements OnModuleInit {
   constructor(
     @Inject(KafkaCommandLog) private readonly kafka: KafkaCommandLog,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
     @Inject(COMMAND_LOG) private readonly ports: LogPorts,
     @Inject(PLATFORM) private readonly platform: Platform,
-  ) {}
+  ) {
+    platform.stop.at('logs', () => kafka.close());
+  }
 
   /** @throws TidelineError `bad-option` */
   static forRoot({ options, module, machine }: Platform, raftLog: DynamicModule): DynamicModule {
@@ -69,9 +64,5 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
     this.ports.beats?.problemSources.add(() =>
       this.kafka.problems.map((detail) => ({ code: UNREADABLE, view: '', detail })),
     );
-  }
-
-  async onApplicationShutdown(): Promise<void> {
-    await this.kafka.close();
   }
 }

@@ -2,10 +2,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Test } from '@nestjs/testing';
 import { asLogTime, asOffset, asPartitionId, type Clock } from '#kernel';
-import { type Archive, type ArchiveEntry } from './archive.js';
-import { ARCHIVE, CATALOG, CatalogModule, SNAPSHOT_CATALOG } from './catalog-module.js';
+import type { ArchiveEntry } from './archive.js';
 import { openCatalog, type Catalog } from './catalog.js';
 import { dataSourceOptions, openDataSource, withoutPassword } from './data-source.js';
 import { SqlArchive } from './sql-archive.js';
@@ -264,16 +262,5 @@ describe('opening a catalog', () => {
     expect(() => dataSourceOptions('mysql://h/d')).toThrow('sqlite:PATH or postgres://');
     expect(withoutPassword('sqlite::memory:')).toBe('sqlite::memory:');
     expect(withoutPassword('postgres://u@h/d')).toBe('postgres://u@h/d');
-  });
-
-  test('as a Nest module provides the archive and the snapshots, and closes with the app', async () => {
-    const module = await Test.createTestingModule({ imports: [CatalogModule.forRoot('sqlite::memory:')] }).compile();
-    await module.init();
-    const catalog = module.get<Catalog>(CATALOG);
-    expect(module.get(SNAPSHOT_CATALOG)).toBe(catalog.snapshots);
-    expect(module.get<Archive>(ARCHIVE)).toBe(catalog.archive);
-    await catalog.ping();
-    await module.close();
-    await expect(catalog.ping()).rejects.toThrow();
   });
 });

@@ -25,6 +25,13 @@ export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
     scheduler.after(ms, resolve);
   });
 
+/** Waits for the work, but no longer than `ms`. */
+export const waitAtMost = (scheduler: Scheduler, ms: number, work: Promise<unknown>): Promise<unknown> =>
+  new Promise((resolve, reject) => {
+    const cancel = scheduler.after(ms, () => resolve(undefined));
+    work.finally(cancel).then(resolve, reject);
+  });
+
 export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),

@@ -191,3 +191,6 @@ export const errorOfCall = (error: TidelineError, inDoubt: boolean, outOfTime: b
   }
   return new TidelineError(error.code, error.message, { outcome: 'unknown', cause: error, details: error.details });
 };
+
+/** The refusal of a node that stops. */
+export const nodeStopping = (): TidelineError => new TidelineError('shutting-down', 'the node is stopping');

@@ -101,6 +101,8 @@ export interface Listener {
   readonly address: string;
   readonly port: number;
   readonly connections: number;
+  /** Refuses further connections and requests with `shutting-down`. Returns whether all earlier requests are answered. */
+  drain(): boolean;
   /** Stops accepting, ends all connections. */
   close(): Promise<void>;
 }

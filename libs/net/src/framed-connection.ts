@@ -81,6 +81,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents,
   private flushScheduled = false;
   private readonly outgoing: OutgoingCalls;
   private readonly incoming: IncomingCalls;
+  private isRemoteDrained = false;
   private readingPaused = false;
   private readonly silence: SilenceWatch;
   private readonly cancelHelloTimeout: () => void;
@@ -305,6 +306,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents,
 
   private receiveGoaway(payload: Buffer): void {
     const error = this.decodedError(payload);
+    this.isRemoteDrained = error?.details['isDrained'] === true;
     if (error !== null) this.terminate(error, 'drop');
   }
 
@@ -344,6 +346,16 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents,
     this.terminate(error, 'goaway');
   }
 
+  /** See `Listener.drain`. */
+  drain(): boolean {
+    return this.incoming.drain();
+  }
+
+  /** Closes for a stop. If all requests are answered, the other side learns that those still on their way have no effect. */
+  shutDown(): void {
+    this.goAway(new TidelineError('shutting-down', 'the node is stopping', { details: { isDrained: this.drain() } }));
+  }
+
   onClose(listener: (error: TidelineError | null) => void): void {
     if (this.closeNotified) this.environment.scheduler.defer(() => listener(this.closeError));
     else this.closeListeners.push(listener);
@@ -372,8 +384,11 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents,
 
   private notifyClosed(wasOpen: boolean): void {
     const error = this.closeError;
+    const outcome = this.isRemoteDrained ? 'rejected' : 'unknown';
     this.outgoing.failAll(
-      error?.code === 'connection-lost' ? error : lost(error?.message ?? 'closed by this side', error),
+      error?.code === 'connection-lost'
+        ? error
+        : new TidelineError('connection-lost', error?.message ?? 'closed by this side', { cause: error, outcome }),
     );
     this.incoming.notifyCancelled();
     this.closeNotified = true;

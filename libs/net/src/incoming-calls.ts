@@ -1,4 +1,4 @@
-import { AssertionFailure, TidelineError, assert, toTidelineError } from '#kernel';
+import { AssertionFailure, TidelineError, assert, toTidelineError, nodeStopping } from '#kernel';
 import { FrameType, encodeError } from '#wire';
 import type { ConnectionHandler, Payload, Responder, StreamProducer } from './connection.js';
 import { payloadLength } from './frame-buffer.js';
@@ -111,6 +111,7 @@ class ProducedStream implements StreamProducer {
 export class IncomingCalls {
   /** Bytes of the requests that are not answered yet. */
   requestBytes = 0;
+  private isDraining = false;
   private readonly requests = new Map<number, IncomingRequest>();
   private readonly streams = new Map<number, ProducedStream>();
   private readonly streamBufferedBytesMax: number;
@@ -130,6 +131,11 @@ export class IncomingCalls {
     return this.connection.level;
   }
 
+  drain(): boolean {
+    this.isDraining = true;
+    return this.requests.size === 0;
+  }
+
   defer(task: () => void): void {
     this.connection.environment.scheduler.defer(task);
   }
@@ -142,6 +148,8 @@ export class IncomingCalls {
     this.requests.set(id, request);
     if (this.handler === null) {
       request.fail(new TidelineError('bad-request', 'this side answers no requests'));
+    } else if (this.isDraining) {
+      request.fail(nodeStopping());
     } else if (this.requests.size > this.connection.limits.inflightRequestsMax) {
       request.fail(
         new TidelineError(

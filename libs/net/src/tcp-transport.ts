@@ -42,6 +42,7 @@ class TcpListener implements Listener {
   readonly port: number;
   private readonly open = new Set<FramedConnection>();
   private readonly sockets = new Set<Socket>();
+  private isDraining = false;
   private closing: Promise<void> | null = null;
 
   constructor(
@@ -77,12 +78,17 @@ class TcpListener implements Listener {
     });
     const rejection = this.tls.rejection?.() ?? this.tls.watch?.accepted(socket, connection) ?? null;
     if (rejection !== null) connection.goAway(rejection);
-    else if (this.closing !== null) connection.goAway(new TidelineError('shutting-down', 'the node is stopping'));
+    else if (this.isDraining || this.closing !== null) connection.shutDown();
     else if (this.open.size >= this.limits.connectionsMax) {
       connection.goAway(
         new TidelineError('overloaded', `no more than ${this.limits.connectionsMax} connections (--connections-max)`),
       );
     } else this.open.add(connection);
+  }
+
+  drain(): boolean {
+    this.isDraining = true;
+    return [...this.open].filter((connection) => !connection.drain()).length === 0;
   }
 
   close(): Promise<void> {
@@ -94,9 +100,7 @@ class TcpListener implements Listener {
         cancelDestroy();
         resolve();
       });
-      for (const connection of this.open) {
-        connection.goAway(new TidelineError('shutting-down', 'the node is stopping'));
-      }
+      for (const connection of this.open) connection.shutDown();
     });
     return this.closing;
   }

@@ -67,6 +67,11 @@ export class ConnectionLimits {
     return newest.length > 0;
   }
 
+  /** Closes the connections that a stop has left, such as those of clients that do not read. */
+  close(): void {
+    for (const socket of this.open) socket.destroy();
+  }
+
   private limitReached(name: string, ofPort: number): TidelineError | null {
     const { connectionsMax, files } = this.parts;
     if (ofPort >= connectionsMax) {

@@ -1,6 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Scheduler } from '#kernel';
 import { HealthRegistry } from './health.js';
+import { systemMachine } from './machine.js';
+import { Stop } from './stop.js';
 
 const timers = () => {
   const tasks = new Set<() => void>();
@@ -55,8 +57,9 @@ describe('readiness', () => {
   });
 
   test('a draining node is live but not ready', async () => {
-    const health = new HealthRegistry();
-    health.drain();
+    const stop = new Stop(systemMachine, 5000, console);
+    const health = new HealthRegistry(systemMachine.scheduler, stop);
+    void stop.run();
     expect((await health.ready({ verbose: false })).status).toBe(503);
     expect(health.live().status).toBe(200);
   });

@@ -3,6 +3,7 @@
  * peers. `/readyz` fails only when another node would serve better: a load balancer must never be left without nodes by a fault that all share.
  */
 import { afterRunningTime, systemScheduler, type Scheduler } from '#kernel';
+import type { Stop } from './stop.js';
 
 export interface CheckResult {
   readonly ok: boolean;
@@ -36,12 +37,11 @@ const CHECK_TIMEOUT_MS = 1000;
 
 export class HealthRegistry {
   readonly #checks = new Map<string, HealthCheck>();
-  readonly #scheduler: Scheduler;
-  #draining = false;
 
-  constructor(scheduler: Scheduler = systemScheduler) {
-    this.#scheduler = scheduler;
-  }
+  constructor(
+    private readonly scheduler: Scheduler = systemScheduler,
+    private readonly stop?: Stop,
+  ) {}
 
   /** Returns a function that removes the check. A second check of the same name replaces the first. */
   register(name: CheckName, check: HealthCheck): () => void {
@@ -49,11 +49,6 @@ export class HealthRegistry {
     return () => {
       if (this.#checks.get(name) === check) this.#checks.delete(name);
     };
-  }
-
-  /** Reports `not ready` from now on, so that load balancers route elsewhere while the process finishes its work. */
-  drain(): void {
-    this.#draining = true;
   }
 
   live(): HealthAnswer<{ readonly status: 'live' }> {
@@ -65,7 +60,7 @@ export class HealthRegistry {
     const results = await Promise.all(
       [...this.#checks].map(async ([name, check]) => ({ name, ...(await this.#run(check)) })),
     );
-    if (this.#draining) results.push({ name: 'shutdown', ok: false, detail: 'the node is stopping' });
+    if (this.stop?.hasBegun) results.push({ name: 'shutdown', ok: false, detail: 'the node is stopping' });
     const ready = results.every(({ ok, shared }) => ok || shared === true);
     const checks = verbose ? results : results.filter((result) => !result.ok);
     return {
@@ -76,7 +71,7 @@ export class HealthRegistry {
 
   #run(check: HealthCheck): Promise<CheckResult> {
     return new Promise((resolve) => {
-      const cancel = afterRunningTime(this.#scheduler, CHECK_TIMEOUT_MS, () =>
+      const cancel = afterRunningTime(this.scheduler, CHECK_TIMEOUT_MS, () =>
         resolve({ ok: false, detail: `no answer within ${CHECK_TIMEOUT_MS} ms` }),
       );
       const settle = (result: CheckResult): void => {

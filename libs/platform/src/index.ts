@@ -36,7 +36,7 @@ export { probeSchema } from './probes.js';
 export * from './process-end.js';
 export { toRpcException, toRpcPayload, type RpcPayload } from './rpc-payload.js';
 export { checkParsedJson, parseJson, UNSAFE_NAMES, type JsonLimits } from './safe-json.js';
-export { createApp, runServer, type ServerApp } from './run-server.js';
+export { createApp, listen, runServer, type ServerApp } from './run-server.js';
 export { TlsFiles } from './tls-files.js';
 export { ConnectionLimits } from './connection-limits.js';
 export { seldom } from './seldom.js';

@@ -41,7 +41,10 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
         { provide: PLATFORM, useFactory: platform },
         { provide: OPTIONS, useFactory: () => platform().options },
         { provide: Metrics, useFactory: () => platform().metrics },
-        { provide: HealthRegistry, useFactory: () => new HealthRegistry(platform().machine.scheduler) },
+        {
+          provide: HealthRegistry,
+          useFactory: () => new HealthRegistry(platform().machine.scheduler, platform().stop),
+        },
         { provide: MetricsHistory, useFactory: () => new MetricsHistory(platform().metrics, platform().machine) },
       ],
       exports: [PLATFORM, OPTIONS, Metrics, MetricsHistory, HealthRegistry],
@@ -56,10 +59,16 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
     this.history.start();
   }
 
-  beforeApplicationShutdown(): void {
-    this.health.drain();
+  /**
+   * The node's only shutdown hook. Nest calls it after the same hook of an embedding application's modules, which can therefore still use
+   * the node, and before it closes the HTTP server.
+   */
+  async beforeApplicationShutdown(): Promise<void> {
+    const { stop, tls, connections } = this.platform;
     this.history.stop();
-    this.platform.tls?.close();
+    await stop.run();
+    tls?.close();
+    connections.close();
   }
 }
 

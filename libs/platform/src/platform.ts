@@ -8,6 +8,7 @@ import { systemMachine, type Machine } from './machine.js';
 import { Metrics } from './metrics.js';
 import type { TidelineOptions } from './options/options.js';
 import { PlatformModule } from './platform-module.js';
+import { Stop } from './stop.js';
 import { TlsFiles } from './tls-files.js';
 
 type Rejection = () => TidelineError | null;
@@ -18,6 +19,7 @@ export interface Platform {
   readonly logger: TidelineLogger;
   readonly metrics: Metrics;
   readonly machine: Machine;
+  readonly stop: Stop;
   /** The node's certificate; null without TLS. */
   readonly tls: TlsFiles | null;
   /** Limits the connections of clients at all ports. */
@@ -50,6 +52,7 @@ export const openPlatform = (
     metrics,
     tls,
     machine,
+    stop: new Stop(machine, options.shutdownTimeoutMs, logger),
     connections: new ConnectionLimits({
       connectionsMax: options.connectionsMax,
       files: machine.files,
@@ -70,5 +73,5 @@ export const openPlatform = (
 };
 
 /** Creates the node's HTTP server, with TLS if the node has a certificate. */
-export const httpEdgeOf = ({ options, tls, connections }: Platform): HttpEdge =>
-  createHttpEdge({ ...options, connections }, tls);
+export const httpEdgeOf = ({ options, tls, connections, stop }: Platform): HttpEdge =>
+  createHttpEdge({ ...options, connections, stop }, tls);

@@ -39,10 +39,10 @@ describe('signals', () => {
     const { scheduler, tasks } = manualScheduler();
     const order: string[] = [];
     const app = { close: async () => void order.push('close') };
-    closeOnSignal(app, { timeoutMs: 5000, process: process.port, scheduler, drain: () => order.push('drain') });
+    closeOnSignal(app, { timeoutMs: 5000, process: process.port, scheduler });
     process.emit('SIGTERM', 'SIGTERM');
     await process.exited;
-    expect(order).toEqual(['drain', 'close']);
+    expect(order).toEqual(['close']);
     expect(process.exits).toEqual([0]);
     expect(tasks.size).toBe(0);
   });

@@ -18,15 +18,13 @@ const SIGNALS: Readonly<Record<'SIGINT' | 'SIGTERM', number>> = { SIGINT: 2, SIG
 
 export interface ShutdownOptions {
   readonly timeoutMs: number;
-  /** Called first, to refuse new work at once. */
-  readonly drain?: () => void;
   readonly say?: (message: string) => void;
   readonly process?: ProcessPort;
   readonly scheduler?: Scheduler;
 }
 
 /**
- * Stops the app on SIGINT or SIGTERM: drain, close, exit 0. After `timeoutMs` the process ends with 1, on a second
+ * Stops the app on SIGINT or SIGTERM: close, exit 0. After `timeoutMs` the process ends with 1, on a second
  * signal at once. Returns a function that stops listening.
  */
 export function closeOnSignal(app: { close(): Promise<unknown> }, options: ShutdownOptions): () => void {
@@ -51,18 +49,13 @@ export function closeOnSignal(app: { close(): Promise<unknown> }, options: Shutd
       cancel();
       port.exit(code);
     };
-    Promise.resolve()
-      .then(() => {
-        options.drain?.();
-        return app.close();
-      })
-      .then(
-        () => end(0),
-        (error: unknown) => {
-          say(`stopping failed: ${explain(error)}`);
-          end(1);
-        },
-      );
+    app.close().then(
+      () => end(0),
+      (error: unknown) => {
+        say(`stopping failed: ${explain(error)}`);
+        end(1);
+      },
+    );
   };
   for (const signal of Object.keys(SIGNALS) as NodeJS.Signals[]) port.on(signal, onSignal);
   return () => {

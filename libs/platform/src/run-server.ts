@@ -1,4 +1,4 @@
-import type { DynamicModule, Type } from '@nestjs/common';
+import type { DynamicModule, Type, INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { stopWhileStarting } from '#kernel';
@@ -39,6 +39,13 @@ export const createApp = async (
   return app.useGlobalFilters(edge.filter);
 };
 
+/** Starts the application at the HTTP port of the options. A stop that comes meanwhile waits for the start. */
+export const listen = async ({ options, stop }: Platform, app: INestApplication): Promise<void> => {
+  const listening = app.listen(options.httpPort, options.bind);
+  stop.at('start', () => listening.catch(() => undefined));
+  await listening;
+};
+
 /**
  * Runs a server process: reads the options, creates the app and its HTTP server, and stops on signals. A failed start is printed as one
  * message and exits with 1, or with 2 for bad options.
@@ -61,15 +68,10 @@ export const runServer = (server: ServerApp): Promise<void> =>
     limitBufferGarbage();
     const metrics = new Metrics({ process: true, labels: { region: options.region } });
     const platform = openPlatform(options, { logger, metrics });
-    const edge = httpEdgeOf(platform);
-    const app = await createApp(platform, await server.module(platform), edge);
-    closeOnSignal(app, {
-      timeoutMs: options.shutdownTimeoutMs,
-      drain: edge.drain,
-      say: (message) => logger.log(message),
-    });
+    const app = await createApp(platform, await server.module(platform));
+    closeOnSignal(app, { timeoutMs: options.shutdownTimeoutMs, say: (message) => logger.log(message) });
     try {
-      await app.listen(options.httpPort, options.bind);
+      await listen(platform, app);
     } catch (error) {
       await app.close().catch(() => undefined);
       throw error;

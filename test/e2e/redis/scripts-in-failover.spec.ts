@@ -11,6 +11,7 @@ import { RedisServer } from '../../../apps/gateway/src/redis/redis-server.js';
 import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { MemoryCommandLog } from '../../../libs/command-log/src/testing/index.js';
+import { untilTrue } from '../../support/until-true.js';
 import { RawRedis, encodeCommand } from './support/raw-redis.js';
 
 const INCR = "return redis.call('incr', KEYS[1])";
@@ -145,12 +146,13 @@ test('a node that stops answers the scripts that have begun, runs no others, and
   cleanups.push(() => (busy.close(), blocked.close()));
   blocked.write(encodeCommand(['BLPOP', 'none', 0]));
   const append = log.node.append.bind(log.node);
-  const drained = new Promise<void>((resolve) => {
-    log.node.append = (group, batch) => (resolve(leader.server.drain(10_000)), append(group, batch));
+  const drained = new Promise<boolean>((resolve) => {
+    log.node.append = (group, batch) => (resolve(leader.server.drain()), append(group, batch));
   });
   const script = encodeCommand(['EVAL', INCR, 1, 'n']);
   busy.write(Buffer.concat([script, script, encodeCommand(['GET', 'n']), encodeCommand(['PING']), script]));
   await drained;
+  await untilTrue('the running scripts', async () => leader.server.drain());
   expect(await busy.rest()).toBe(':1\r\n:2\r\n$1\r\n2\r\n');
   expect(await blocked.rest()).toBe('');
   expect(await redis.get('n')).toBe('2');

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { Inject, Injectable, type BeforeApplicationShutdown, type OnApplicationBootstrap } from '@nestjs/common';
+import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { TidelineError, isTidelineError } from '#kernel';
 import { isLoopback, PLATFORM, type Platform } from '#platform';
 import { UserAdministration } from './user-administration.js';
@@ -21,9 +21,8 @@ const passwordIn = (file: string): string => {
 
 /** Gives the user `admin` the password of a file, as soon as the cluster can take it. */
 @Injectable()
-export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationShutdown {
+export class AdminPassword implements OnApplicationBootstrap {
   private readonly password: string | null;
-  private stopped = false;
   private cancelRetry = (): void => undefined;
 
   constructor(
@@ -32,6 +31,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
   ) {
     const { adminPasswordFile } = platform.options;
     this.password = adminPasswordFile === null ? null : passwordIn(adminPasswordFile);
+    platform.stop.at('requests', () => this.cancelRetry());
   }
 
   onApplicationBootstrap(): void {
@@ -39,11 +39,6 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     const { password } = this;
     if (password !== null) void this.untilDone(() => this.users.ensureAdmin(password));
     else if (!isLoopback(bind) && !insecure && jwtIssuer === null) void this.untilDone(() => this.rejectWithoutUsers());
-  }
-
-  beforeApplicationShutdown(): void {
-    this.stopped = true;
-    this.cancelRetry();
   }
 
   /** Ends the process if the cluster has no users: a node that other machines can reach would reject every client. */
@@ -60,7 +55,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     try {
       await work();
     } catch (error) {
-      if (this.stopped) return;
+      if (this.platform.stop.hasBegun) return;
       if (!isTidelineError(error)) throw error;
       this.platform.logger.debug(`the cluster does not take the password of admin yet: ${error.message}`, 'access');
       this.cancelRetry = this.platform.machine.scheduler.after(RETRY_MS, () => void this.untilDone(work));

@@ -1,5 +1,5 @@
 import { ANNOUNCE_EVERY_MS, ROSTER_SILENCE_MS, type LogPorts, type NodeDescription } from '#command-log';
-import { pause, randomId, type Rng } from '#kernel';
+import { randomId, waitAtMost, type Rng } from '#kernel';
 import type { RosterEntry } from '#wire';
 import type { GatewayTime } from '../service/gateway-options.js';
 
@@ -52,7 +52,7 @@ export class GatewayPeers {
     this.cancelNext();
     if (!isNeeded) return;
     const left = (this.announcing ?? Promise.resolve()).then(() => this.announce(own!, true));
-    await Promise.race([left, pause(this.time.scheduler, LEAVE_WAIT_MS)]);
+    await waitAtMost(this.time.scheduler, LEAVE_WAIT_MS, left);
   }
 
   private get isNeeded(): boolean {

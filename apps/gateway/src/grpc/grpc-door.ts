@@ -15,10 +15,11 @@ export const grpcDoor: Door = {
   portOption: 'grpcPort',
   async listen(gateway, port) {
     let server: Promise<GrpcServer> | null = null;
+    let loaded: GrpcServer | null = null;
     const accept = async (socket: Socket): Promise<void> => {
       socket.on('error', () => undefined);
       server ??= import('./grpc-server.js').then(({ GrpcServer }) => new GrpcServer(gateway));
-      const loaded = await server;
+      loaded = await server;
       if (!socket.destroyed) loaded.accept(socket);
     };
     const listener = await listenForSockets(gateway, port, (socket) => void accept(socket), {
@@ -28,6 +29,7 @@ export const grpcDoor: Door = {
     });
     return {
       port: listener.port,
+      drain: () => loaded === null || loaded.runningCalls === 0,
       async close() {
         const closed = listener.close();
         await (await server)?.close();

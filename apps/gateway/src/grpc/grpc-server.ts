@@ -12,12 +12,10 @@ import {
 } from '@grpc/grpc-js';
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
-import { toTidelineError } from '#kernel';
-import type { Access } from '../access/access.js';
+import { toTidelineError, nodeStopping } from '#kernel';
 import { credentialsOf } from '../access/authorization.js';
 import type { User } from '../access/user.js';
 import type { Gateway } from '../door.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { reserving } from '../service/memory/reserving.js';
 import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { administrationMethods } from './administration.js';
@@ -37,8 +35,6 @@ const HEALTH = 'grpc.health.v1.Health';
 const CALLS_MAX = 1000;
 /** Pings detect a client that vanished without closing its connection. */
 const PING_EVERY_MS = 30_000;
-/** At shutdown, calls still open after this time are aborted. */
-const DRAIN_MS = 3_000;
 
 /** A method's name, and the function that records the duration and outcome of its calls. */
 interface TimedMethod {
@@ -56,16 +52,14 @@ const protoFile = (file: string): string => fileURLToPath(new URL(file, import.m
  * save only an eighth of what @grpc/grpc-js takes.
  */
 export class GrpcServer {
+  /** The unary calls that are not answered yet. */
+  runningCalls = 0;
   private readonly logger = new Logger('grpc');
   private readonly server: Server;
   private readonly connections: ReturnType<Server['createConnectionInjector']>;
 
-  private readonly services: GatewayServices;
-  private readonly access: Access;
-
-  constructor({ services, access, health, metrics }: Gateway) {
-    this.services = services;
-    this.access = access;
+  constructor(private readonly gateway: Gateway) {
+    const { services, health, metrics } = gateway;
     const methods = {
       ...entryMethods(services),
       ...transactionMethods(services),
@@ -106,22 +100,25 @@ export class GrpcServer {
 
   /** Resolves when all connections are closed. */
   close(): Promise<void> {
-    this.connections.drain(DRAIN_MS);
     return new Promise((resolve) => this.server.tryShutdown(() => resolve()));
   }
 
   private unary(timed: TimedMethod, method: Method) {
     return (call: ServerUnaryCall<Message, object>, answer: sendUnaryData<object>): void => {
       const began = performance.now();
+      this.runningCalls++;
       this.userOf(call)
-        .then((user) => reserving(this.services.memory, (reserve) => method.run({ user, reserve }, call.request)))
+        .then((user) =>
+          reserving(this.gateway.services.memory, (reserve) => method.run({ user, reserve }, call.request)),
+        )
         .then(
           (message) => {
             timed.ended((performance.now() - began) / 1000, 'ok');
             answer(null, message);
           },
           (error) => answer(this.failed(timed, began, error, method.isWrite)),
-        );
+        )
+        .finally(() => this.runningCalls--);
     };
   }
 
@@ -129,7 +126,7 @@ export class GrpcServer {
     return async (call: ServerWritableStream<Message, Message>): Promise<void> => {
       const began = performance.now();
       try {
-        await send(call, await begin(await this.userOf(call), call.request), this.services.limits);
+        await send(call, await begin(await this.userOf(call), call.request), this.gateway.services.limits);
         timed.ended((performance.now() - began) / 1000, 'ok');
         call.end();
       } catch (error) {
@@ -152,12 +149,14 @@ export class GrpcServer {
     return answer;
   }
 
-  /** @throws (rejects) TidelineError `unauthorized` */
+  /** @throws (rejects) TidelineError `unauthorized` · `shutting-down` */
   private async userOf(call: Pick<ServerUnaryCall<never, never>, 'metadata' | 'getPeer'>): Promise<User> {
+    const { access, stop } = this.gateway;
+    if (stop.hasBegun) throw nodeStopping();
     const credentials = credentialsOf(call.metadata.get('authorization')[0]?.toString());
-    const known = this.access.identifyNow(credentials, 'grpc');
+    const known = access.identifyNow(credentials, 'grpc');
     if (known !== null) return known;
     const peer = call.getPeer();
-    return this.access.identify(credentials, { door: 'grpc', address: peer.slice(0, peer.lastIndexOf(':')) });
+    return access.identify(credentials, { door: 'grpc', address: peer.slice(0, peer.lastIndexOf(':')) });
   }
 }

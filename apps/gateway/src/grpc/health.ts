@@ -44,14 +44,17 @@ export const healthService = (
       let lastStatus = '';
       const poll = async (): Promise<void> => {
         const found = await statusOf(call.request);
-        if (call.cancelled) return;
+        if (call.cancelled || call.writableEnded) return;
         if (found.status !== lastStatus) call.write(found);
         lastStatus = found.status;
         cancel = time.scheduler.after(WATCH_EVERY_MS, () => void poll());
       };
       call.on('cancelled', stop);
       try {
-        release = streams.add(end);
+        release = streams.add((error) => {
+          call.write({ status: 'NOT_SERVING' });
+          end(error);
+        });
         await poll();
       } catch (error) {
         end(error);

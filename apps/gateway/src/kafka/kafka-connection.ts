@@ -93,6 +93,7 @@ export class KafkaConnection implements KafkaClient, Sender {
       if (!this.user.isIn) this.close();
     });
     socket.on('data', (chunk: Buffer) => {
+      if (server.isDraining) return;
       this.frames.push(chunk);
       this.readFrames();
     });
@@ -131,6 +132,13 @@ export class KafkaConnection implements KafkaClient, Sender {
 
   close(): void {
     this.socket.destroy();
+  }
+
+  /** Returns false while a request runs. */
+  endIfIdle(): boolean {
+    if (this.inState('begun').length > 0) return false;
+    this.socket.resume().end();
+    return true;
   }
 
   get requestBytes(): number {
@@ -229,7 +237,7 @@ export class KafkaConnection implements KafkaClient, Sender {
   /** Starts the waiting requests that may run now, in arrival order. */
   private beginNext(): void {
     // No request starts while the client is not reading its answers.
-    if (this.socket.writableLength > UNSENT_BYTES_MAX) return;
+    if (this.socket.writableLength > UNSENT_BYTES_MAX || this.server.isDraining) return;
     const waitingBytes = this.inState('waiting').map(({ bytes }) => bytes);
     if (waitingBytes.length === 0) return;
     const areAllProduce = this.requests.every(isProduce);

@@ -17,10 +17,10 @@ export const kafkaDoor: Door = {
     services.peers.start({ brokerId, kafka: formatAddress(address), region });
     return {
       port: listener.port,
+      drain: () => server.drain(),
       close() {
-        const closed = listener.close();
         server.close();
-        return closed;
+        return listener.close();
       },
     };
   },

@@ -31,6 +31,7 @@ export class KafkaServer {
   /** This gateway as clients know it. It is set once the port is open. */
   broker: Broker = { nodeId: NO_BROKER, host: '', port: 0, rack: null };
   private readonly connections = new Set<KafkaConnection>();
+  isDraining = false;
   private connectionsAccepted = 0;
   private readonly warn: (line: string) => void;
 
@@ -58,13 +59,20 @@ export class KafkaServer {
   }
 
   accept(socket: Socket): void {
+    if (this.isDraining) return void socket.destroy();
     const connection = new KafkaConnection(this, socket, ++this.connectionsAccepted);
     this.connections.add(connection);
     socket.once('close', () => this.connections.delete(connection));
   }
 
+  /** The protocol has no refusal that fits every request, so a connection ends after the answers to those that have begun. */
+  drain(): boolean {
+    this.isDraining = true;
+    return [...this.connections].filter((connection) => !connection.endIfIdle()).length === 0;
+  }
+
   close(): void {
-    for (const connection of this.connections) connection.close();
+    this.drain();
     this.pages.cache.close();
   }
 }

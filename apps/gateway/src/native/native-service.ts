@@ -134,7 +134,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       },
       joinGroup: async (request) => {
         for (const topic of request.topics) user.allowAll('read', topic);
-        return (await groups.membersOf(user, request.group)).join(request);
+        return streams.untilClosed((await groups.membersOf(user, request.group)).join(request));
       },
       groupHeartbeat: async (request) => (await groups.membersOf(user, request.group)).heartbeat(request),
       commitOffsets: async (request) => {

@@ -21,6 +21,6 @@ export const nestTcpDoor: Door = {
     for (const [cmd, handler] of handlers) server.addHandler({ cmd }, handler as never);
     await new Promise<void>((resolve, reject) => server.listen((error) => (error ? reject(error) : resolve())));
     const { port: bound } = server.unwrap<{ address(): AddressInfo }>().address();
-    return { port: bound, close: () => server.close() };
+    return { port: bound, drain: () => server.drain(), close: () => server.close() };
   },
 };

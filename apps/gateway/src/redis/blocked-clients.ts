@@ -26,6 +26,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A blocked client, which waits for any of its keys. */
 class Waiting {
+  isAsleep = false;
   /** One of the client's keys has changed since its last attempt. */
   private changed = false;
   private ended = false;
@@ -46,9 +47,9 @@ class Waiting {
   /** Resolves with true when a key has changed, or with false when the wait has ended. */
   async next(): Promise<boolean> {
     if (!this.changed && !this.ended) {
-      await new Promise<void>((resolve) => {
-        this.resolve = resolve;
-      });
+      this.isAsleep = true;
+      await new Promise<void>((resolve) => (this.resolve = resolve));
+      this.isAsleep = false;
     }
     this.changed = false;
     return !this.ended;
@@ -81,8 +82,8 @@ export class BlockedClients {
     return this.waiting.size;
   }
 
-  has(session: RedisSession): boolean {
-    return this.waiting.has(session);
+  isAsleep(session: RedisSession): boolean {
+    return this.waiting.get(session)?.isAsleep === true;
   }
 
   /** Resolves with null on a timeout, or when `release` is called without an error. */

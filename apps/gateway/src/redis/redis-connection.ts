@@ -96,9 +96,15 @@ export class RedisConnection implements RedisClient, Sender {
     this.socket.destroy();
   }
 
-  /** Whether commands are running. */
-  get isWorking(): boolean {
-    return this.working;
+  /** Takes no further command. Returns false while one runs for a client that reads. A blocked client may be taking an element. */
+  endIfIdle(): boolean {
+    const { session, server } = this;
+    session.quits = true;
+    if (this.working && !server.blocked.isAsleep(session)) return this.socket.writableNeedDrain;
+    this.send();
+    this.socket.resume().end();
+    server.blocked.release(session);
+    return true;
   }
 
   get unreadBytes(): number {
@@ -128,7 +134,7 @@ export class RedisConnection implements RedisClient, Sender {
   }
 
   private received(chunk: Buffer): void {
-    if (this.session.quits) return;
+    if (this.session.quits || this.server.isDraining) return;
     this.server.counts.totals.inputBytes += chunk.length;
     this.reader.push(chunk);
     if (!this.session.user.isIn && this.reader.pendingBytes > LOGIN_BYTES_MAX) return this.close();
@@ -158,6 +164,7 @@ export class RedisConnection implements RedisClient, Sender {
   /** Sends the last replies, then closes or resumes the socket. */
   private finish(): void {
     this.send();
+    if (this.server.isDraining) return void this.socket.resume().end();
     // Both directions are closed, because further input would not be read.
     if (this.session.quits || this.session.hasLeft) this.socket.destroySoon();
     else if (this.socket.isPaused() && !this.server.services.arrivals.holdsBack(this)) this.socket.resume();
@@ -283,7 +290,7 @@ export class RedisConnection implements RedisClient, Sender {
 
   private send(): void {
     const { writer } = this;
-    if (writer.position === 0 || this.socket.destroyed) return;
+    if (writer.position === 0 || !this.socket.writable) return;
     const bytes = writer.finish();
     this.server.counts.totals.outputBytes += bytes.length;
     // Bytes that have to wait are copied, so that they do not keep the spare room of their buffer in memory.

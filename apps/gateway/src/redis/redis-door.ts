@@ -25,9 +25,9 @@ export const redisDoor: Door = {
     let closed: Promise<void> | null = null;
     return {
       port: listener.port,
-      drain(timeoutMs) {
+      drain() {
         closed ??= listener.close();
-        return server.drain(timeoutMs);
+        return server.drain();
       },
       close() {
         closed ??= listener.close();

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { partitionOf, pause } from '#kernel';
+import { partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Address } from '#platform';
 import type { Reply } from '#redis';
@@ -21,8 +21,6 @@ import { Sentinel } from './sentinel.js';
 import { Tracking } from './tracking/tracking.js';
 import { TrafficCounts } from './traffic-counts.js';
 import { Subscriptions } from './subscriptions.js';
-
-const DRAIN_POLL_MS = 5;
 
 /** A projection or a derived view is read under its own name, and refuses writes under it. */
 const databaseOf = ({ view, topic }: ReadableView): LogTopic =>
@@ -53,6 +51,7 @@ export class RedisServer {
   readonly counts: TrafficCounts;
   private lastConnectionId = 0;
   private wasLoaded = false;
+  isDraining = false;
 
   constructor(
     readonly services: GatewayServices,
@@ -129,19 +128,14 @@ export class RedisServer {
    * Answers the commands that are running, begins no others, and closes all connections. Clients send their unanswered commands to another
    * node, so these must not have run. And no client gets an error of the stop, which a job queue would take for the failure of a job.
    */
-  async drain(timeoutMs: number): Promise<void> {
-    const { clock, scheduler } = this.services.time;
-    const endsMs = clock.monotonicMs() + timeoutMs;
-    for (const { session } of this.connections.values()) session.quits = true;
-    const isBusy = ({ isWorking, session }: RedisConnection): boolean => isWorking && !this.blocked.has(session);
-    while ([...this.connections.values()].some(isBusy) && clock.monotonicMs() < endsMs)
-      await pause(scheduler, DRAIN_POLL_MS);
-    for (const connection of this.connections.values()) connection.close();
+  drain(): boolean {
+    this.isDraining = true;
+    return [...this.connections.values()].filter((connection) => !connection.endIfIdle()).length === 0;
   }
 
   close(): void {
     this.sentinel.close();
     this.subscriptions.close();
-    for (const connection of this.connections.values()) connection.close();
+    for (const connection of this.connections.values()) if (!connection.endIfIdle()) connection.close();
   }
 }

@@ -1,7 +1,7 @@
-import { Inject, Injectable, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import { TidelineError } from '#kernel';
-import { Metrics, OPTIONS, ProblemFilter, type TidelineOptions } from '#platform';
+import { ProblemFilter, PLATFORM, type Platform } from '#platform';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Access } from '../access/access.js';
 import { GroupLagCache } from '../groups/group-lag.js';
@@ -26,21 +26,20 @@ const outcomeOf = (status: number): RequestOutcome => {
 
 /** Registers the REST routes, in one Fastify scope for each kind of body. All errors are answered as problems (RFC 9457). */
 @Injectable()
-export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
+export class HttpEndpoint implements OnModuleInit {
   private readonly filter = new ProblemFilter();
-  private stopCollecting: () => void = () => undefined;
 
   constructor(
     @Inject(HttpAdapterHost) private readonly host: HttpAdapterHost,
     @Inject(GatewayServices) private readonly services: GatewayServices,
     @Inject(Access) private readonly access: Access,
     @Inject(UserAdministration) private readonly users: UserAdministration,
-    @Inject(Metrics) private readonly metrics: Metrics,
-    @Inject(OPTIONS) private readonly options: TidelineOptions,
+    @Inject(PLATFORM) private readonly platform: Platform,
   ) {}
 
   onModuleInit(): void {
     const { services } = this;
+    const { options, metrics, stop } = this.platform;
     const fastify = this.host.httpAdapter.getInstance<FastifyInstance>();
     identifyRequests(fastify, this.access);
     countAnswers(fastify, services);
@@ -54,29 +53,20 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
           if (bodyKindOf(operation) === kind) registerOperation(scope, services, operation);
         if (kind !== 'members') return;
         registerStreamRoutes(scope, services);
-        registerLoginRoutes(scope, this.access, this.options);
+        registerLoginRoutes(scope, this.access, options);
       });
     const lag = new GroupLagCache(services.groups, services.time);
     const collectors = [
-      this.metrics.collect('tideline_tail_subscribers', (gauge) => {
+      metrics.collect('tideline_tail_subscribers', (gauge) => {
         gauge.set({ kind: 'gateway' }, services.streams.count);
       }),
-      this.metrics.collect('tideline_consumergroup_lag', (gauge) => {
+      metrics.collect('tideline_consumergroup_lag', (gauge) => {
         for (const { group, partitions } of lag.read())
           for (const { topic, partition, lag: offsets } of partitions)
             if (offsets !== null) gauge.set({ group, topic, partition: String(partition) }, offsets);
       }),
     ];
-    this.stopCollecting = () => {
-      for (const stop of collectors) stop();
-    };
-  }
-
-  /** Streams are ended with an error that gives the reason, so that the shutdown does not wait for their readers. */
-  async beforeApplicationShutdown(): Promise<void> {
-    this.stopCollecting();
-    await this.services.close();
-    this.access.close();
+    for (const remove of collectors) stop.at('services', remove);
   }
 
   private group(fastify: FastifyInstance, kind: BodyKind, register: (scope: RestServer) => void): void {
@@ -97,7 +87,7 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
       });
       scope.addHook('onRoute', (route) => {
         const methods = Array.isArray(route.method) ? route.method.join('|') : route.method;
-        const observe = requestTimes(this.metrics, `${methods} ${route.url}`);
+        const observe = requestTimes(this.platform.metrics, `${methods} ${route.url}`);
         route.onResponse = (_request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
           observe(reply.elapsedTime / 1000, outcomeOf(reply.statusCode));
           done();

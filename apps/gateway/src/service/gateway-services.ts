@@ -191,7 +191,8 @@ export class GatewayServices {
     this.joinedKeys = new JoinedKeys(this);
     this.topics.splitCheck = this.joinedKeys;
     this.recordsEnd = new RecordsEnd(parts);
-    const recordParts = { ...parts, recordsEnd: this.recordsEnd };
+    this.streams = new OpenStreams(this.limits.streamsMax);
+    const recordParts = { ...parts, streams: this.streams, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
     const systemParts = {
@@ -232,7 +233,6 @@ export class GatewayServices {
     this.search = new TopicSearch(parts);
     this.history = new EntryHistory({ ...parts, reads: this.reads, search: this.search });
     this.entrySearch = new EntrySearch({ ...parts, reads: this.reads, history: this.history });
-    this.streams = new OpenStreams(this.limits.streamsMax);
     this.streamParts = { ...parts, records: this.records, streams: this.streams, points: this.reads.points };
   }
 

@@ -184,8 +184,13 @@ export class JsonConnection extends TcpSocket {
   reject(error: TidelineError): void {
     if (this.ended) return;
     this.sendText(packetText({ err: errorPayload(error), isDisposed: true }));
-    this.flush();
     this.error = error;
+    this.close();
+  }
+
+  /** Ends the connection, and gives the client a moment to read what was sent. */
+  close(): void {
+    this.flush();
     this.ended = true;
     this.text = '';
     this.socket.resume();

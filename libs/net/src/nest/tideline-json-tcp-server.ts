@@ -1,7 +1,7 @@
 import type { Server as NetServer, Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { ServerTCP, TcpContext, type PacketMetadata, type TcpSocket } from '@nestjs/microservices';
-import { REQUEST_BYTES_MAX, TidelineError } from '#kernel';
+import { REQUEST_BYTES_MAX, TidelineError, nodeStopping } from '#kernel';
 import { formatAddress } from '../address.js';
 import type { ClientWatch } from '../client-watch.js';
 import type { TlsIdentity } from '../tls.js';
@@ -58,6 +58,7 @@ type Calls = Map<string, ResponseStream>;
 export class TidelineJsonTcpServer extends ServerTCP {
   private readonly settings: typeof DEFAULTS;
   private readonly calls = new Map<JsonConnection, Calls>();
+  private isDraining = false;
   private readonly closing: Promise<void>;
   private readonly watch: ClientWatch | undefined;
   /** The lengths of the messages that began calls. */
@@ -99,19 +100,24 @@ export class TidelineJsonTcpServer extends ServerTCP {
     });
   }
 
+  /** Refuses further calls. Returns whether all earlier ones have ended, apart from those whose client does not read. */
+  drain(): boolean {
+    this.isDraining = true;
+    return [...this.calls].every(([{ writable }, calls]) => calls.size === 0 || !writable);
+  }
+
   /** Tears every producer down at once; resolves when every socket is closed. */
   override close(): Promise<void> {
     const { listening } = this.server;
     for (const [connection, calls] of this.calls) {
       for (const call of calls.values()) call.cancel();
-      connection.flush();
+      connection.close();
     }
     super.close();
     return listening ? this.closing : Promise.resolve();
   }
 
   override bindHandler(socket: Socket): void {
-    this.trackOpenSocket(socket);
     const calls: Calls = new Map();
     const limits: JsonConnectionLimits = this.settings;
     const connection: JsonConnection = new JsonConnection(socket, limits, {
@@ -187,6 +193,7 @@ export class TidelineJsonTcpServer extends ServerTCP {
       send: (text) => connection.sendText(text),
     };
     if (calls.has(id)) return connection.sendText(end(new TidelineError('bad-request', `id ${id} is in use`)));
+    if (this.isDraining) return connection.sendText(end(nodeStopping()));
     if (calls.size >= this.settings.callsMax) {
       return connection.sendText(
         end(new TidelineError('overloaded', `a connection has at most ${this.settings.callsMax} calls`)),

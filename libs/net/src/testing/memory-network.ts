@@ -188,6 +188,7 @@ class MemoryLink implements ByteLink {
 class MemoryListener implements Listener {
   readonly open = new Set<FramedConnection>();
   closed = false;
+  isDraining = false;
 
   constructor(
     readonly address: string,
@@ -202,13 +203,16 @@ class MemoryListener implements Listener {
     return this.open.size;
   }
 
+  drain(): boolean {
+    this.isDraining = true;
+    return [...this.open].filter((connection) => !connection.drain()).length === 0;
+  }
+
   close(): Promise<void> {
     if (!this.closed) {
       this.closed = true;
       this.onClose();
-      for (const connection of this.open) {
-        connection.goAway(new TidelineError('shutting-down', 'the node is stopping'));
-      }
+      for (const connection of this.open) connection.shutDown();
     }
     return Promise.resolve();
   }
@@ -476,7 +480,8 @@ export class MemoryNetwork {
       },
     });
     near.connection = dialled;
-    if (listener.open.size >= listener.limits.connectionsMax) {
+    if (listener.isDraining) accepted.shutDown();
+    else if (listener.open.size >= listener.limits.connectionsMax) {
       accepted.goAway(new TidelineError('overloaded', `no more than ${listener.limits.connectionsMax} connections`));
     } else listener.open.add(accepted);
     return dialled;

@@ -486,6 +486,19 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(listener.connections).toBe(0);
     });
 
+    test('a draining listener refuses requests, and one that crosses its end is known to have no effect', async () => {
+      const { world, listener, connect } = await open();
+      const connection = await connect();
+      expect(listener.drain()).toBe(true);
+      expect((await world.run(ask(connection, Buffer.from('q')))).error).toMatchObject({
+        code: 'shutting-down',
+        outcome: 'rejected',
+      });
+      const crossing = ask(connection, Buffer.from('q'));
+      await world.run(listener.close());
+      expect((await world.run(crossing)).error).toMatchObject({ code: 'connection-lost', outcome: 'rejected' });
+    });
+
     test('pings keep an idle connection open', async () => {
       const limits = { idlePingMs: 100 };
       const { world, connect } = await open({ limits });

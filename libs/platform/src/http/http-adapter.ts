@@ -11,6 +11,7 @@ import { TidelineError } from '#kernel';
 import type { ConnectionLimits } from '../connection-limits.js';
 import { parseJson } from '../safe-json.js';
 import type { TidelineOptions } from '../options/options.js';
+import type { Stop } from '../stop.js';
 import type { TlsFiles } from '../tls-files.js';
 import { crossSiteGuard, type SiteOptions } from './cross-site.js';
 import { PROBLEM_CONTENT_TYPE, toProblem } from './problem-details.js';
@@ -21,6 +22,7 @@ export type HttpOptions = SiteOptions &
   Pick<TidelineOptions, 'requestBytesMax' | 'keyBytesMax' | 'jsonDepthMax' | 'tlsElsewhere'> & {
     /** The node's limits on connections. If it is absent, all connections are accepted. */
     readonly connections?: ConnectionLimits;
+    readonly stop?: Stop;
   };
 
 /** A certificate with its key; see TlsFiles. */
@@ -69,8 +71,6 @@ export interface HttpEdge {
   readonly adapter: FastifyAdapter;
   /** The argument of `app.useGlobalFilters(filter)`. */
   readonly filter: ProblemFilter;
-  /** Rejects requests with `shutting-down` from now on, except the probes and /metrics. */
-  drain(): void;
 }
 
 /** These routes are served while the node drains, and at the limit of connections. */
@@ -96,7 +96,7 @@ export function createHttpEdge(
     keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
     // A stop must not wait for tails and idle keep-alive connections.
     forceCloseConnections: true,
-    // Fastify's own answer while closing is no problem document; `drain` takes its place.
+    // Fastify's own answer while closing is no problem document; `drainAtStop` takes its place.
     return503OnClosing: false,
     // No route has Nest's middleware, and its hook would cost every request.
     skipMiddie: true,
@@ -108,10 +108,7 @@ export function createHttpEdge(
   });
   const fastify = adapter.getInstance() as unknown as FastifyInstance;
   const stopFollowing = tls?.onChange(() => (fastify.server as unknown as TlsServer).setSecureContext(tls.options));
-  let draining = false;
-  const drain = (): void => {
-    draining = true;
-  };
+  if (options.stop) drainAtStop(fastify, filter, options.stop);
   const guardCrossSite = crossSiteGuard(options);
   const waitForPreviousRequest = serializePipelined();
   // All checks share one hook, because each hook costs every request.
@@ -121,16 +118,6 @@ export function createHttpEdge(
       if (refusal) {
         void reply.header('connection', 'close');
         if (!PROBES.test(request.url)) throw refusal;
-      }
-      if (draining && !PROBES.test(request.url)) {
-        // An EventSource stops for good on an error status, but reconnects when its connection breaks.
-        if (request.headers.accept === 'text/event-stream') {
-          reply.hijack();
-          request.raw.destroy();
-          return;
-        }
-        void reply.header('connection', 'close');
-        throw new TidelineError('shutting-down', 'this node is stopping; try another');
       }
       if (guardCrossSite(request, reply)) return;
       const encoding = request.headers['content-encoding'];
@@ -145,7 +132,6 @@ export function createHttpEdge(
   });
   fastify.addHook('preClose', (done) => {
     stopFollowing?.();
-    drain();
     done();
   });
   // The headers' total size is limited (16 KiB, Node's default). A limit on their number would drop the rest silently.
@@ -159,7 +145,35 @@ export function createHttpEdge(
       done(error as Error, undefined);
     }
   });
-  return { adapter, filter, drain };
+  return { adapter, filter };
+}
+
+/** Lets a stop wait for the running requests, and refuses all others. A request runs once its body has come, so a slow sender holds nothing. */
+function drainAtStop(fastify: FastifyInstance, filter: ProblemFilter, stop: Stop): void {
+  const open = new Set<FastifyReply>();
+  const unanswered = (): FastifyReply[] => [...open].filter(({ sent, raw }) => !sent && !raw.headersSent);
+  fastify.addHook('preValidation', (request, reply, done) => {
+    if (stop.hasBegun && !PROBES.test(request.url)) {
+      // An EventSource stops for good on an error status, but reconnects when its connection breaks.
+      if (request.headers.accept === 'text/event-stream') return void reply.hijack().raw.destroy();
+      void reply.header('connection', 'close');
+      return done(new TidelineError('shutting-down', 'this node is stopping; try another'));
+    }
+    if (!stop.hasBegun && !reply.raw.closed) open.add(reply);
+    reply.raw.on('close', () => open.delete(reply));
+    done();
+  });
+  stop.at('requests', () => unanswered().forEach((reply) => reply.header('connection', 'close')));
+  stop.until('requests', () => unanswered().length === 0);
+  stop.until('services', () => {
+    for (const reply of unanswered())
+      filter.answer(
+        new TidelineError('timeout', 'the node has stopped before the request ended'),
+        reply.request,
+        reply,
+      );
+    return open.size === 0;
+  });
 }
 
 /**

@@ -22,9 +22,9 @@ import { HealthRegistry } from '../health.js';
 import { TidelineLogger } from '../logger.js';
 import { Metrics } from '../metrics.js';
 import { loadOptions } from '../options/options.js';
-import { openPlatform } from '../platform.js';
+import { openPlatform, type Platform } from '../platform.js';
 import { OPTIONS } from '../platform-module.js';
-import { createHttpEdge, type HttpEdge } from './http-adapter.js';
+import { createHttpEdge } from './http-adapter.js';
 import { toProblem } from './problem-details.js';
 
 /** Holds requests until a test answers them. */
@@ -95,7 +95,7 @@ const SITE = { allowedHosts: [], corsOrigins: [], advertiseHost: 'localhost', tl
 
 describe('the HTTP edge', () => {
   const log: string[] = [];
-  let edge: HttpEdge;
+  let platform: Platform;
   let app: NestFastifyApplication;
   let port: number;
   let base: string;
@@ -104,9 +104,10 @@ describe('the HTTP edge', () => {
     const options = loadOptions({ app: 'standalone', argv: ['--base-port=0'], env: {} });
     const sink = { write: (line: string) => log.push(line) };
     const logger = new TidelineLogger({ logLevel: 'error', logFormat: 'json', sink });
-    edge = createHttpEdge({ ...LIMITS, ...SITE });
+    platform = openPlatform(options, { logger });
+    const edge = createHttpEdge({ ...LIMITS, ...SITE, stop: platform.stop });
     const module = await Test.createTestingModule({
-      imports: [openPlatform(options, { logger }).module],
+      imports: [platform.module],
       controllers: [Routes],
     })
       .setLogger(logger)
@@ -335,13 +336,14 @@ describe('the HTTP edge', () => {
   });
 
   test('a draining node refuses work and still answers probes', async () => {
-    edge.drain();
+    await platform.stop.run();
     expect(await call('GET', '/v1/things/a')).toMatchObject({
       statusCode: 503,
       isProblem: true,
       body: { code: 'shutting-down' },
     });
-    expect(await call('GET', '/readyz')).toMatchObject({ statusCode: 200 });
+    expect(await call('GET', '/livez')).toMatchObject({ statusCode: 200 });
+    expect(await call('GET', '/readyz')).toMatchObject({ statusCode: 503, body: { status: 'not-ready' } });
     // An EventSource reconnects only if it got no status.
     await expect(fetch(`${base}/v1/things/a`, { headers: { accept: 'text/event-stream' } })).rejects.toThrow();
   });

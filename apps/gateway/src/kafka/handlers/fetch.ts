@@ -29,7 +29,7 @@ export const fetchHandler = handler({
     for (;;) {
       const isAnswer = await readAll(all, request, call);
       const leftMs = deadlineMs - clock.monotonicMs();
-      if (isAnswer || leftMs <= 0) break;
+      if (isAnswer || leftMs <= 0 || call.server.services.streams.isClosed) break;
       await waitForRecords(all, leftMs, call);
     }
     call.client.fetchedBytes = 0;
@@ -105,14 +105,14 @@ const readAll = async (
   return bytes >= minBytes || all.some(({ isDone }) => isDone);
 };
 
-/** Resolves when one of the partitions has grown, or after `ms`. */
-const waitForRecords = (all: readonly PartitionRead[], ms: number, { server }: KafkaCall): Promise<void> =>
-  new Promise((resolve) => {
-    const done = (): void => {
-      for (const cancel of cancels) cancel();
-      resolve();
-    };
-    const cancels = [server.services.time.scheduler.after(ms, done)];
+/** Resolves when one of the partitions has grown, after `ms`, or when the gateway stops. */
+const waitForRecords = async (all: readonly PartitionRead[], ms: number, { server }: KafkaCall): Promise<void> => {
+  const cancels: (() => void)[] = [];
+  const grown = new Promise<void>((done) => {
+    cancels.push(server.services.time.scheduler.after(ms, done));
     for (const read of all)
       if (!read.isDone && !read.isHeld) cancels.push(server.fetchWaiters.listen(read.target, read.awaited, done));
   });
+  await server.services.streams.untilClosed(grown).catch(() => undefined);
+  for (const cancel of cancels) cancel();
+};

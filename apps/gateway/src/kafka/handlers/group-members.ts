@@ -27,7 +27,7 @@ export const joinGroupHandler = handler({
     const { version, clientId, client } = call;
     const { sessionTimeoutMs } = times;
     try {
-      const joined = await coordinatorFor(groupId, call).join(groupId, {
+      const joining = coordinatorFor(groupId, call).join(groupId, {
         memberId,
         newMemberId: `${groupInstanceId ?? clientId}-${randomUUID()}`,
         needsKnownId: version >= KNOWN_ID_SINCE,
@@ -40,6 +40,7 @@ export const joinGroupHandler = handler({
         // The metadata is copied because it outlives the request's buffer.
         protocols: protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) })),
       });
+      const joined = await call.server.services.streams.untilClosed(joining);
       return {
         errorCode: KafkaError.none,
         generationId: joined.generation,
@@ -71,7 +72,7 @@ export const syncGroupHandler = handler({
   async answer({ groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }, call) {
     try {
       coordinatorFor(groupId, call);
-      const synced = await call.server.services.groups.added!.sync(groupId, {
+      const syncing = call.server.services.groups.added!.sync(groupId, {
         memberId,
         instanceId: groupInstanceId,
         generation: generationId,
@@ -79,6 +80,7 @@ export const syncGroupHandler = handler({
         protocol: protocolName,
         assignments: assignments.map((each) => ({ ...each, assignment: Buffer.from(each.assignment) })),
       });
+      const synced = await call.server.services.streams.untilClosed(syncing);
       const { protocol, assignment } = synced;
       return { errorCode: KafkaError.none, protocolType: synced.protocolType, protocolName: protocol, assignment };
     } catch (error) {

@@ -14,10 +14,11 @@ import { checkPartition } from '#view-reads';
 import { Observable, defer, ignoreElements, map, merge, retry, switchMap, takeUntil } from 'rxjs';
 import { heldIn } from '../memory/held-chunks.js';
 import { SMALL_BYTES_MAX, type RequestMemory } from '../memory/request-memory.js';
+import type { OpenStreams } from '../streams/open-streams.js';
 import { batchesFrom } from './batches-from.js';
 import type { GatewayTime } from '../gateway-options.js';
 import type { StreamStart } from '../streams/stream-position.js';
-import { type TopicDirectory } from '../topic-directory.js';
+import type { TopicDirectory } from '../topic-directory.js';
 import type { CompactedReads, FormOptions, PageRequest, ShownPage } from './compacted-reads.js';
 import type { RecordsEnd } from './records-end.js';
 import type { User } from '../../access/user.js';
@@ -67,6 +68,7 @@ export class RecordReader {
       readonly log: CommandLog;
       readonly compacted: CompactedReads;
       readonly recordsEnd: RecordsEnd;
+      readonly streams: OpenStreams;
       readonly memory: RequestMemory;
       readonly topics: TopicDirectory;
       readonly time: GatewayTime;
@@ -95,7 +97,8 @@ export class RecordReader {
   /** Returns undecoded batches. @throws (rejects) `offset-out-of-range` … */
   async fetch(user: User, target: Target, from: Offset, options: PageRequest): Promise<ShownPage> {
     checkForm(options);
-    const fetched = await this.parts.compacted.fetch(await this.readable(user, target), target, from, options);
+    const fetching = this.parts.compacted.fetch(await this.readable(user, target), target, from, options);
+    const fetched = await (options.maxWaitMs > 0 ? this.parts.streams.untilClosed(fetching) : fetching);
     if (from > fetched.commitOffset + 1) await checkReached(this.parts.log, target, from);
     // The user's rights may have changed during a long poll.
     user.allowAll('read', target.topic);

@@ -1,9 +1,10 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, nodeStopping } from '#kernel';
 
 /** The tails and watches open on this gateway, of all protocols: counted, limited, and ended together when it stops. */
 export class OpenStreams {
   private readonly ends = new Set<(error: TidelineError) => void>();
-  private closing = false;
+  private readonly waits = new Set<(error: TidelineError) => void>();
+  isClosed = false;
 
   constructor(private readonly streamsMax: number) {}
 
@@ -16,7 +17,7 @@ export class OpenStreams {
    * @throws TidelineError `overloaded` · `shutting-down`
    */
   add(end: (error: TidelineError) => void): () => void {
-    if (this.closing) throw new TidelineError('shutting-down', 'the gateway is stopping');
+    if (this.isClosed) throw nodeStopping();
     if (this.ends.size >= this.streamsMax) {
       throw new TidelineError(
         'overloaded',
@@ -30,9 +31,18 @@ export class OpenStreams {
     return () => this.ends.delete(end);
   }
 
+  /** Settles like a long poll, or rejects with `shutting-down` as soon as the gateway stops. */
+  untilClosed<T>(poll: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.isClosed) reject(nodeStopping());
+      this.waits.add(reject);
+      poll.then(resolve, reject).finally(() => this.waits.delete(reject));
+    });
+  }
+
   close(): void {
-    this.closing = true;
-    for (const end of this.ends) end(new TidelineError('shutting-down', 'the gateway is stopping'));
+    this.isClosed = true;
+    for (const end of [...this.ends, ...this.waits]) end(nodeStopping());
     this.ends.clear();
   }
 }

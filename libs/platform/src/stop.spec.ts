@@ -1,0 +1,32 @@
+import { expect, test } from '@jest/globals';
+import { VirtualTime } from '../../kernel/src/testing/index.js';
+import { Stop } from './stop.js';
+
+const PHASES = ['start', 'requests', 'handOver', 'services', 'snapshots', 'views', 'logs'] as const;
+
+const open = (): { time: VirtualTime; stop: Stop; said: string[] } => {
+  const time = new VirtualTime();
+  const said: string[] = [];
+  return { time, said, stop: new Stop({ clock: time, scheduler: time }, 5000, { error: (line) => said.push(line) }) };
+};
+
+test('the phases run once and in their order, also after a task has failed', async () => {
+  const { stop, said } = open();
+  const order: string[] = [];
+  stop.at('requests', () => Promise.reject(new Error('broken')));
+  for (const phase of PHASES.toReversed()) stop.at(phase, () => stop.hasBegun && order.push(phase));
+  await Promise.all([stop.run(), stop.run()]);
+  expect(order).toEqual(PHASES);
+  expect(said).toEqual(['stopping (requests): broken']);
+});
+
+test('the logs close within the time limit although no earlier phase ends', async () => {
+  const { time, stop } = open();
+  const beganMs = time.monotonicMs();
+  let closedMs = Infinity;
+  for (const phase of PHASES.slice(0, -1)) stop.at(phase, () => new Promise(() => undefined));
+  stop.at('logs', () => (closedMs = time.monotonicMs() - beganMs));
+  await time.until(stop.run());
+  expect(closedMs).toBeGreaterThan(4000);
+  expect(closedMs).toBeLessThan(4500);
+});
