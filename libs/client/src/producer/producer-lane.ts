@@ -291,8 +291,9 @@ export class ProducerLane<Receipt extends AppendReceipt> {
           cause: error,
           details: error.details,
         });
-        // A full disk or a region that is cut off is unlikely to clear within the timeout of an append.
-        const mayRetry = error.retriable && error.code !== 'storage-full' && !isRegionUnreachable(error);
+        // A full disk or a region that is cut off is unlikely to clear within the timeout of an append, and a closed port stays closed.
+        const isLasting = error.code === 'storage-full' || error.code === 'shutting-down' || isRegionUnreachable(error);
+        const mayRetry = error.retriable && !isLasting;
         if (this.builder.recordCount > 0) this.sealed.push(this.seal());
         const kept: Batch<Receipt>[] = [];
         for (const batch of this.sealed.splice(0)) {
