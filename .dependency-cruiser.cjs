@@ -118,6 +118,19 @@ module.exports = {
       },
     },
     {
+      name: 'writes-pass-one-admission',
+      comment: 'only admission.ts calls the rules of writes; the module gives the warning about keys its logger',
+      severity: 'error',
+      from: {
+        path: '^apps/',
+        pathNot: ['/service/writes/(admission|declared-writes)\\.ts$', '/gateway\\.module\\.ts$', '\\.spec\\.ts$'],
+      },
+      to: {
+        path: '^apps/gateway/src/service/writes/(record-rules|declared-writes|misplaced-keys)\\.ts$',
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
       name: 'api-has-only-types',
       comment: 'libs/api is imported with `import type`',
       severity: 'error',

@@ -9,6 +9,7 @@ import { LIMITED_KEYS } from './reference-view.js';
 import type { World } from './world.js';
 import type { WriteOutcome } from './write-ledger.js';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
+import { appendNumbered } from './numbered-append.js';
 
 /** Time after which a client without an answer tries another gateway, or stops trying. */
 const TIMEOUT_MS = 5000;
@@ -497,7 +498,7 @@ export class Client {
       producer.firstNumber += records.length;
       this.askWithRetries(
         ATTEMPTS_MAX,
-        (gateway) => gateway.producers.append(SYSTEM_USER, this.world.events, records, numbered),
+        (gateway) => appendNumbered(gateway, this.world.events, records, numbered),
         (answer, mayHaveApplied) => {
           const fate = this.fateOf(answer, mayHaveApplied);
           for (const [i, value] of values.entries()) {

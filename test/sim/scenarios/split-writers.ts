@@ -8,6 +8,7 @@ import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { topicOf, until } from './split-steps.js';
 import { elected, withAutomaticPlacement } from './stage.js';
+import { appendNumbered } from '../numbered-append.js';
 
 /* Writes that span the partitions of a topic while it is split. */
 
@@ -68,7 +69,7 @@ const keysOf = (batch: number): Buffer[] =>
 const produce = (world: World, batch: number): void => {
   const records = keysOf(batch).map((key) => ({ key, value: key }));
   const producer = { producerId: 1, epoch: 0, firstNumber: batch * BATCH_RECORDS, createTime: 1 };
-  answerOf(world, ({ producers }) => producers.append(SYSTEM_USER, { topic: TOPIC, partition: 0 }, records, producer));
+  answerOf(world, (gateway) => appendNumbered(gateway, { topic: TOPIC, partition: 0 }, records, producer));
 };
 
 /** A view is cleared between its parent's fence and the publication of the children, which have taken their entries along. */

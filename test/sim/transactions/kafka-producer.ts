@@ -1,12 +1,12 @@
 import { TidelineError, isTidelineError, randomChance, type Rng } from '#kernel';
 import type { Target } from '#command-log';
 import type { OffsetsRequest, ProducerAt, ProducerEpoch } from '#groups';
-import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import type { Attempt } from '../checkers/whole-transactions.js';
 import { EPOCH_MS } from '../machine.js';
 import { between } from '../swarm.js';
 import { Caller, orNull } from './caller.js';
 import type { Transactions } from './transactions.js';
+import { appendNumbered } from '../numbered-append.js';
 
 export const TIMEOUT_MS_MAX = 4000;
 const TIMEOUT_MS_MIN = 700;
@@ -107,9 +107,9 @@ export class KafkaProducer {
     await this.step();
     const batch = { ...at, firstNumber: this.numbers.get(name) ?? 0, createTime: EPOCH_MS };
     const given = records.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
-    await this.producing.retried(async ({ producers, transactions }) => {
-      if (raisesEpoch) await transactions.addPartitions(adding);
-      return producers.append(SYSTEM_USER, target, given, batch);
+    await this.producing.retried(async (gateway) => {
+      if (raisesEpoch) await gateway.transactions.addPartitions(adding);
+      return appendNumbered(gateway, target, given, batch);
     });
     this.numbers.set(name, batch.firstNumber + records.length);
   }

@@ -112,6 +112,10 @@ export class User {
     return this.account.rules?.allowAll(action, topic, ALL_KEYS) ?? false;
   }
 
+  mayWriteAnything(topic: string): boolean {
+    return this.may('write', topic) && this.may('read', topic);
+  }
+
   /** Checks the right to at least some keys of the topic. @throws TidelineError `forbidden` · `unauthorized` */
   allowSome(action: Action, topic: string): void {
     if (!this.rules.allowSome(action, topic)) this.forbid(`${action} ${topic}`, `${action} ${topic}`);

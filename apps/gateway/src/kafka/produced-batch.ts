@@ -1,10 +1,9 @@
-import { TidelineError, hasCompactPolicy } from '#kernel';
+import { TidelineError } from '#kernel';
 import { BATCH_HEAD_BYTES, type KafkaBatch, type KafkaRecord } from '#kafka';
 import type { LogTopic } from '#command-log';
 import { checkHeaders, type RecordInput } from '#wire';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { checkKey, checkRecordBytes } from '../service/records/record-json.js';
-import { checkHasKeys } from '../service/writes/allowed-records.js';
 import { MESSAGE_BYTES_MAX, TIMESTAMP_AFTER_MS_MAX, TIMESTAMP_BEFORE_MS_MAX, usesAppendTime } from './config-table.js';
 import { KafkaError, KafkaRefusal } from './errors.js';
 import { fromKafka } from './records.js';
@@ -32,8 +31,6 @@ export const producedBatch = (
 ): ProducedBatch => {
   if (given.length === 0) throw new TidelineError('bad-request', 'a batch without records');
   checkSize(batch, given, topic, limits);
-  // As in Kafka, the policy asks for keys at once, whether or not the topic has a view.
-  checkHasKeys(topic, () => given, hasCompactPolicy(topic.configs));
   const isAppendTime = usesAppendTime(topic);
   if (!isAppendTime) checkTimestamps(given, topic, nowMs);
   const records = given.map((record) => fromKafka(isAppendTime ? { ...record, timestamp: NO_TIMESTAMP } : record));

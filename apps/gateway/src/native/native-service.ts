@@ -91,7 +91,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
           return released.refuse(error, batch);
         });
       },
-      validate: async ({ topic, batch }) => writes.checkSchemas(user, topic, batch),
+      validate: async ({ topic, batch }) => services.admission.checkAhead(user, topic, batch),
       transact: async ({ request, timeoutMs }) => {
         checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);

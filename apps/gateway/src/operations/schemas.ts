@@ -4,7 +4,7 @@ import { isTidelineError } from '#kernel';
 import { checkWrite, misfitsOfValue, type Schema } from '#views';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { allowRecords } from '../service/writes/allowed-records.js';
+import { EXCEPTIONS } from '../service/writes/admission.js';
 import { operation } from './operation.js';
 
 /** The most complaints of a validator that a check returns. */
@@ -22,7 +22,7 @@ const jsonSchemaOf = (schema: Schema): object | null => {
 };
 
 /** Operations that describe the schemas of declared topics, and try records against them. */
-export const schemaOperations = ({ declared, topics }: GatewayServices) => [
+export const schemaOperations = ({ declared, topics, admission }: GatewayServices) => [
   operation({
     id: 'getTopicSchemas',
     route: 'GET /v1/topics/:topic/schemas',
@@ -78,7 +78,7 @@ export const schemaOperations = ({ declared, topics }: GatewayServices) => [
     },
     run: async ({ topic, records }, { user }) => {
       user.allowSome('write', topic);
-      allowRecords(user, topic, records);
+      admission.allow(user, topic, records, EXCEPTIONS.trial);
       await topics.topic(topic);
       const found = declared.byName.get(topic);
       if (found === undefined) return { json: { checked: false, misfit: null } satisfies RecordsCheck };

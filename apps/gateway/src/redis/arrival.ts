@@ -7,16 +7,17 @@ import {
   toTidelineError,
   type Offset,
 } from '#kernel';
-import { checkSharedRecord, type LogTopic } from '#command-log';
+import type { LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#views';
 import type { Reply } from '#redis';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
+import { EXCEPTIONS, type Admitted, type Allowed } from '../service/writes/admission.js';
 import { RESULTS_BYTES_TOGETHER } from '../service/writes/awaited-results.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { readOnePage, readAtOnePosition } from '../service/reads/long-reads.js';
 import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/writes/write-path.js';
-import type { EntryPlan, KeyCall, PlannedRecord } from './commands/command.js';
+import type { EntryPlan, KeyCall } from './commands/command.js';
 import { replyOf, replyOfResult } from './errors.js';
 import { appendApart, readApart } from './parted-commands.js';
 import type { RedisSession } from './redis-session.js';
@@ -54,6 +55,8 @@ const BATCH_RESULTS_MAX = 32_768;
 export class Arrival {
   private readonly parts: (PartitionCommands | undefined)[] = [];
   private readonly commands: (PendingCommand | Reply)[] = [];
+  /** The records of the command that is being added. The array is reused. */
+  private readonly admitted: Admitted[] = [];
   private hasReads = false;
   /** The number of commands whose replies have been returned. */
   private replied = 0;
@@ -82,9 +85,10 @@ export class Arrival {
       return true;
     }
     // A command that the topic does not accept is rejected here. In a batch it would make the commands beside it fail, too.
+    const { services, user, database, admitted } = this;
     try {
-      if (this.database.shared !== undefined) plan.records.forEach(checkSharedRecord);
-      for (const record of plan.records) this.part(record.key).allowGrowth(record);
+      const allowed = services.admission.allow(user, database.name, plan.records, EXCEPTIONS.executedCommand);
+      for (let i = 0; i < allowed.length; i++) admitted[i] = this.part(plan.records[i].key).admit(database, allowed[i]);
     } catch (error) {
       this.answer(replyOf(error, { wrote: false }));
       return true;
@@ -93,8 +97,8 @@ export class Arrival {
       const part = this.part(key);
       if (part.isFullOfWrites || (this.hasReads && part.readsKey(key))) return false;
     }
-    const places = plan.records.map((record) => {
-      const place = this.part(record.key).write(record, !plan.isCertain);
+    const places = plan.records.map(({ key }, i) => {
+      const place = this.part(key).write(admitted[i], !plan.isCertain);
       if (plan.apart) place.part.endStep();
       return place;
     });
@@ -164,7 +168,7 @@ const combinedReply = ({ plan, places }: PendingCommand): Reply => {
 /** The calls and records of an arrival that belong to one partition. */
 class PartitionCommands {
   readonly access: { partition: number; seenOffset: number; appended: AppendedRange[] };
-  private readonly records: PlannedRecord[] = [];
+  private readonly records: Admitted[] = [];
   private writtenBytes = 0;
   /** The number of records whose results may be as long as an entry. */
   private longResults = 0;
@@ -173,8 +177,7 @@ class PartitionCommands {
   /** The end index of each step in `records`. The records of one step take effect together. */
   private readonly stepEnds: number[] = [];
   private wantsResults = false;
-  /** Whether a host was at `--memory-max` when the first write came; null before that. */
-  private isMemoryFull: boolean | null = null;
+  private admitRecord: ((record: Allowed) => Admitted) | null = null;
   private readonly calls: KeyCall[] = [];
   /** The end index of each command in `calls`. */
   private readonly commandEnds: number[] = [];
@@ -214,11 +217,8 @@ class PartitionCommands {
     return writtenBytes >= WRITTEN_BYTES_MAX || records.length >= RECORDS_MAX || longResults >= LONG_RESULTS_MAX;
   }
 
-  /** @throws TidelineError `storage-full` */
-  allowGrowth(record: PlannedRecord): void {
-    const { growth } = this.services;
-    const target = { topic: this.view, partition: this.partition };
-    if ((this.isMemoryFull ??= growth.isFull(target))) growth.allow(target, [record]);
+  admit(topic: LogTopic, record: Allowed): Admitted {
+    return (this.admitRecord ??= this.services.admission.into(this.user, topic, this.partition))(record);
   }
 
   readsKey(key: Buffer | null): boolean {
@@ -244,7 +244,7 @@ class PartitionCommands {
     if (this.stepEnds.at(-1) !== this.records.length) this.stepEnds.push(this.records.length);
   }
 
-  write(record: PlannedRecord, wantsResult: boolean): Place {
+  write(record: Admitted, wantsResult: boolean): Place {
     this.writtenBytes += bytesOf(record);
     if (record.op !== undefined && hasLongResult(record.op)) {
       this.longResults++;
@@ -364,7 +364,7 @@ class PartitionCommands {
 /** Bytes that a record takes at most beside its key, value and op. */
 const RECORD_FRAME_BYTES = 48;
 
-const bytesOf = ({ key, value, op }: PlannedRecord): number =>
+const bytesOf = ({ key, value, op }: Admitted): number =>
   (key?.length ?? 0) + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES;
 
 /** The error of a batch that failed after earlier batches had taken effect. */

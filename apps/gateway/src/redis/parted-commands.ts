@@ -1,10 +1,11 @@
 import { NO_OFFSET, TidelineError, partitionOf, toTidelineError } from '#kernel';
 import type { Reply } from '#redis';
 import type { ApplyResult } from '#views';
-import { keysOfRecord, type KeyCommand, type RecordInput } from '#wire';
+import { keysOfRecord, type KeyCommand } from '#wire';
 import { User } from '../access/user.js';
 import { GatewayServices } from '../service/gateway-services.js';
 import { readAtOnePosition, type CommandReads } from '../service/reads/long-reads.js';
+import type { Admitted } from '../service/writes/admission.js';
 import { TRY_AGAIN, errorReply, replyOf, replyOfResult } from './errors.js';
 
 /* Pipelined commands were grouped for one partition, and a split has parted their keys since. Each command now goes to its own partition. */
@@ -20,7 +21,7 @@ export const appendApart = async (
   }: {
     readonly user: User;
     readonly view: string;
-    readonly records: readonly RecordInput[];
+    readonly records: readonly Admitted[];
     readonly stepEnds: readonly number[];
   },
 ): Promise<Reply[]> => {

@@ -46,7 +46,7 @@ test('a command may make a collection of more than 1 MiB as soon as all nodes kn
 test('a command that allows large collections passes a node that has not heard of their level yet', () => {
   const op = allowLarge(encodeOp('sadd', [Buffer.from('a')]));
   const cluster = { describe: () => ({ level: 1, nodes: [] }) as unknown as ClusterDescription };
-  expect(() => new ClusterLevel(cluster).assertKnowsAll([{ op }])).not.toThrow();
+  expect(() => new ClusterLevel(cluster).assertKnowsRecord({ op })).not.toThrow();
 });
 
 test('a hidden key is refused below its level, also in a condition', () => {
@@ -55,15 +55,15 @@ test('a hidden key is refused below its level, also in a condition', () => {
   const owner = Buffer.from('k');
   const key = hiddenKey('receipts', owner);
   for (const record of [{ key }, { key: owner, op: encodeGuard([{ key, condition: { kind: 'absent' } }], 1) }])
-    expect(() => new ClusterLevel(cluster).assertKnowsAll([record])).toThrow('know hidden keys yet: upgrade node 1');
+    expect(() => new ClusterLevel(cluster).assertKnowsRecord(record)).toThrow('know hidden keys yet: upgrade node 1');
 });
 
 test('a command of more than 1 MiB needs all nodes to know it, and a plain record does not', () => {
   const nodes = [{ id: 1, program: { version: '0.3.0', level: 5 } }];
   const level = new ClusterLevel({ describe: () => ({ level: 5, nodes }) } as never);
   const value = Buffer.alloc(1024 * 1024);
-  level.assertKnowsAll([{ value }]);
-  expect(() => level.assertKnowsAll([{ value, op: encodeOp('put-if', []) }])).toThrow(
+  level.assertKnowsRecord({ value });
+  expect(() => level.assertKnowsRecord({ value, op: encodeOp('put-if', []) })).toThrow(
     'more than 1 MiB yet: upgrade node 1',
   );
 });

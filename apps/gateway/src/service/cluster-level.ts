@@ -44,13 +44,10 @@ export class ClusterLevel {
       : { ...record, op: flaggedCommand(record.op, this.current, this.recordBytesMax) };
   }
 
-  /** All nodes must know the commands and the hidden keys of records that are to be appended. @throws TidelineError as `assert` */
-  assertKnowsAll(records: readonly Partial<Pick<RecordInput, 'key' | 'op' | 'value'>>[]): void {
-    if (this.supportsAllFeatures) return;
-    for (const { key = null, op, value } of records) {
-      if (isLargeCommand({ op, value })) this.assert(LEVEL_OF.largeValues, 'commands of more than 1 MiB');
-      if (op) this.assertKnows(decodeOp(op));
-      if (keysOfRecord({ key, op }).some((each) => isHiddenKey(each))) this.assert(LEVEL_OF.hiddenKeys, 'hidden keys');
-    }
+  /** All nodes must know the command and the hidden keys of a record that is to be appended. @throws TidelineError as `assert` */
+  assertKnowsRecord({ key = null, op, value }: RecordInput): void {
+    if (isLargeCommand({ op, value })) this.assert(LEVEL_OF.largeValues, 'commands of more than 1 MiB');
+    if (op) this.assertKnows(decodeOp(op));
+    if (keysOfRecord({ key, op }).some((each) => isHiddenKey(each))) this.assert(LEVEL_OF.hiddenKeys, 'hidden keys');
   }
 }

@@ -14,10 +14,10 @@ import { checkCommand, rejectionOf } from './records/commands.js';
 import { EntryHistory } from './history/entry-history.js';
 import { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './gateway-options.js';
 import { GatewayPeers } from '../groups/gateway-peers.js';
-import { DeclaredWrites } from './writes/declared-writes.js';
+import { Admission, EXCEPTIONS } from './writes/admission.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
-import { GrowthLimit, type HostMemory } from './writes/growth-limit.js';
-import { MisplacedKeys } from './writes/misplaced-keys.js';
+import { UNLIMITED_MEMORY, type HostMemory } from './writes/host-memory.js';
+import type { MisplacedKeys } from './writes/misplaced-keys.js';
 import { Groups } from '../groups/groups.js';
 import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
@@ -38,7 +38,7 @@ import { Transactions } from '../transactions/transactions.js';
 import { Transactor } from '../transactions/transactor.js';
 import type { User } from '../access/user.js';
 import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
-import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-path.js';
+import { WritePath, type EntryWrite } from './writes/write-path.js';
 import { EntrySearch } from './reads/entry-search.js';
 
 export interface GatewayParts extends LogPorts {
@@ -99,11 +99,10 @@ export class GatewayServices {
   readonly rng: Rng;
   readonly topics: TopicDirectory;
   readonly declared: DeclaredTopics;
-  readonly schemas: DeclaredWrites;
-  readonly misplacedKeys: MisplacedKeys;
-  readonly growth: GrowthLimit;
+  readonly admission: Admission;
+  readonly hostMemory: HostMemory;
   readonly writes: WritePath;
-  /** The path of Redis scripts. They judge their own growth, and their batches wait behind no other writes of this gateway. */
+  /** The path of Redis scripts. Their batches wait behind no other writes of this gateway. */
   readonly scriptWrites: WritePath;
   readonly joinedKeys: JoinedKeys;
   readonly reads: ReadPath;
@@ -126,17 +125,17 @@ export class GatewayServices {
   readonly transactor: Transactor;
   /** The coordinator's side of the calls that log nodes offer. Null if the log is not a Tideline cluster. */
   readonly coordinatorCalls: GroupCalls | null;
-  private readonly producer: RecordProducer;
+  private readonly producer: GatewayProducer;
   /** Batches the records of Kafka's producers, which choose their partitions. */
-  private readonly kafkaProducer: RecordProducer;
-  private readonly scriptProducer: RecordProducer;
+  private readonly kafkaProducer: GatewayProducer;
+  private readonly scriptProducer: GatewayProducer;
   private readonly streamParts: AllStreamParts;
 
   constructor(given: GatewayParts) {
     const {
       views,
       declared = new DeclaredTopics(),
-      hostMemory,
+      hostMemory = UNLIMITED_MEMORY,
       limits,
       time,
       rng,
@@ -145,7 +144,7 @@ export class GatewayServices {
       history = null,
       readSeconds,
       warn,
-      misplacedKeys = new MisplacedKeys(given.views, () => undefined),
+      misplacedKeys,
       ...ports
     } = given;
     const { log, cluster = null, sessions = NO_SESSIONS } = ports;
@@ -160,15 +159,12 @@ export class GatewayServices {
     this.ownNode = ports.localNode?.id ?? null;
     this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds };
     const outcomeLog = new OutcomeLog({ log, views, limits: this.limits, time: this.time });
-    this.growth = new GrowthLimit(hostMemory);
+    this.hostMemory = hostMemory;
     const memoryParts = { limits: this.limits, time: this.time, warn };
     this.memory = new RequestMemory(memoryParts);
     this.arrivals = new ArrivingRequests(this.memory, memoryParts);
-    this.schemas = new DeclaredWrites(declared, this.topics);
-    this.misplacedKeys = misplacedKeys;
-    const parts = {
+    const basics = {
       memory: this.memory,
-      growth: this.growth,
       log,
       outcomeLog,
       sessions,
@@ -178,13 +174,13 @@ export class GatewayServices {
       rng,
       topics: this.topics,
       level,
-      schemas: this.schemas,
-      misplacedKeys,
     };
+    this.admission = new Admission({ ...basics, declared, hostMemory, misplacedKeys });
+    const parts = { ...basics, admission: this.admission };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.scriptProducer = new GatewayProducer({ ...parts, cluster });
-    this.scriptWrites = new WritePath({ ...parts, growth: new GrowthLimit(), producer: this.scriptProducer });
+    this.scriptWrites = new WritePath({ ...parts, producer: this.scriptProducer });
     this.reads = new FollowingReads({ ...parts, readSeconds });
     this.kafkaProducer = new GatewayProducer({ ...parts, cluster, keepsPartition: true });
     this.producers = new ProducerAppends({ ...parts, cluster, producer: this.kafkaProducer });
@@ -197,8 +193,7 @@ export class GatewayServices {
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
     const systemParts = {
       ...parts,
-      // Consumer groups go on committing, so that they can drain what fills the memory.
-      growth: new GrowthLimit(),
+      except: EXCEPTIONS.system,
       topics: new TopicDirectory(ports, { views: { projections: async () => [] }, time: this.time }, () => false),
     };
     const systemReads = new ReadPath(systemParts);

@@ -48,7 +48,7 @@ export class JoinedKeys {
     if (await this.isMarked(name)) return;
     const guard = { key: MARK, op: encodeGuard([{ key: MARK, condition: { kind: 'absent' } }], 1) };
     const target = { topic: name, partition: partitionOf(MARK, partitions) };
-    await this.parts.scriptWrites.appendTo(SYSTEM_USER, target, [guard, { key: MARK, value: Buffer.from('1') }], false);
+    await this.parts.scriptWrites.appendAllowed(SYSTEM_USER, target, [guard, { key: MARK, value: Buffer.from('1') }]);
   }
 
   /** @throws (rejects) TidelineError `bad-request` if the topic is marked · errors of a read */

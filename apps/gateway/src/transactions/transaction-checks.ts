@@ -5,7 +5,6 @@ import type { User } from '../access/user.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { checkCommand } from '../service/records/commands.js';
 import { checkKey } from '../service/records/record-json.js';
-import { allowRecords, checkUnguarded } from '../service/writes/allowed-records.js';
 import { bytesOf } from './round-plan.js';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
 
@@ -14,7 +13,7 @@ const tooLarge = (what: string, limit: number): TidelineError =>
 
 const isCount = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0;
 
-/** Checks what needs no knowledge of the topics: limits, commands and rights. @throws TidelineError `forbidden` · `bad-request` … */
+/** Checks what needs no knowledge of the topics: limits, commands and read rights. @throws TidelineError `forbidden` · `bad-request` … */
 export const checkTransaction = (user: User, request: TransactionRequest, limits: GatewayLimits): void => {
   const { conditions, writes, consumed } = request;
   if (conditions.length + writes.length === 0 && consumed === null)
@@ -26,17 +25,15 @@ export const checkTransaction = (user: User, request: TransactionRequest, limits
     checkKey(key, limits);
     user.allow('read', topic, key);
   }
-  for (const { topic, record } of writes) {
+  for (const { record } of writes) {
     const { key, op, value } = record;
     if (op !== undefined) {
-      checkUnguarded(op);
       const { name } = decodeOp(op);
       if (!key) throw new TidelineError('bad-request', `${name} needs a key in a transaction`);
       if (isReadCommand(name))
         throw new TidelineError('bad-request', `${name} only reads: a transaction has conditions for that`);
       checkCommand({ key: Buffer.from(key), op: Buffer.from(op), value: value ? Buffer.from(value) : null }, limits);
     }
-    allowRecords(user, topic, [record]);
   }
   if (consumed === null) return;
   user.allowAll('read', consumed.topic);

@@ -8,12 +8,10 @@ import type { Groups } from '../groups/groups.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
-import { recordsOfOtherKeys, type EntryCommand } from '../service/records/commands.js';
+import { recordsOfCommand, recordsOfOtherKeys, type EntryCommand } from '../service/records/commands.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { checkHasKeys, mayWriteAnything } from '../service/writes/allowed-records.js';
+import type { Admission, Admitted, Allowed } from '../service/writes/admission.js';
 import { AwaitedResults } from '../service/writes/awaited-results.js';
-import type { DeclaredWrites } from '../service/writes/declared-writes.js';
-import type { GrowthLimit } from '../service/writes/growth-limit.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { ConsumedRecords } from './consumed-records.js';
@@ -28,8 +26,7 @@ export interface TransactorParts {
   readonly system: SystemServices;
   readonly writes: WritePath;
   readonly groups: Pick<Groups, 'allow'>;
-  readonly schemas: DeclaredWrites;
-  readonly growth: GrowthLimit;
+  readonly admission: Admission;
   readonly level: ClusterLevel;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
@@ -53,7 +50,7 @@ export class Transactor {
 
   /** @throws (rejects) `condition-failed`, then nothing is written · `transaction-open` · `request-too-large` · `forbidden` … */
   async run(user: User, request: TransactionRequest, timeoutMs = 0): Promise<TransactionOutcome> {
-    const { limits, groups, schemas, level, calls, time } = this.parts;
+    const { limits, groups, admission, level, calls, time } = this.parts;
     const deadlineMs = time.clock.monotonicMs() + Math.min(timeoutMs || Infinity, limits.writeTimeoutMs);
     const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - time.clock.monotonicMs()));
     if (calls === undefined)
@@ -62,9 +59,11 @@ export class Transactor {
         "transactions across partitions need Tideline's own log, not a Kafka's",
       );
     level.assert(LEVEL_OF.transactions, 'transactions across partitions');
-    checkTransaction(user, request, limits);
     if (request.consumed !== null) groups.allow(user, request.consumed.group);
-    for (const { topic, record } of request.writes) schemas.check(topic, [record]);
+    const allowed = request.writes.map(({ topic, record }) =>
+      admission.allow(user, topic, recordsOfCommand(record as EntryCommand)),
+    );
+    checkTransaction(user, request, limits);
     const topics = await this.topicsOf(request);
     if (mayTakeOneBatch(user, request, topics))
       try {
@@ -74,7 +73,7 @@ export class Transactor {
           throw withFailedKey(error, request.conditions);
       }
     if (request.consumed !== null) await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
-    return this.inRound(user, request, topics, { calls, leftMs });
+    return this.inRound(user, request, allowed, topics, { calls, leftMs });
   }
 
   /** @throws (rejects) TidelineError `unknown-topic` · `unknown-view` · `bad-request` */
@@ -82,14 +81,11 @@ export class Transactor {
     const { topics } = this.parts;
     const found = new Map<string, LogTopic>();
     for (const name of topicNamesOf(request)) {
-      const records = request.writes.flatMap(({ topic, record }) => (topic === name ? [record] : []));
-      const needsView = records.some(({ op }) => op) || request.conditions.some(({ topic }) => topic === name);
+      const hasCommands = request.writes.some(({ topic, record }) => topic === name && record.op);
+      const needsView = hasCommands || request.conditions.some(({ topic }) => topic === name);
       // A projection or a derived view is refused with its reason.
-      const topic = await (needsView || (topics.known(name) === null && topics.knownView(name) !== null)
-        ? topics.view(name)
-        : topics.topic(name));
-      checkHasKeys(topic, () => records);
-      found.set(name, topic);
+      const isComputed = topics.known(name) === null && topics.knownView(name) !== null;
+      found.set(name, await (needsView || isComputed ? topics.view(name) : topics.topic(name)));
     }
     return found;
   }
@@ -112,34 +108,33 @@ export class Transactor {
   private async inRound(
     user: User,
     given: TransactionRequest,
+    allowed: readonly (readonly Allowed[])[],
     topics: ReadonlyMap<string, LogTopic>,
     { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
-    const { level, growth, system } = this.parts;
+    const { admission, system } = this.parts;
     const foreign = [...given.conditions, ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
     if (foreign !== undefined)
       throw new TidelineError(
         'cross-partition',
         `topic ${foreign.topic} is of another Kafka, and a transaction across partitions has only topics of this cluster`,
       );
-    const writes: TopicWrite[] = [];
-    const places = given.writes.map(({ topic, record }) => {
-      for (const each of [...(record.op ? recordsOfOtherKeys(decodeOp(record.op)) : []), record])
-        writes.push({ topic, record: level.withLevelFlags(user.sign(each)) });
-      return writes.length - 1;
+    const planned: { topic: string; record: Allowed }[] = [];
+    const places = given.writes.map(({ topic }, i) => {
+      for (const record of allowed[i]) planned.push({ topic, record });
+      return planned.length - 1;
     });
     const { digest, ...retries } = this.retriesOf(user, given);
-    const request = { ...given, writes, ...retries };
-    const { parts } = planOf(request, (name) => topics.get(name)!);
-    const targets = [...parts.values()].map(({ place: { topic, partition }, records }) => ({
-      topic,
-      partition,
-      records,
-    }));
-    for (const target of targets) growth.allow(target, target.records);
+    const { parts } = planOf({ ...given, writes: planned, ...retries }, (name) => topics.get(name)!);
+    const writes: { topic: string; record: Admitted }[] = [];
+    const targets = [...parts.values()].map(({ place: { topic, partition }, records, indexes }) => {
+      const admit = admission.into(user, topics.get(topic)!, partition);
+      for (const index of indexes) writes[index] = { topic, record: admit(planned[index].record) };
+      return { topic, partition, records };
+    });
     await system.groups.open();
     return this.awaited.withRoom(targets, async () => {
-      const outcome = await calls.runInRound({ request, digest });
+      const outcome = await calls.runInRound({ request: { ...given, writes, ...retries }, digest });
       if (outcome.isSkipped) return outcome;
       const results = await this.resultsOf(writes, outcome.writes, leftMs);
       return {
@@ -203,7 +198,7 @@ const mayTakeOneBatch = (user: User, request: TransactionRequest, topics: Readon
   if (topics.size > 1 || writes.length === 0 || consumed !== null) return false;
   const [{ name, view, partitions, splits }] = topics.values();
   const keys = [...conditions.map(({ key }) => key), ...writes.map(({ record }) => record.key)];
-  if (view.kind === 'none' || !keys.every((key) => key) || !mayWriteAnything(user, name)) return false;
+  if (view.kind === 'none' || !keys.every((key) => key) || !user.mayWriteAnything(name)) return false;
   const first = partitionOf(keys[0]!, partitions);
   return (
     (idempotencyKey !== null && splits !== undefined) || keys.every((key) => partitionOf(key!, partitions) === first)

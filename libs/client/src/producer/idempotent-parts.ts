@@ -2,9 +2,9 @@ import { recentSplits, toTidelineError, type Layout } from '#kernel';
 import type { RecordInput } from '#wire';
 
 /** The records of a request that go to one partition. */
-export interface RequestPart {
+export interface RequestPart<Item = RecordInput> {
   readonly partition: number;
-  readonly records: readonly RecordInput[];
+  readonly records: readonly Item[];
   /** The index of each record in the request. */
   readonly indexes: readonly number[];
 }
@@ -23,12 +23,12 @@ export interface SettledPart<Answer> extends RequestPart {
 }
 
 /** Divides the records at these indexes by their partitions, in the order of the partitions. */
-export const partsByPartition = (
-  records: readonly RecordInput[],
-  place: (record: RecordInput) => number,
+export const partsByPartition = <Item>(
+  records: readonly Item[],
+  place: (record: Item) => number,
   indexes: Iterable<number> = records.keys(),
-): RequestPart[] => {
-  const parts = new Map<number, { partition: number; records: RecordInput[]; indexes: number[] }>();
+): RequestPart<Item>[] => {
+  const parts = new Map<number, { partition: number; records: Item[]; indexes: number[] }>();
   for (const index of indexes) {
     const partition = place(records[index]);
     let part = parts.get(partition);

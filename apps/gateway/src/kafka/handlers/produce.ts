@@ -104,7 +104,7 @@ const beginAppends = async (
   batches: readonly KafkaBatch[],
   { server, client, clientId }: KafkaCall,
 ): Promise<BegunAppends> => {
-  const { topics, limits, memory, misplacedKeys, producers, schemas, time } = server.services;
+  const { topics, limits, memory, admission, producers, time } = server.services;
   const { topic: name, partition } = target;
   client.user.allowSome('write', name);
   const topic = topics.known(name) ?? (await topics.topic(name));
@@ -113,16 +113,15 @@ const beginAppends = async (
   let appends: BegunAppends['appends'] = [];
   try {
     const decoded = batches.map((batch, i) => {
-      const given = unpacked.records[i];
-      misplacedKeys.checkProduced(topic, partition, given, clientId);
-      return { batch, ...producedBatch(batch, given, { topic, limits, nowMs: time.clock.wallMs() }) };
+      const nowMs = time.clock.wallMs();
+      const { records, createTime } = producedBatch(batch, unpacked.records[i], { topic, limits, nowMs });
+      return { batch, createTime, records: admission.admitProduced(client.user, topic, partition, records, clientId) };
     });
-    for (const { records: given } of decoded) schemas.checkProduced(topic, partition, given);
     appends = decoded.map(({ batch, records: given, createTime }) => {
       const { producerId, producerEpoch: epoch, baseSequence: firstNumber } = batch;
       const packs = compresses(topic, batch.codec !== 'none');
-      if (producerId < 0) return producers.appendPlain(client.user, target, given, packs);
-      return producers.append(client.user, target, given, { producerId, epoch, firstNumber, createTime, packs });
+      if (producerId < 0) return producers.appendPlain(target, given, packs);
+      return producers.append(target, given, { producerId, epoch, firstNumber, createTime, packs });
     });
     return { isAppendTime: usesAppendTime(topic), appends };
   } finally {

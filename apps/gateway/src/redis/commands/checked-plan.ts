@@ -1,4 +1,4 @@
-import { allowRecord } from '../../service/writes/allowed-records.js';
+import { EXCEPTIONS } from '../../service/writes/admission.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../../service/records/record-json.js';
 import type { RedisSession } from '../redis-session.js';
 import { TrackedCommand } from '../tracking/tracked-command.js';
@@ -50,12 +50,11 @@ export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
   } else if (plan.does === 'write') {
     for (const record of plan.records) {
       const { key, value, op } = record;
-      allowRecord(user, view, record);
       if (key === null) continue;
       checkRecordKey(record as KeyedRecord, limits);
       checkRecordBytes(key.length + (value?.length ?? 0) + (op?.length ?? 0), limits);
     }
-    server.services.schemas.check(view, plan.records);
+    server.services.admission.allow(user, view, plan.records, EXCEPTIONS.plannedCommand);
     if (plan.inOnePartition) server.onePartition(keysOf(plan), session);
   }
   return plan;

@@ -48,7 +48,7 @@ const serverSection = ({ settings, services, startedMs, runId }: RedisServer): S
 /** Monitors compare `used_memory` with `maxmemory`, so both are those of the views that `--memory-max` limits. */
 const memorySection = async ({ scripts, services }: RedisServer): Promise<Section> => {
   const rss = process.memoryUsage.rss();
-  const { bytes: used, bytesMax } = (await services.growth.fullest()) ?? { bytes: rss, bytesMax: 0 };
+  const { bytes: used, bytesMax } = (await services.hostMemory.fullest()) ?? { bytes: rss, bytesMax: 0 };
   return {
     ...sizes({
       used_memory: used,

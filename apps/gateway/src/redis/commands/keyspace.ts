@@ -2,7 +2,6 @@ import { fixedPrefixOf, matchesGlob, randomBelow } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { HashScanPage } from '#views';
 import { CLEAR, encodeOp, result } from '#wire';
-import { checkHasKeys } from '../../service/writes/allowed-records.js';
 import type { Reply } from '#redis';
 import type { Consistency } from '#view-reads';
 import { isUnused, seemsUnused } from '../databases.js';
@@ -133,7 +132,7 @@ const flush = (all: boolean) =>
           session.user.allowAll('write', names[database]);
           // A compacted database refuses before any other is cleared.
           const topic = session.server.services.topics.known(names[database]);
-          if (topic !== null) checkHasKeys(topic, () => [{ key: null }]);
+          if (topic !== null) session.server.services.admission.admitClear(session.user, topic);
         }
         const unused = await Promise.all(databases.map((database) => isUnused(session.server, database)));
         for (const database of databases.filter((_, i) => !unused[i]))

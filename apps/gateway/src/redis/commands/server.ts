@@ -85,7 +85,7 @@ const config = subcommands('server', {
         maxclients: String(server.settings.connectionsMax),
       };
       return wait(async () => {
-        const memory = names.includes('maxmemory') ? await server.services.growth.fullest() : null;
+        const memory = names.includes('maxmemory') ? await server.services.hostMemory.fullest() : null;
         const all: typeof values = { ...values, maxmemory: String(memory?.bytesMax ?? 0) };
         return fields(Object.fromEntries(names.map((name) => [name, text(all[name] ?? '')])));
       });

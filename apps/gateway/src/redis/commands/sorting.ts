@@ -4,7 +4,8 @@ import { RedisError, errorReply, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
 import type { ScriptedCommands } from '../scripts/scripted-commands.js';
 import { integerOf, wordOf } from './arguments.js';
-import { command, list, recordOf, type CommandRows, type Plan } from './command.js';
+import { command, list, planOne, type CommandRows, type Plan } from './command.js';
+import { checked } from './checked-plan.js';
 
 /** The options of SORT. It reads entries whose keys come from other entries, so it runs like a script, on copies. */
 interface Sorting {
@@ -118,11 +119,10 @@ const sort = (sorting: Sorting, commands: ScriptedCommands): Reply => {
 
 const plan =
   (name: string, mayStore: boolean) =>
-  (args: readonly Buffer[], { server, view }: RedisSession): Plan => {
+  (args: readonly Buffer[], session: RedisSession): Plan => {
     const sorting = sortingOf(args, mayStore);
     // A topic that refuses the list must not lose the entry that it would replace.
-    if (sorting.destination !== null)
-      server.services.schemas.check(view, [recordOf(sorting.destination, 'rpush', [sorting.key])]);
+    if (sorting.destination !== null) checked(planOne(sorting.destination, 'rpush', [sorting.key]), session);
     const runNow = (commands: ScriptedCommands): Reply => {
       try {
         return sort(sorting, commands);

@@ -5,7 +5,6 @@ import type { Reply, RespVersion } from '#redis';
 import type { User } from '../../access/user.js';
 import type { GatewayServices } from '../../service/gateway-services.js';
 import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
-import { mayWriteAnything } from '../../service/writes/allowed-records.js';
 import type { ScriptTarget } from './leader-scripts.js';
 import { RECEIPT_TTL_MS, receiptOf, replyIn } from './receipts.js';
 
@@ -135,7 +134,7 @@ export class PartitionCopies {
     const records = [...all.filter(({ key }) => this.isReceipt(key)), ...changes];
     const guards = guardsOf(copies.conditions(), holdKey ?? records[0].key, records.length);
     const target = { topic: place.view, partition: place.partition };
-    const appended = await this.services.scriptWrites.appendAllowed(user, target, [...guards, ...records], true);
+    const appended = await this.services.scriptWrites.appendAllowed(user, target, [...guards, ...records]);
     this.access.appended.push(appended);
     const { results, lastOffset, logTime } = appended;
     this.end = { offset: lastOffset, time: logTime };
@@ -152,7 +151,7 @@ export class PartitionCopies {
   /** The user must be allowed to read and write every key of the guards, as in any transaction. @throws TidelineError `forbidden` */
   private allowGuards(user: User): void {
     const { view } = this.place;
-    if (mayWriteAnything(user, view)) return;
+    if (user.mayWriteAnything(view)) return;
     for (const key of this.copies.keys.filter((each) => !this.isReceipt(each))) {
       user.allow('write', view, key);
       user.allow('read', view, key);

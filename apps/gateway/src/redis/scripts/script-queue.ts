@@ -308,7 +308,7 @@ export class ScriptQueue {
 
   /** @throws TidelineError `storage-full` */
   private allowGrowth(commands: ScriptedCommands): void {
-    const refusal = this.server.services.growth.refusalOf({ topic: this.view, partition: this.partition });
+    const refusal = this.server.services.hostMemory.refusalOf({ topic: this.view, partition: this.partition });
     if (refusal === null) this.spareBytes = SPARE_BYTES;
     const growth = refusal && commands.growth;
     if (growth === null) return;

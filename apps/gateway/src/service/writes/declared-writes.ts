@@ -56,14 +56,11 @@ export class DeclaredWrites {
     if (declared !== undefined) for (const record of records) checkRecord(declared, record);
   }
 
-  /** Checks the records of a Kafka producer, which has chosen their partition. @throws TidelineError `invalid-value` */
-  checkProduced(topic: LogTopic, partition: number, records: readonly WrittenRecord[]): void {
+  /** Checks the keys of a Kafka producer, which has chosen their partition. @throws TidelineError `invalid-value` */
+  checkPlaces(topic: LogTopic, partition: number, records: readonly WrittenRecord[]): void {
     const declared = this.declared.checked(topic.name);
     if (declared === undefined) return;
-    for (const record of records) {
-      checkRecord(declared, record);
-      checkPlace(declared, record, { topic, partition, remedy: KAFKA_REMEDY });
-    }
+    for (const record of records) checkPlace(declared, record, { topic, partition, remedy: KAFKA_REMEDY });
   }
 
   /** Checks a well-formed batch that is not to be appended. Returns false if the topic is not checked. @throws TidelineError `invalid-value` */

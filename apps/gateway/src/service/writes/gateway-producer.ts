@@ -1,10 +1,11 @@
 import { BatchingProducer, type AppendReceipt } from '#client';
 import { asOffset, hasHashedKeys, toTidelineError, type Offset } from '#kernel';
 import { spansRegions, type ClusterAdmin, type CommandLog, type ProducerSessions, type Target } from '#command-log';
-import type { RecordInput, RecordLimits } from '#wire';
+import type { RecordLimits } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
+import type { Admitted } from './admission.js';
 import type { ProducedPart } from './record-appends.js';
-import type { ProducedRecords, RecordProducer, WriteAcks } from './write-path.js';
+import type { ProducedRecords, WriteAcks } from './write-path.js';
 
 /** Records appended without acknowledgement have no offsets, so 0 stays 0. */
 const shift = (firstOffset: Offset, by: number): Offset =>
@@ -26,7 +27,7 @@ const producedOf = (
 });
 
 /** The client's batching producer, run directly on the command log. Requests that arrive while a batch is in flight share the next. */
-export class GatewayProducer implements RecordProducer {
+export class GatewayProducer {
   private readonly producer: BatchingProducer;
   /** The topics whose batches are packed, each with the monotonic time at which that ends. */
   private readonly packed = new Map<string, number>();
@@ -68,9 +69,10 @@ export class GatewayProducer implements RecordProducer {
     );
   }
 
+  /** The records take consecutive offsets, in one batch. It follows their keys if the topic is split meanwhile. */
   append(
     target: Target,
-    records: readonly RecordInput[],
+    records: readonly Admitted[],
     acks: WriteAcks,
     limits?: RecordLimits,
   ): Promise<ProducedRecords> {
@@ -87,9 +89,10 @@ export class GatewayProducer implements RecordProducer {
     });
   }
 
+  /** Appends records that a split may divide among partitions. */
   async appendDivisible(
     target: Target,
-    records: readonly RecordInput[],
+    records: readonly Admitted[],
     acks: WriteAcks,
     limits?: RecordLimits,
   ): Promise<ProducedPart[]> {
@@ -100,6 +103,7 @@ export class GatewayProducer implements RecordProducer {
     }));
   }
 
+  /** Asks that the next batches of the topic be stored compressed. */
   packNext({ topic }: Target): void {
     this.packed.set(topic, this.time.clock.monotonicMs() + PACKING_MS);
   }

@@ -2,7 +2,7 @@ import { ownerOfPartials, partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { isScattered } from '#view-reads';
 import type { ViewQuery } from '#views';
-import { RecordCursor } from '#wire';
+import { RecordCursor, type RecordInput } from '#wire';
 
 /** The most topics that get a warning. */
 const WARNED_TOPICS_MAX = 1_000;
@@ -27,15 +27,10 @@ export class MisplacedKeys {
   ) {}
 
   /** librdkafka and some other clients use a different hash by default, so the first key of a batch stands for all. */
-  checkProduced(
-    topic: LogTopic,
-    partition: number,
-    records: readonly { readonly key: Uint8Array | null }[],
-    clientId: string,
-  ): void {
+  checkProduced(topic: LogTopic, partition: number, records: readonly RecordInput[], clientId: string): void {
     // Kafka Streams writes a changelog record to the partition of its task, whatever the key, and no partitioner changes that.
     if (!this.watches(topic) || topic.name.endsWith('-changelog')) return;
-    const key = records.find((record) => record.key !== null)?.key;
+    const key = records.find((record) => record.key)?.key;
     if (key && partitionOf(key, topic.partitions) !== partition)
       void this.report(topic, `client ${clientId}`, KAFKA_REMEDY);
   }

@@ -1,8 +1,7 @@
 import { LEVEL_OF, REQUEST_BYTES_MAX, TidelineError, isTidelineError, newCountIn, TRANSACTIONAL_ID_MIN } from '#kernel';
 import type { AppendResult, ClusterAdmin, Target } from '#command-log';
-import { encodeBatch, producerSession, type ProducerBatch, type RecordInput, type RecordLimits } from '#wire';
-import type { User } from '../../access/user.js';
-import { allowRecords } from './allowed-records.js';
+import { encodeBatch, producerSession, type ProducerBatch, type RecordLimits } from '#wire';
+import type { Admitted } from './admission.js';
 import { allProduced } from './record-appends.js';
 import { StaleProducers } from './stale-producers.js';
 import type { ProducedRecords, WritePathParts } from './write-path.js';
@@ -49,39 +48,22 @@ export class ProducerAppends {
   }
 
   /** Appends the records of a producer that does not number them. They share a batch with those of other such producers. */
-  async appendPlain(
-    user: User,
-    target: Target,
-    records: readonly RecordInput[],
-    packs = false,
-  ): Promise<ProducedRecords> {
-    allowRecords(user, target.topic, records);
-    this.parts.growth.allow(target, records);
-    if (packs) this.parts.producer.packNext?.(target);
-    const signed = records.map((record) => user.sign(record));
-    return allProduced(await this.parts.producer.appendDivisible(target, signed, 'quorum', BATCH_LIMIT_ONLY))[0];
+  async appendPlain(target: Target, records: readonly Admitted[], packs = false): Promise<ProducedRecords> {
+    if (packs) this.parts.producer.packNext(target);
+    return allProduced(await this.parts.producer.appendDivisible(target, records, 'quorum', BATCH_LIMIT_ONLY))[0];
   }
 
   /** `createTime` must be the same when a batch is sent again. @throws (rejects) TidelineError `sequence-gap` · as other appends */
   async append(
-    user: User,
     target: Target,
-    records: readonly RecordInput[],
-    {
-      createTime,
-      packs = false,
-      ...producer
-    }: ProducerBatch & { readonly createTime: number; readonly packs?: boolean },
+    records: readonly Admitted[],
+    { createTime, ...producer }: PackingProducer & { readonly createTime: number },
   ): Promise<AppendResult> {
-    const { level } = this.parts;
-    level.assert(LEVEL_OF.producers, 'producers that number their records');
-    allowRecords(user, target.topic, records);
-    this.parts.growth.allow(target, records);
-    const signed = records.map((record) => user.sign(record));
-    const batch = encodeBatch(signed, { createTime, session: producerSession(producer) });
+    this.parts.level.assert(LEVEL_OF.producers, 'producers that number their records');
+    const batch = encodeBatch(records, { createTime, session: producerSession(producer) });
     const lane = `${producer.producerId}/${target.partition}/${target.topic}`;
     const before = this.inFlight.get(lane);
-    const append = this.appendAfter(before, target, batch, { ...producer, packs });
+    const append = this.appendAfter(before, target, batch, producer);
     const isFirst = producer.firstNumber === 0;
     const inFlight = {
       isFirst,

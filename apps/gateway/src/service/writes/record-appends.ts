@@ -2,7 +2,15 @@ import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPa
 import { NO_SESSIONS, type AppendResult, type Target, type AppendOptions } from '#command-log';
 import { TidelineError, toTidelineError } from '#kernel';
 import { partitionOfKeys } from '#view-reads';
-import { encodeIdempotentBatch, keysOfRecord, encodeBatch, type RecordInput } from '#wire';
+import {
+  batchSessionHigh,
+  encodeIdempotentBatch,
+  isIdempotencyKey,
+  keysOfRecord,
+  encodeBatch,
+  type RecordInput,
+} from '#wire';
+import type { Admitted } from './admission.js';
 import { LongTransactions } from './long-transactions.js';
 import { appendRepeated, appendRepeatedBatch } from './repeated-append.js';
 import type { ProducedRecords, WriteAcks, WriteOptions, WritePathParts } from './write-path.js';
@@ -29,9 +37,15 @@ export const allProduced = (parts: readonly ProducedPart[]): ProducedRecords[] =
   });
 };
 
+export const inRequestOrder = (parts: readonly RequestPart<Admitted>[]): Admitted[] => {
+  const all: Admitted[] = [];
+  for (const { records, indexes } of parts) indexes.forEach((index, at) => (all[index] = records[at]));
+  return all;
+};
+
 type Place = IdempotentWrite<unknown>['place'];
 
-/** Gets the checked records of a request into the log by the way that its options call for, also while their topic is split. */
+/** Gets the admitted records of a request into the log by the way that its options call for, also while their topic is split. */
 export class RecordAppends {
   readonly longTransactions: LongTransactions;
 
@@ -40,7 +54,7 @@ export class RecordAppends {
   }
 
   /** Appends parts that take effect independently. It never rejects. */
-  async inParts(topic: string, parts: readonly RequestPart[], acks: WriteAcks): Promise<ProducedPart[]> {
+  async inParts(topic: string, parts: readonly RequestPart<Admitted>[], acks: WriteAcks): Promise<ProducedPart[]> {
     const sent = parts.map(({ partition, records, indexes }) =>
       this.parts.producer.appendDivisible({ topic, partition }, records, acks).then(
         (pieces) => pieces.map((piece) => ({ ...piece, indexes: piece.indexes.map((at) => indexes[at]) })),
@@ -51,7 +65,7 @@ export class RecordAppends {
   }
 
   /** Appends the records of each partition as a batch of their own, which the log deduplicates by the idempotency key. */
-  once(topic: string, records: readonly RecordInput[], idempotencyKey: string, place: Place): Promise<ProducedPart[]> {
+  once(topic: string, records: readonly Admitted[], idempotencyKey: string, place: Place): Promise<ProducedPart[]> {
     this.assertRepeatable();
     const { log, limits, time } = this.parts;
     return this.byEachCount(topic, records, place, (target, part, partitions) => {
@@ -62,10 +76,17 @@ export class RecordAppends {
     });
   }
 
+  /** Appends a native client's batch as it is. */
+  encoded(target: Target, batch: Admitted<Buffer>, options: () => AppendOptions): Promise<AppendResult> {
+    if (isIdempotencyKey(batchSessionHigh(batch))) this.assertRepeatable();
+    const { log, limits } = this.parts;
+    return appendRepeatedBatch(batch, limits.recordBytesMax, (sent) => log.append(target, sent, options()));
+  }
+
   /** Appends records that take effect in one step. `partition` is theirs as far as the caller knows. @throws (rejects) `cross-partition` … */
   step(
     target: Target,
-    records: readonly RecordInput[],
+    records: readonly Admitted[],
     { acks, idempotencyKey, usesReserve }: WriteOptions & Pick<AppendOptions, 'usesReserve'>,
   ): Promise<ProducedRecords> {
     if (usesReserve) return this.inReserve(target, records);
@@ -87,7 +108,7 @@ export class RecordAppends {
   }
 
   /** The records get a batch of their own, so that no other write uses the reserve of a full disk. */
-  private async inReserve(target: Target, records: readonly RecordInput[]): Promise<ProducedRecords> {
+  private async inReserve(target: Target, records: readonly Admitted[]): Promise<ProducedRecords> {
     const { log, limits, time } = this.parts;
     const batch = encodeBatch(records, { createTime: time.clock.wallMs() });
     const appended = await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, usesReserve: true });
@@ -114,7 +135,7 @@ export class RecordAppends {
   }
 
   /** @throws TidelineError `bad-request` */
-  assertRepeatable(): void {
+  private assertRepeatable(): void {
     if (this.parts.sessions !== NO_SESSIONS) return;
     throw new TidelineError('bad-request', 'this log would write a retry twice: it takes no Idempotency-Key', {
       details: { parameter: 'Idempotency-Key' },

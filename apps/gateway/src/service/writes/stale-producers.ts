@@ -1,6 +1,7 @@
 import type { AppendResult, ClusterAdmin, Target } from '#command-log';
 import { TidelineError, birthOf, hasHashedKeys, partitionOf, recentSplits, type Birth } from '#kernel';
 import { encodeForwarded, recordInputsOf, type ProducerBatch, type RecordInput } from '#wire';
+import type { Admitted } from './admission.js';
 import { RecordAppends, allProduced } from './record-appends.js';
 import type { WritePathParts } from './write-path.js';
 
@@ -28,13 +29,13 @@ export class StaleProducers {
     this.appends = new RecordAppends(parts);
   }
 
-  /** Takes steps 2 and 3. The offsets of the answer are the marker's. */
+  /** Takes steps 2 and 3 for a batch of admitted records. The offsets of the answer are the marker's. */
   async forward(target: Target, batch: Buffer, producer: ProducerBatch): Promise<AppendResult> {
     const { log, limits } = this.parts;
     const key = `forwarded/${producer.producerId}/${producer.epoch}/${target.partition}/${producer.firstNumber}`;
     const place = (record: RecordInput, partitions: number): number =>
       record.key ? partitionOf(record.key, partitions) : target.partition;
-    allProduced(await this.appends.once(target.topic, recordInputsOf(batch), key, place));
+    allProduced(await this.appends.once(target.topic, recordInputsOf(batch) as Admitted[], key, place));
     return log.append(target, encodeForwarded(batch), { timeoutMs: limits.writeTimeoutMs });
   }
 

@@ -5,7 +5,6 @@ import {
   REQUEST_BYTES_MAX,
   TidelineError,
   asOffset,
-  isHiddenKey,
   partitionOf,
   toTidelineError,
   type LogTime,
@@ -13,54 +12,26 @@ import {
   type Rng,
 } from '#kernel';
 import {
-  CLEAR,
   DEL_IF,
   IDEMPOTENCY_KEY_BYTES_MAX,
   PUT_IF,
-  batchSessionHigh,
-  checkBatch,
-  checkBatchHeader,
-  conditionalBatches,
   decodeRecords,
   encodeConditionalOp,
-  encodeOp,
-  isIdempotencyKey,
   partitionOfIdempotencyKey,
-  validateRecords,
   type EntryCondition,
   type RecordInput,
-  type RecordLimits,
 } from '#wire';
-import {
-  type AppendResult,
-  type CommandLog,
-  type PartitionLeader,
-  type ProducerSessions,
-  type Target,
-} from '#command-log';
+import type { AppendResult, CommandLog, PartitionLeader, ProducerSessions, Target } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
 import { encodeDiscard, encodeReplay, type ApplyResult, type ViewQuery } from '#views';
-import {
-  allowRecords,
-  checkHasKeys,
-  checkHasView,
-  checkHiddenKeys,
-  checkNoDiscard,
-  checkNoRuleChange,
-  checkUnguarded,
-  mayWriteAnything,
-  checkNativeSender,
-} from './allowed-records.js';
+import { EXCEPTIONS, type Admission, type Admitted, type Exception } from './admission.js';
 import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
-import type { DeclaredWrites } from './declared-writes.js';
-import type { GrowthLimit } from './growth-limit.js';
-import type { MisplacedKeys } from './misplaced-keys.js';
+import type { GatewayProducer } from './gateway-producer.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
-import { RecordAppends, allProduced, type ProducedPart } from './record-appends.js';
-import { appendRepeatedBatch } from './repeated-append.js';
+import { RecordAppends, allProduced, inRequestOrder } from './record-appends.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import { recordsOfTransaction, type Transaction, type TransactionAnswer } from './transaction.js';
 import type { User } from '../../access/user.js';
@@ -71,27 +42,6 @@ import type { User } from '../../access/user.js';
  */
 export type WriteAcks = 'none' | 'leader' | 'quorum' | 'applied';
 export const WRITE_ACKS: readonly WriteAcks[] = ['none', 'leader', 'quorum', 'applied'];
-
-/** Batches the records of concurrent requests and appends them to the log. See libs/client. */
-export interface RecordProducer {
-  /** Asks that the next batches of the topic be stored compressed. */
-  packNext?(target: Target): void;
-  /** The records take consecutive offsets, in one batch. It follows their keys if the topic is split meanwhile. */
-  append(
-    target: Target,
-    records: readonly RecordInput[],
-    acks: WriteAcks,
-    limits?: RecordLimits,
-  ): Promise<ProducedRecords>;
-  /** Appends records that a split may divide among partitions. */
-  appendDivisible(
-    target: Target,
-    records: readonly RecordInput[],
-    acks: WriteAcks,
-    limits?: RecordLimits,
-  ): Promise<ProducedPart[]>;
-  close(): Promise<void>;
-}
 
 export interface ProducedRecords {
   readonly partition: number;
@@ -156,17 +106,17 @@ export interface WritePathParts {
   readonly views: ViewQuery;
   readonly topics: TopicDirectory;
   readonly level: ClusterLevel;
-  readonly producer: RecordProducer;
-  readonly growth: GrowthLimit;
-  readonly schemas: DeclaredWrites;
-  readonly misplacedKeys: MisplacedKeys;
+  readonly producer: GatewayProducer;
+  readonly admission: Admission;
+  /** The exception for the transactions of this path. */
+  readonly except?: Exception;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
   readonly rng: Rng;
 }
 
 /**
- * Every write of every protocol.
+ * Every write of every protocol. admission.ts has the rules that it must pass.
  *
  *     records ─► partition by key ─► producer (shares batches) ───────────────► log ─► offsets
  *                     └ Idempotency-Key: a batch of its own per partition ─┘       └─ applied, conditions, commands: ─► view's results
@@ -207,17 +157,11 @@ export class WritePath {
     given: readonly RecordInput[],
     options: WriteOptions,
   ): Promise<AppendAnswer> {
-    allowRecords(user, topicName, given);
-    for (const { op } of given) if (op) checkUnguarded(op);
-    this.parts.schemas.check(topicName, given);
-    this.parts.level.assertKnowsAll(given);
-    const records = given.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
+    const allowed = this.parts.admission.allow(user, topicName, given);
     const { acks, idempotencyKey } = options;
     const deadlineMs = this.deadlineMs();
     const topic =
       acks === 'applied' ? await this.parts.topics.view(topicName) : await this.parts.topics.topic(topicName);
-    checkHasView(topic, () => records);
-    checkHasKeys(topic, () => records);
     const placeOf = isScattered(topic) ? await this.places.in(topic.name, topic) : null;
     const turn = this.nextPartition++;
     const place = ({ key }: RecordInput, count: number): number => {
@@ -225,12 +169,14 @@ export class WritePath {
       if (key) return placeOf?.(Buffer.from(key)) ?? partitionOf(key, count);
       return idempotencyKey === null ? turn % count : partitionOfIdempotencyKey(idempotencyKey, count);
     };
-    const planned = partsByPartition(records, (record) => place(record, topic.partitions));
-    for (const part of planned) this.parts.growth.allow({ topic: topic.name, partition: part.partition }, part.records);
+    const planned = partsByPartition(allowed, (record) => place(record, topic.partitions)).map((part) => ({
+      ...part,
+      records: part.records.map(this.parts.admission.into(user, topic, part.partition)),
+    }));
     const write = async (): Promise<AppendAnswer> => {
       const parts = await (idempotencyKey === null
         ? this.appends.inParts(topic.name, planned, acks)
-        : this.appends.once(topic.name, records, idempotencyKey, place));
+        : this.appends.once(topic.name, inRequestOrder(planned), idempotencyKey, place));
       const partitions = allProduced(parts).map((part) => ({
         ...part,
         ...this.parts.topics.leaderOf({ topic: topic.name, partition: part.partition }),
@@ -317,27 +263,20 @@ export class WritePath {
     idempotencyKey: string | null,
     { usesReserve = false, timeoutMs = 0 } = {},
   ): Promise<TransactionAnswer> {
-    const { topics, limits, level } = this.parts;
+    const { topics, limits, admission, except } = this.parts;
     const deadlineMs = this.deadlineMs(timeoutMs);
     const { conditions } = transaction;
     const { records, places } = recordsOfTransaction(transaction, limits);
-    level.assertKnowsAll(records);
-    checkHiddenKeys(records);
+    const allowed = admission.allow(user, viewName, records, EXCEPTIONS.transaction);
     const keyed = [...records, ...conditions];
-    for (const { key } of keyed) {
-      user.allow('write', viewName, key);
-      user.allow('read', viewName, key);
-    }
-    this.parts.schemas.check(viewName, transaction.commands);
     const topic = await topics.view(viewName);
     // A retry of a transaction from before a split gets its first answer, even if its keys are apart by now.
     const mayRepeat = idempotencyKey !== null && topic.splits !== undefined;
     const partition = partitionOfKeys(mayRepeat ? keyed.slice(0, 1) : keyed, topic.partitions);
-    const signed = records.map((record) => level.withLevelFlags(user.sign(record)));
+    const admitted = allowed.map(admission.into(user, topic, partition, except));
     const target = { topic: topic.name, partition };
-    this.parts.growth.allow(target, records);
     const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
-      const written = await this.appends.step(target, signed, { acks: 'applied', idempotencyKey, usesReserve });
+      const written = await this.appends.step(target, admitted, { acks: 'applied', idempotencyKey, usesReserve });
       return [written, await this.results(topic.name, written, deadlineMs)] as const;
     });
     const guards = conditions.length > 0 ? 1 : 0;
@@ -354,12 +293,11 @@ export class WritePath {
   /** Removes every entry of a view: one record in each partition. */
   async clear(user: User, viewName: string): Promise<void> {
     user.allowAll('write', viewName);
-    const { topics, producer } = this.parts;
-    const record = user.sign({ key: null, op: encodeOp(CLEAR, []) });
+    const { topics, producer, admission } = this.parts;
     // Partitions that the topic gains meanwhile may have taken their entries along.
     for (let cleared = 0; ;) {
       const topic = await topics.view(viewName);
-      checkHasKeys(topic, () => [record]);
+      const record = admission.admitClear(user, topic);
       const partitions = partitionsOf(topic).slice(cleared);
       if (partitions.length === 0) return;
       await Promise.all(
@@ -376,28 +314,13 @@ export class WritePath {
     batch: Buffer,
     options: { readonly acks: WriteAcks; readonly timeoutMs: number; readonly partitions?: number },
   ): Promise<AppendedBatch> {
-    const { limits, log, topics, level } = this.parts;
-    user.allowSome('write', target.topic);
-    checkRecords(batch, limits, user, target.topic);
-    if (!level.supportsAllFeatures) level.assertKnowsAll(decodeRecords(batch));
-    if (!mayWriteAnything(user, target.topic)) allowRecords(user, target.topic, decodeRecords(batch));
-    checkNativeSender(batch);
-    if (isIdempotencyKey(batchSessionHigh(batch))) this.appends.assertRepeatable();
-    this.parts.schemas.checkBatch(target, batch);
+    const { topics, admission } = this.parts;
     const applied = options.acks === 'applied';
-    const topic = applied ? await topics.view(target.topic) : await topics.topic(target.topic);
-    checkPartition(topic, target.partition);
-    checkHasView(topic, () => (conditionalBatches(batch, false).range === null ? [] : decodeRecords(batch)));
-    checkHasKeys(topic, () => decodeRecords(batch));
-    if (isScattered(topic)) await this.places.assertIn(topic, target.partition, decodeRecords(batch));
-    else this.parts.misplacedKeys.checkBatch(topic, target.partition, batch);
-    this.parts.growth.allowBatch(target, batch);
+    const admitted = await admission.admitBatch(user, target, batch, applied);
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const partitions = options.partitions || undefined;
     const append = (): Promise<AppendResult> =>
-      appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
-        log.append(target, sent, { timeoutMs: this.remainingMs(deadlineMs), partitions }),
-      );
+      this.appends.encoded(target, admitted, () => ({ timeoutMs: this.remainingMs(deadlineMs), partitions }));
     const answerOf = (appended: AppendResult, results: readonly ApplyResult[]): AppendedBatch => {
       const { firstOffset, lastOffset, logTime, duplicate } = appended;
       const { term, node } = topics.leaderOf(target);
@@ -409,18 +332,11 @@ export class WritePath {
       [place],
       async () => {
         const appended = await append();
-        const results = await this.results(topic.name, { partition: target.partition, ...appended }, deadlineMs);
+        const results = await this.results(target.topic, { partition: target.partition, ...appended }, deadlineMs);
         return answerOf(appended, results);
       },
       REQUEST_BYTES_MAX,
     );
-  }
-
-  /** Checks a native client's records against the topic's schemas and appends nothing. Returns false if there are none. @throws `invalid-value` … */
-  checkSchemas(user: User, topic: string, batch: Buffer): boolean {
-    user.allowSome('write', topic);
-    checkRecords(batch, this.parts.limits, user, topic);
-    return this.parts.schemas.checkAhead(topic, batch);
   }
 
   /** Appends a record that makes a projection retry one dead letter, or all of a partition. Returns that record's offset. */
@@ -448,19 +364,22 @@ export class WritePath {
     const { view, topic, partition } = places[number];
     if (topic.derived) throw rowsStayListed(view);
     const target = { topic: topic.name, partition };
-    const { lastOffset } = await this.parts.producer.append(target, [user.sign(recordFor(view, topic.name))], 'quorum');
+    const { admission, producer } = this.parts;
+    const allowed = admission.allow(user, topic.name, [recordFor(view, topic.name)], EXCEPTIONS.deadLetters);
+    const admitted = allowed.map(admission.into(user, topic, partition, EXCEPTIONS.deadLetters));
+    const { lastOffset } = await producer.append(target, admitted, 'quorum');
     return { partition: number, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
   }
 
   /**
    * Appends records to one partition in one step. It also fetches the view's result for each if `wantsResults` is set. The records
-   * may be those of many commands, so the caller checks each against the topic's schema.
+   * may be those of many commands, so the caller admits each on its own.
    * @throws (rejects) `cross-partition` if a split has parted their keys …
    */
   async appendTo(
     user: User,
     target: Target,
-    records: readonly RecordInput[],
+    records: readonly Admitted[],
     wantsResults: boolean,
   ): Promise<AppendedTogether> {
     const topic = this.parts.topics.known(target.topic);
@@ -470,27 +389,11 @@ export class WritePath {
       const { partitions, results } = await this.append(user, topic.name, records, options);
       return { ...partitions[0], results: results ?? [] };
     }
-    allowRecords(user, target.topic, records);
-    return this.appendAllowed(user, target, records, wantsResults);
-  }
-
-  /** Appends like `appendTo`. The caller has checked the user's rights, and the topic must have each key in the partition of its hash. */
-  async appendAllowed(
-    user: User,
-    target: Target,
-    records: readonly RecordInput[],
-    wantsResults: boolean,
-  ): Promise<AppendedTogether> {
-    const topic = this.parts.topics.known(target.topic);
-    if (topic !== null) checkHasKeys(topic, () => records);
     // A projection or a derived view refuses the write with its reason.
-    if (this.parts.topics.known(target.topic) === null && this.parts.topics.knownView(target.topic) !== null)
+    if (topic === null && this.parts.topics.knownView(target.topic) !== null)
       await this.parts.topics.view(target.topic);
-    this.parts.level.assertKnowsAll(records);
-    this.parts.growth.allow(target, records);
-    const signed = records.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
     const append = (): Promise<ProducedRecords> =>
-      this.appends.step(target, signed, { acks: 'quorum', idempotencyKey: null });
+      this.appends.step(target, records, { acks: 'quorum', idempotencyKey: null });
     if (!wantsResults) {
       const { partition, firstOffset, lastOffset, logTime } = await append();
       return { partition, firstOffset, lastOffset, logTime, results: [] };
@@ -500,6 +403,15 @@ export class WritePath {
       const results = await this.results(target.topic, appended, this.deadlineMs()).catch(toTidelineError);
       return { ...appended, results };
     });
+  }
+
+  /** Admits the changes of scripts, whose rights the caller has checked, and appends them like `appendTo`. */
+  async appendAllowed(user: User, target: Target, records: readonly RecordInput[]): Promise<AppendedTogether> {
+    const { topics, admission } = this.parts;
+    const allowed = admission.allow(user, target.topic, records, EXCEPTIONS.script);
+    const topic = topics.known(target.topic) ?? (await topics.view(target.topic));
+    const admitted = allowed.map(admission.into(user, topic, target.partition, EXCEPTIONS.script));
+    return this.appendTo(user, target, admitted, true);
   }
 
   /** Opens the session in which a native client numbers its batches. */
@@ -515,19 +427,16 @@ export class WritePath {
     given: RecordInput,
     options: WriteOptions,
   ): Promise<EntryWrite> {
-    allowRecords(user, viewName, [given]);
-    this.parts.schemas.check(viewName, [given]);
-    this.parts.level.assertKnowsAll([given]);
-    const record = this.parts.level.withLevelFlags(user.sign(given));
-    const { topics, producer } = this.parts;
+    const { topics, producer, admission } = this.parts;
+    const [allowed] = admission.allow(user, viewName, [given]);
     const deadlineMs = this.deadlineMs();
     const known = topics.known(viewName);
     const topic = known !== null && known.view.kind !== 'none' ? known : await topics.view(viewName);
     const partition = isScattered(topic)
-      ? (await this.places.in(topic.name, topic))(Buffer.from(record.key!))
-      : partitionOf(record.key!, topic.partitions);
+      ? (await this.places.in(topic.name, topic))(Buffer.from(given.key!))
+      : partitionOf(given.key!, topic.partitions);
     const target = { topic: topic.name, partition };
-    this.parts.growth.allow(target, [record]);
+    const record = admission.into(user, topic, partition)(allowed);
     const append = (): Promise<ProducedRecords> =>
       options.idempotencyKey === null
         ? producer.append(target, [record], options.acks)
@@ -579,28 +488,6 @@ export class WritePath {
     }
   }
 }
-
-/**
- * Validates the records of a batch. The log verifies the payload's checksum; the gateway does so only after a failure, to tell a damaged
- * batch from invalid records.
- * @throws TidelineError `malformed-batch` · `key-too-large` …
- */
-const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User, topic: string): void => {
-  checkBatchHeader(batch);
-  let hasHiddenKeys = false;
-  try {
-    validateRecords(batch, limits, (cursor) => {
-      user.checkSigned(cursor);
-      checkNoRuleChange(cursor);
-      if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
-      hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
-    });
-    if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
-  } catch (error) {
-    checkBatch(batch);
-    throw error;
-  }
-};
 
 /** @throws TidelineError `bad-request` */
 export const checkIdempotencyKey = (key: unknown, name: string): string | null => {

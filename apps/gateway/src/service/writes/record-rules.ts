@@ -1,5 +1,4 @@
 import { TidelineError, isHiddenKey } from '#kernel';
-import type { LogTopic } from '#command-log';
 import { discardIn, otherKeysOf } from '#views';
 import {
   GUARD,
@@ -12,20 +11,22 @@ import {
   batchIsControl,
   batchProducerId,
   batchSessionHigh,
+  checkBatch,
+  checkBatchHeader,
+  decodeRecords,
   isIdempotencyKey,
+  nameOfOp,
+  validateRecords,
   type Op,
   type RecordInput,
+  type RecordLimits,
 } from '#wire';
 import type { User } from '../../access/user.js';
 
-export const mayWriteAnything = (user: User, topic: string): boolean =>
-  user.may('write', topic) && user.may('read', topic);
-
 /** Conditions and commands reveal their entries' content, so they need the read right, too. @throws TidelineError `forbidden` */
-export const allowRecord = (user: User, topic: string, { key, op }: Pick<RecordInput, 'key' | 'op'>): void => {
-  if (mayWriteAnything(user, topic)) return;
+export const checkRights = (user: User, topic: string, { key, op }: RecordInput, reads = false): void => {
   const others = op ? otherKeysOfRecord(decodeOp(op)) : [];
-  for (const action of op ? (['write', 'read'] as const) : (['write'] as const)) {
+  for (const action of op || reads ? (['write', 'read'] as const) : (['write'] as const)) {
     if (!key) user.allowAll(action, topic);
     else for (const each of [key, ...others]) user.allow(action, topic, each);
   }
@@ -40,24 +41,15 @@ export const checkNativeSender = (batch: Buffer): void => {
     throw new TidelineError('bad-request', "producer ids belong to Kafka's clients and to transactions");
 };
 
-/** A guard can cancel the records after it in a batch, which other clients share. @throws TidelineError `bad-request` */
-export const checkUnguarded = (op: Uint8Array): void => {
-  if (decodeOp(op).name === GUARD) throw new TidelineError('bad-request', 'conditions belong to a transaction');
-};
-
 /** Only a map view can decide a condition. @throws TidelineError `bad-request` */
-export const checkHasView = ({ name, view }: LogTopic, records: () => readonly Pick<RecordInput, 'op'>[]): void => {
-  if (view.kind === 'none' && records().some(({ op }) => op && conditionOpAt(op, 0, op.length) !== null))
+export const checkUnconditional = (name: string, { op }: RecordInput): void => {
+  if (op && conditionOpAt(op, 0, op.length) !== null)
     throw new TidelineError('bad-request', `topic ${name} has no view, so it takes no conditions`);
 };
 
 /** A compacted topic keeps only what has a key, and cannot show a `clear` as tombstones. @throws TidelineError `bad-request` */
-export const checkHasKeys = (
-  { name, compaction }: LogTopic,
-  records: () => readonly Pick<RecordInput, 'key'>[],
-  isCalledCompact = false,
-): void => {
-  if ((isCalledCompact || compaction?.needsKeys) && records().some(({ key }) => !key))
+export const checkHasKey = (name: string, { key }: RecordInput): void => {
+  if (!key)
     throw new TidelineError(
       'bad-request',
       `topic ${name} is compacted: every record needs a key, and it cannot be cleared`,
@@ -65,20 +57,22 @@ export const checkHasKeys = (
 };
 
 /** @throws TidelineError `bad-request` */
-export const checkNoRuleChange = ({ bytes, opStart, opEnd }: RecordCursor): void => {
+const checkNoRuleChange = ({ bytes, opStart, opEnd }: RecordCursor): void => {
   if (opStart >= 0 && conditionOpAt(bytes, opStart, opEnd) === RULE_CHANGE)
     throw new TidelineError('bad-request', `only the hosts of projections append ${RULE_CHANGE}`);
 };
 
 /** A discard needs the right `admin` and the cluster's level, which only its own routes check. @throws TidelineError `bad-request` */
-export const checkNoDiscard = (topic: string, record: Parameters<typeof discardIn>[1]): void => {
+const checkNoDiscard = (topic: string, record: Parameters<typeof discardIn>[1]): void => {
   if (discardIn(topic, record) !== null)
     throw new TidelineError('bad-request', 'only tideline view discard and its routes append a tideline.discard');
 };
 
+const hasHiddenKey = ({ key }: RecordInput): boolean => !!key && isHiddenKey(key);
+
 /** Readers examine only batches with conditions, so they would get any other record of a hidden key. @throws TidelineError `bad-request` */
-export const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
-  if (!records.some(({ key }) => key && isHiddenKey(key))) return;
+const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
+  if (!records.some(hasHiddenKey)) return;
   let guarded = 0;
   for (const { key, op } of records) {
     if (op && conditionOpAt(op, 0, op.length) === GUARD) guarded = decodeGuard(decodeOp(op).args).records;
@@ -93,9 +87,35 @@ export const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'
 const otherKeysOfRecord = ({ name, args }: Op): readonly Buffer[] =>
   name === GUARD ? decodeGuard(args).conditions.map(({ key }) => key) : otherKeysOf(name, args);
 
-export const allowRecords = (user: User, topic: string, records: readonly RecordInput[]): void => {
+/** A guard can cancel the records after it in a batch, which other clients share. @throws TidelineError `bad-request` */
+export const checkNotReserved = (topic: string, records: readonly RecordInput[], refusesGuards: boolean): void => {
   checkHiddenKeys(records);
-  for (const record of records) checkNoDiscard(topic, record);
-  if (mayWriteAnything(user, topic)) return;
-  for (const record of records) allowRecord(user, topic, record);
+  for (const record of records) {
+    checkNoDiscard(topic, record);
+    if (refusesGuards && record.op && nameOfOp(record.op) === GUARD)
+      throw new TidelineError('bad-request', 'conditions belong to a transaction');
+  }
+};
+
+/**
+ * Validates the records of a batch. The log verifies the payload's checksum; the gateway does so only after a failure, to tell a damaged
+ * batch from invalid records.
+ * @throws TidelineError `malformed-batch` · `key-too-large` …
+ */
+export const checkEncoded = (user: User, topic: string, batch: Buffer, limits: RecordLimits): void => {
+  user.allowSome('write', topic);
+  checkBatchHeader(batch);
+  let hasHiddenKeys = false;
+  try {
+    validateRecords(batch, limits, (cursor) => {
+      user.checkSigned(cursor);
+      checkNoRuleChange(cursor);
+      if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
+      hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
+    });
+    if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
+  } catch (error) {
+    checkBatch(batch);
+    throw error;
+  }
 };
