@@ -145,9 +145,9 @@ module.exports = {
     },
     {
       name: 'nest-only-at-the-edges',
-      comment: 'only catalog, platform, net/nest, client/nest and the apps import Nest',
+      comment: 'only platform, net/nest, client/nest and the apps import Nest',
       severity: 'error',
-      from: { path: '^libs/', pathNot: ['^libs/(catalog|platform)/', '^libs/(net|client)/src/nest/'] },
+      from: { path: '^libs/', pathNot: ['^libs/platform/', '^libs/(net|client)/src/nest/'] },
       to: { path: '@nestjs/' },
     },
     {
