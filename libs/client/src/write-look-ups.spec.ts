@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { asGroupId } from '#kernel';
+import { asGroupId, unknownTopic } from '#kernel';
 import { errorOf, setUp } from './testing/connected-client.js';
 import { FakePartition } from './testing/fake-partition.js';
 
@@ -27,14 +27,13 @@ describe('writes to a topic that the client does not know yet', () => {
     const { time, cluster, client } = await setUp();
     let created = false;
     let second: Promise<unknown> = Promise.resolve();
-    const describeCluster = cluster.describe.bind(cluster);
-    cluster.describe = (node) => {
-      const description = describeCluster(node);
-      if (created) return description;
+    const partitionOf = cluster.partition.bind(cluster);
+    cluster.partition = (topic, partition) => {
+      if (created) return partitionOf(topic, partition);
       created = true;
       cluster.topics.set('new', [new FakePartition(asGroupId(9), time)]);
       second = client.set('new', 'k', '2');
-      return description;
+      throw unknownTopic(topic);
     };
     expect((await time.until(errorOf(client.set('new', 'k', '1')))).code).toBe('unknown-topic');
     expect(await time.until(second)).toMatchObject({ partition: 0 });

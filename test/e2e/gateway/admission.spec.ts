@@ -10,7 +10,7 @@ import { saslAuthenticate, saslHandshake } from '#kafka';
 import { LEVEL_OF, NO_NODE, THIS_PROGRAM, TidelineError, hiddenKey, systemClock, systemScheduler } from '#kernel';
 import { ask, tcpTransport } from '#net';
 import { topic } from '#views';
-import { RecordUser, encodeBatch, encodeOp, gatewayLoginV1, gatewayServiceV1 } from '#wire';
+import { RecordUser, batchIsControl, encodeBatch, encodeOp, gatewayLoginV1, gatewayServiceV1 } from '#wire';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
@@ -171,7 +171,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   },
 };
 
-const batchesIn = (name: string): number => gateway.log.cluster.log(name).batches.length;
+/** Control batches do not count, because the barrier of a script's read may append one. */
+const batchesIn = (name: string): number =>
+  gateway.log.cluster.log(name).batches.filter((batch) => !batchIsControl(batch)).length;
 const allBatches = (): number[] => ['default', 'other', 'compacted'].map(batchesIn);
 
 describe.each(Object.entries(DOORS))('%s', (door, send) => {
