@@ -11,11 +11,11 @@ let ada: RawRedis;
 const NO_PERMISSION = '-NOPERM this user has no permissions to run this command on these keys\r\n';
 const lines = (...commands: readonly string[]): string => commands.map((command) => `${command}\r\n`).join('');
 
-/** The callbacks that the gateway has scheduled. */
+/** The callbacks of long timers. A periodic one that is run early would go on twice. */
 const scheduled: (() => void)[] = [];
 const scheduler: Scheduler = {
   after: (ms, run) => {
-    scheduled.push(run);
+    if (ms >= 10_000) scheduled.push(run);
     return systemScheduler.after(ms, run);
   },
   defer: (run) => systemScheduler.defer(run),
