@@ -7,7 +7,7 @@ import { DISCARDS } from './discards.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
-import { STREAM_STALLS, STREAMS_UNDER_FAULTS, STREAM_CHANGES, STREAM_MIRROR } from './streams.js';
+import { STREAM_STALLS, STREAMS_UNDER_FAULTS, STREAM_CHANGES, STREAM_LATE_FENCE, STREAM_MIRROR } from './streams.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
@@ -51,6 +51,7 @@ export const SCENARIOS = {
   'stream-changes': STREAM_CHANGES,
   'stream-stalls': STREAM_STALLS,
   'stream-mirror': STREAM_MIRROR,
+  'stream-late-fence': STREAM_LATE_FENCE,
   'stream-faults': STREAMS_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
   'transaction-stalls': TRANSACTION_STALLS,

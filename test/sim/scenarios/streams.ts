@@ -1,8 +1,8 @@
-import { randomBelow } from '#kernel';
+import { randomBelow, viewOfStream } from '#kernel';
 import { STREAM_SIZES } from '#views';
 import { batchBookmark, batchHasBookmark } from '#wire';
 import type { Script } from '../run.js';
-import { ITEMS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
+import { COUNT, GAP_MS, ITEMS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
 import { SMALL_SIZES } from '../streams/streams.js';
 import type { Swarm } from '../swarm.js';
 import { must } from '../violation.js';
@@ -93,6 +93,31 @@ export const STREAM_CHANGES: Script = {
     joined(world);
     requestNodeChange(world, world.machines[0], 'drain');
     settled(world);
+  },
+};
+
+/** The fold lags while its source is split. It reaches the fence with open states, and with batches behind it by whose times they expire. */
+export const STREAM_LATE_FENCE: Script = {
+  swarm,
+  play(world) {
+    const streams = world.streams!;
+    streams.settle();
+    const backlogs = world.machines.flatMap(({ views }) =>
+      [0, 1].map((partition) => views!.hosted.partition(viewOfStream(COUNT.name), partition).backlog),
+    );
+    for (const backlog of backlogs) backlog.pause('turn');
+    let isBusy = true;
+    const keepStatesOpen = (): void => {
+      streams.client.order(null);
+      if (isBusy) world.queue.after(GAP_MS / 5, 0, keepStatesOpen);
+    };
+    keepStatesOpen();
+    streams.operator.split(ITEMS);
+    until(world, ITEMS, 'split', ({ splits }) => splits !== undefined);
+    world.run(3 * GAP_MS);
+    isBusy = false;
+    for (const backlog of backlogs) backlog.resume('turn');
+    streams.settle();
   },
 };
 

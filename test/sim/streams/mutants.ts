@@ -34,6 +34,9 @@ export const STREAM_MUTANTS = {
       replace: 'false',
     },
   ],
+  'timers-run-past-the-fence': [
+    { file: 'libs/views/src/projection/projection.js', find: ' || map.fence !== null', replace: '' },
+  ],
   'lookup-without-barrier': [
     {
       file: 'apps/materializer/src/streams/table-rows.js',
@@ -59,4 +62,5 @@ export const STREAM_MUTANTS = {
 export const STREAM_SCENARIO_OF: Readonly<Record<string, string>> = {
   ...Object.fromEntries(Object.keys(STREAM_MUTANTS).map((name) => [name, 'stream-stalls'])),
   'both-versions-emit': 'stream-changes',
+  'timers-run-past-the-fence': 'stream-late-fence',
 };

@@ -176,7 +176,8 @@ export class Projection {
       assert(length >= BATCH_HEADER_BYTES && at + length <= batches.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(batches, at);
       if (lastOffset > map.offset) {
-        if (this.halt || lastOffset > this.lastOffsetMax) return true;
+        // Later runs may be queued behind the batch at which the view has stopped, and must not set off a stream's timers.
+        if (this.halt || this.isOverruled || map.fence !== null || lastOffset > this.lastOffsetMax) return true;
         const logTime = asLogTime(Math.max(batchLogTime(batches, at), map.logTime));
         if (!this.beginBatch(batches, at, logTime, overdue)) return this.halt !== null;
         if (this.stopsAt(batches, at)) return true;
@@ -213,7 +214,7 @@ export class Projection {
   }
 
   private stopsAt(batches: Buffer, at: number): boolean {
-    if (!this.isOverruled && batchIsStart(batches, at)) {
+    if (batchIsStart(batches, at)) {
       const { definition, rule } = this;
       if (startRecordAt(batches, at, switchIdOf(definition)) !== null) rule.switch();
       const record = startRecordAt(batches, at, definition.id);
