@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { systemClock, systemScheduler, type Scheduler } from '#kernel';
@@ -11,12 +14,21 @@ let ada: RawRedis;
 const NO_PERMISSION = '-NOPERM this user has no permissions to run this command on these keys\r\n';
 const lines = (...commands: readonly string[]): string => commands.map((command) => `${command}\r\n`).join('');
 
-/** The callbacks of long timers. A periodic one that is run early would go on twice. */
-const scheduled: (() => void)[] = [];
+/** For each pending timer of the gateway, a function that fires it now. */
+const pending = new Set<() => void>();
 const scheduler: Scheduler = {
   after: (ms, run) => {
-    if (ms >= 10_000) scheduled.push(run);
-    return systemScheduler.after(ms, run);
+    const cancel = (): void => {
+      pending.delete(fire);
+      cancelTimer();
+    };
+    const fire = (): void => {
+      cancel();
+      run();
+    };
+    const cancelTimer = systemScheduler.after(ms, fire);
+    pending.add(fire);
+    return cancel;
   },
   defer: (run) => systemScheduler.defer(run),
 };
@@ -131,11 +143,12 @@ describe('an unauthenticated client', () => {
   });
 
   test('is dropped after some seconds', async () => {
-    const before = scheduled.length;
-    const stranger = await RawRedis.connect(gateway.respPort);
-    expect(await stranger.exchange('PING\r\n')).toMatch(/^-NOAUTH /);
-    for (const run of scheduled.slice(before)) run();
-    expect(await stranger.exchange('PING\r\n')).toBe('');
+    const before = new Set(pending);
+    const stranger = connect(gateway.respPort, '127.0.0.1');
+    stranger.write('PING\r\n');
+    expect(String(await once(stranger, 'data'))).toMatch(/^-NOAUTH /);
+    for (const fire of [...pending].filter((each) => !before.has(each))) fire();
+    expect(await text(stranger)).toBe('');
     expect(await ada.command('PING')).toBe('+PONG\r\n');
   });
 });
