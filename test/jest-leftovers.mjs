@@ -4,8 +4,8 @@ import { jest, removeSpies } from './jest-globals.mjs';
 /** A socket takes a few turns to close. The wait counts polls, so that a stalled machine does not use it up. */
 const POLLS_MAX = 300;
 const POLL_MS = 10;
-/** With `-i`, Jest's reporter shares the process, and has a shorter timer running when a file begins. */
-const REPORTER_MS = 150;
+/** With `-i`, Jest's reporter shares the process and sets short timers. One of so many polls finds none of them. */
+const FIRST_POLLS = 30;
 
 /** The globals that fake timers, simulations and specs replace. */
 const REPLACEABLE = [
@@ -23,6 +23,9 @@ const REPLACEABLE = [
 let resources;
 let globals;
 
+/** A timer counts as active while its callback runs, so the pause ends in a later turn. */
+const pause = () => sleep(POLL_MS).then(nextTurn);
+
 const newResources = () => {
   const active = process.getActiveResourcesInfo();
   for (const kind of resources) if (active.includes(kind)) active.splice(active.indexOf(kind), 1);
@@ -33,11 +36,13 @@ const newResources = () => {
 export const noteCleanProcess = async () => {
   if (globals !== undefined) return;
   globals = REPLACEABLE.map(([object, name]) => ({ object, name, original: object[name] }));
-  // Node opens these two at their first use.
-  for (const stream of [process.stdout, process.stderr]) stream.write('');
-  await sleep(REPORTER_MS);
-  await nextTurn();
-  resources = process.getActiveResourcesInfo();
+  // Node opens these at their first use.
+  for (const name of ['stdin', 'stdout', 'stderr']) Reflect.get(process, name);
+  for (let polls = 0; polls < FIRST_POLLS; polls++) {
+    await pause();
+    const active = process.getActiveResourcesInfo();
+    if (polls === 0 || active.length < resources.length) resources = active;
+  }
 };
 
 /** Resolves with a phrase for each thing that a spec file has left. The next file is not blamed for them. */
@@ -46,14 +51,13 @@ export const takeLeftovers = async () => {
   const replaced = globals.filter(({ object, name, original }) => object[name] !== original);
   jest.useRealTimers();
   for (const { object, name, original } of replaced) object[name] = original;
-  // A timer counts as active while its callback runs, so each count is taken in a later turn.
   await nextTurn();
-  for (let polls = 0; polls < POLLS_MAX && newResources().length > 0; polls++) await sleep(POLL_MS).then(nextTurn);
+  for (let polls = 0; polls < POLLS_MAX && newResources().length > 0; polls++) await pause();
   const active = newResources();
   resources = process.getActiveResourcesInfo();
   return [
     ...spies.map((name) => `a spy on ${name}`),
     ...replaced.map(({ name }) => `a replaced ${name}`),
-    ...active.map((kind) => `an active ${kind}`),
+    ...new Set(active.map((kind) => `an active ${kind}`)),
   ];
 };
