@@ -737,7 +737,10 @@ export const replaceTexts = (replacements: readonly Replacement[], dist: string)
 export const copyWithMutant = (mutant: readonly Replacement[], root: string): string => {
   const changed = replaceTexts(mutant, join(root, 'dist'));
   const folder = mkdtempSync(join(tmpdir(), 'tideline-mutant-'));
-  cpSync(join(root, 'dist'), join(folder, 'dist'), { recursive: true, filter: (path) => !path.endsWith('.map') });
+  cpSync(join(root, 'dist'), join(folder, 'dist'), {
+    recursive: true,
+    filter: (path) => !/(\.map|\.spec\.js|[\\/]dist[\\/]image)$/.test(path),
+  });
   cpSync(join(root, 'package.json'), join(folder, 'package.json'));
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   for (const [file, text] of changed) writeFileSync(join(folder, 'dist', file), text);

@@ -1,7 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { availableParallelism } from 'node:os';
 import { MUTANTS, SCENARIO_OF } from './mutants.js';
-import { HANG_MS, expectNoFailure, simulate } from './simulate.js';
+import type { RunResult } from './run.js';
+import { HANG_MS, expectNoFailure, simulate, simulateSeeds } from './simulate.js';
 
 /** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
@@ -15,6 +16,14 @@ const QUICK_MUTANTS = ['ack-before-sync'];
 const PROCESSES = Math.min(4, availableParallelism());
 /** A mutant must be found within so many seeds. */
 const MUTANT_SEEDS = 200;
+
+let runs: Promise<RunResult[]> | undefined;
+const passedRun = async (seed: string): Promise<RunResult> => {
+  runs ??= simulateSeeds(LOST_HOME_SEED, LOST_DISKS_SEED, OTHER_SEED, SEED);
+  const run = (await runs).find((each) => each.seed === Number(seed))!;
+  expect([`npm run sim -- --seed ${seed}`, run.failure]).toEqual([expect.any(String), null]);
+  return run;
+};
 
 describe('the simulator', () => {
   if (IS_LONG)
@@ -34,16 +43,16 @@ describe('the simulator', () => {
   test(
     'finds no violation, and has the same trace for the same seed and another for another',
     async () => {
-      const hashes = await Promise.all(
-        [SEED, SEED, OTHER_SEED].map(async (seed) => {
-          const result = await simulate('--seed', seed);
-          expectNoFailure(result);
-          return /^trace hash ([0-9a-f]{16})$/m.exec(result.output)?.[1];
-        }),
-      );
-      expect(hashes[0]).toBeDefined();
-      expect(hashes[1]).toBe(hashes[0]);
-      expect(hashes[2]).not.toBe(hashes[0]);
+      const [alone, afterOthers, other] = await Promise.all([
+        simulate('--seed', SEED),
+        passedRun(SEED),
+        passedRun(OTHER_SEED),
+      ]);
+      expectNoFailure(alone);
+      const hash = /^trace hash ([0-9a-f]{16})$/m.exec(alone.output)?.[1];
+      expect(hash).toBeDefined();
+      expect(afterOthers.hash).toBe(hash);
+      expect(other.hash).not.toBe(hash);
     },
     HANG_MS,
   );
@@ -51,9 +60,7 @@ describe('the simulator', () => {
   test(
     'recovers in another region after the home region is lost',
     async () => {
-      const result = await simulate('--seed', LOST_HOME_SEED);
-      expectNoFailure(result);
-      expect(result.output).toMatch(/recoveries 1/);
+      expect((await passedRun(LOST_HOME_SEED)).coverage).toMatchObject({ recoveries: 1 });
     },
     HANG_MS,
   );
@@ -61,9 +68,7 @@ describe('the simulator', () => {
   test(
     'salvages one disk after most disks are lost',
     async () => {
-      const result = await simulate('--seed', LOST_DISKS_SEED);
-      expectNoFailure(result);
-      expect(result.output).toMatch(/salvages 1/);
+      expect((await passedRun(LOST_DISKS_SEED)).coverage).toMatchObject({ salvages: 1 });
     },
     HANG_MS,
   );

@@ -1,7 +1,9 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { expect } from '@jest/globals';
+import type { RunResult as SeedResult } from './run.js';
 
 /** The simulator is a separate compiled program; `npm test` builds it first. */
 const PROGRAM = join(import.meta.dirname, 'main.js');
@@ -39,4 +41,14 @@ export const simulate = (...args: readonly string[]): Promise<RunResult> =>
 /** Throws the simulator's output, which explains the failure. */
 export const expectNoFailure = ({ code, output }: RunResult): void => {
   if (code !== 0) throw new Error(output);
+};
+
+/** Runs seeds in one process, since most of a process's first run goes into loading and optimizing code. */
+export const simulateSeeds = async (...seeds: readonly string[]): Promise<SeedResult[]> => {
+  const program = join(import.meta.dirname, 'listed-seeds.js');
+  const { stdout } = await promisify(execFile)(process.execPath, [...NODE_FLAGS, program, ...seeds]);
+  return stdout
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as SeedResult);
 };
