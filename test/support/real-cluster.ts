@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ClusterLauncher, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from './free-ports.js';
 
-/** A cluster of real processes. Its data directory is removed when it is stopped. */
+/** A cluster on real ports and files. Its data directory is removed when it is stopped. */
 export interface RealCluster {
   readonly launcher: ClusterLauncher;
   readonly directory: string;
@@ -24,6 +24,8 @@ export const startRealCluster = async (
     readonly topics?: string;
     /** The servers of a release, which the last process runs. */
     readonly releaseOfLast?: string;
+    /** The ids of the log nodes that run inside the test's process. Each saves seconds of CPU time, and cannot be killed. */
+    readonly inWorker?: readonly number[];
     /** Further options of every process. */
     readonly given?: Readonly<Record<string, string>>;
   } = {},
@@ -33,14 +35,18 @@ export const startRealCluster = async (
   const gateways = options.gateways ?? 1;
   const directory = mkdtempSync(join(tmpdir(), 'tideline-test-'));
   const ports = await reservePorts(split ? nodes + 2 + gateways : nodes);
-  const launcher = new ClusterLauncher({
+  const shape = {
     nodes,
     dataDir: directory,
     basePort: ports.basePort,
     split,
     gateways,
     options: { 'log-level': 'warn', ...(options.topics ? { topics: options.topics } : {}), ...options.given },
-  });
+  };
+  // A program that starts only processes does not load the server's modules.
+  const launcher = options.inWorker
+    ? new (await import('./worker-node.js')).WorkerLauncher(shape, options.inWorker)
+    : new ClusterLauncher(shape);
   if (options.releaseOfLast !== undefined) launcher.processes.at(-1)!.dist = options.releaseOfLast;
   const stop = async (): Promise<void> => {
     await launcher.stop();

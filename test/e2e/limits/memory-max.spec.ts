@@ -38,7 +38,12 @@ describe.each([
 
   beforeAll(async () => {
     writeFileSync(join(views, 'counts.ts'), countsText('default', 1));
-    cluster = await startRealCluster({ nodes: 1, split, given: { memory: '12MiB', 'memory-max': '24MiB', views } });
+    cluster = await startRealCluster({
+      nodes: 1,
+      inWorker: [1],
+      split,
+      given: { memory: '12MiB', 'memory-max': '24MiB', views },
+    });
     port = cluster.launcher.gateways[0].basePort;
     client = await TidelineClient.connect({ addresses: cluster.addresses });
     redis = await RespClient.connect(port + 3);

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
 import { LEVEL_OF } from '#kernel';
-import { ClusterLauncher, SERVERS, type LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
+import { SERVERS, type LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from '../../support/free-ports.js';
 import { untilTrue } from '../../support/until-true.js';
+import { WorkerLauncher } from '../../support/worker-node.js';
 import { KEYS, MixedWrites, TOPIC } from './mixed-writes.js';
 import { END, cli, getJson, historyOf, readEverywhere, tailUntil, type Change } from './readers.js';
 
@@ -40,11 +41,14 @@ const start = async ({ nodes = 1, split = false, dist = SERVERS }) => {
   writeFileSync(views, viewsOf('seen'));
   const ports = await reservePorts(nodes + 3);
   const options = { views, 'log-level': 'warn', durability: 'os' };
-  const launcher = new ClusterLauncher({ nodes, split, dataDir: folder, basePort: ports.basePort, options });
+  const launcher = new WorkerLauncher(
+    { nodes, split, dataDir: folder, basePort: ports.basePort, options },
+    nodes === 1 ? [1] : [],
+  );
   cleanups.push(
     () => rmSync(folder, { recursive: true, force: true }),
     ports.release,
-    () => launcher.stop('SIGKILL'),
+    () => Promise.all(launcher.processes.map((node) => node.stop(node.child ? 'SIGKILL' : 'SIGTERM'))),
   );
   for (const process of launcher.processes) process.dist = dist;
   await launcher.start(120_000);

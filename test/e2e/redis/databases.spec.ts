@@ -13,7 +13,7 @@ let ports: readonly number[];
 let url: string;
 let nodes: RawRedis[];
 beforeAll(async () => {
-  cluster = await startRealCluster();
+  cluster = await startRealCluster({ inWorker: [1, 2, 3] });
   ports = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_OFFSET);
   url = `http://127.0.0.1:${cluster.launcher.gateways[0].basePort}/v1/topics`;
 });

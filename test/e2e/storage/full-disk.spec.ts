@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterLauncher, type LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
 import { SmallDisk } from '../../chaos/small-disk.js';
 import { reservePorts } from '../../support/free-ports.js';
@@ -10,6 +11,7 @@ import { RunningStopwatch } from '../../support/running-stopwatch.js';
 const MIB = 1024 * 1024;
 const DISK_BYTES = 512 * MIB;
 const VALUE = 'x'.repeat(MIB / 4);
+const POLL_MS = 50;
 const KEYS = 8;
 /** Each request has 4 MiB. Trimming that much frees enough space for writes to resume. */
 const REQUESTS = 35;
@@ -61,6 +63,7 @@ const describeFullDisk = (name: string, { nodes, full }: { readonly nodes: numbe
       try {
         while (!(await holds())) {
           if (watch.ms > seconds * 1000) throw new Error(`not within ${seconds} s: ${what}`);
+          await sleep(POLL_MS);
         }
       } finally {
         watch.close();

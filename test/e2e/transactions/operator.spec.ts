@@ -154,7 +154,12 @@ test.each([
   ['one node', false],
   ['a split cluster', true],
 ])('open records count toward the --memory-max of %s until they are aborted', async (_shape, split) => {
-  const cluster = await startRealCluster({ nodes: 1, split, given: { memory: '4MiB', 'memory-max': '8MiB' } });
+  const cluster = await startRealCluster({
+    nodes: 1,
+    inWorker: [1],
+    split,
+    given: { memory: '4MiB', 'memory-max': '8MiB' },
+  });
   const client = await TidelineClient.connect({ addresses: cluster.addresses });
   const large = new KafkajsProducers(cluster.launcher.gateways[0].basePort + 5);
   const refusal = () => client.append('default', [{ key: 'small', value: '1' }]).then(() => null, String);

@@ -1,0 +1,73 @@
+import 'reflect-metadata';
+import { channel } from 'node:diagnostics_channel';
+import { appendFileSync } from 'node:fs';
+import type { INestApplication } from '@nestjs/common';
+import { RaftLogModule } from '#apps/raft-log';
+import { StandaloneModule } from '#apps/standalone';
+import { TidelineLogger, createApp, loadOptions, openPlatform } from '#platform';
+import { ViewFiles } from '#view-files';
+import {
+  ClusterLauncher,
+  LaunchedProcess,
+  STARTED_PROCESSES,
+  type ClusterLauncherOptions,
+} from '../../apps/cli/src/cluster-launcher.js';
+
+/** A log node inside the test's process, with the ports, files and log of a launched one. It stops and restarts, but takes no signals. */
+class WorkerNode extends LaunchedProcess {
+  private started: Promise<INestApplication | null> | null = null;
+
+  override get running(): boolean {
+    return this.started !== null;
+  }
+
+  override start(): void {
+    channel(STARTED_PROCESSES).publish(this);
+    this.started = this.open().catch((error: Error) => {
+      appendFileSync(this.logFile, `${error.stack}\n`);
+      this.started = null;
+      return null;
+    });
+  }
+
+  private async open(): Promise<INestApplication> {
+    const options = loadOptions({ app: this.app, argv: this.args, env: {} });
+    const sink = { write: (line: string) => this.running && appendFileSync(this.logFile, line) };
+    appendFileSync(this.logFile, '');
+    const platform = openPlatform(options, { logger: new TidelineLogger({ ...options, sink }) });
+    const root =
+      this.app === 'standalone'
+        ? StandaloneModule.forRoot(platform, { viewFiles: await ViewFiles.of(options) })
+        : RaftLogModule.forRoot(platform, platform.peerTransport());
+    const app = await createApp(platform, root);
+    await app.listen(options.httpPort, options.bind).catch(async (error: unknown) => {
+      await app.close();
+      throw error;
+    });
+    return app;
+  }
+
+  override kill(signal: NodeJS.Signals): never {
+    throw new Error(`${this.name} runs inside the test's process, and cannot get ${signal}`);
+  }
+
+  override async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    if (signal !== 'SIGTERM') this.kill(signal);
+    await (await this.started)?.close();
+    this.lastLines();
+    this.started = null;
+  }
+}
+
+/** Runs the log nodes with the given ids inside the test's process, whose code is loaded and optimized already. */
+export class WorkerLauncher extends ClusterLauncher {
+  declare processes: readonly LaunchedProcess[];
+
+  constructor(options: ClusterLauncherOptions, ids: readonly number[]) {
+    super(options);
+    const inside = ids.map((id) => this.logNodes[id - 1]);
+    this.processes = this.processes.map((node) =>
+      inside.includes(node) ? new WorkerNode(node.name, node.app, node.basePort, node.args, options) : node,
+    );
+  }
+}
