@@ -1,6 +1,17 @@
 import Sequencer from '@jest/test-sequencer';
 
-const LONGEST = ['chaos', 'sim', 'bench', 'releases', 'processes', 'packages', 'e2e'];
+const LONGEST = [
+  'chaos',
+  'sim',
+  'bench',
+  'releases',
+  'processes',
+  'packages',
+  'nexmark',
+  'e2e',
+  'repository',
+  'reference',
+];
 
 /** Runs the slow specs that start processes first. At the end they would run alone, beside idle cores. */
 export default class LongestFirst extends Sequencer {

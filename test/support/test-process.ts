@@ -10,6 +10,8 @@ const START_MS_MAX = 60_000;
 const POLL_MS = 50;
 const OUTPUT_CHARACTERS_MAX = 4 * 1024 * 1024;
 const LINES_SHOWN = 20;
+/** Makes `#apps/standalone` the bundled server (package.json), which loads in a quarter of the time. */
+const BUNDLED = '--conditions=tideline-bundled';
 
 export interface ProcessOptions extends Pick<SpawnOptions, 'cwd' | 'env'> {
   /** The name in failures. Default: the program's. */
@@ -100,7 +102,7 @@ export interface NodeProcess {
 export const startNodeProcess = async (program: readonly string[], options?: ProcessOptions): Promise<NodeProcess> => {
   const { basePort, release } = await reservePorts(1);
   const url = `http://127.0.0.1:${basePort}`;
-  const node = new TestProcess([process.execPath, ...program, '--base-port', String(basePort)], options);
+  const node = new TestProcess([process.execPath, BUNDLED, ...program, '--base-port', String(basePort)], options);
   void node.ended.then(release);
   await node.until(() => isReadyAt(url));
   return { basePort, url, process: node, stop: async (signal) => void (await node.stop(signal)) };

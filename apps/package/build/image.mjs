@@ -51,7 +51,10 @@ writeNotices(out, 'tideline', [...inputsOf([servers, commandLine]), ...copyServe
 // Names such as #catalog/archive-thread must resolve within the image, even when it runs beside `dist`. Otherwise the archive thread would
 // load a second copy of SQLite. Two copies in one process do not see each other's locks, and writes would be lost.
 const { type, version, imports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-writeFileSync(join(out, 'package.json'), JSON.stringify({ type, version, imports }).replaceAll('./dist/', './'));
+writeFileSync(
+  join(out, 'package.json'),
+  JSON.stringify({ type, version, imports }).replaceAll(/dist\/(image\/)?/g, ''),
+);
 
 rmSync(image, { recursive: true, force: true });
 renameSync(out, image);
