@@ -4,7 +4,7 @@ import { appendFileSync } from 'node:fs';
 import type { INestApplication } from '@nestjs/common';
 import { RaftLogModule } from '#apps/raft-log';
 import { StandaloneModule } from '#apps/standalone';
-import { TidelineLogger, createApp, loadOptions, openPlatform } from '#platform';
+import { TidelineLogger, createApp, listen, loadOptions, openPlatform } from '#platform';
 import { ViewFiles } from '#view-files';
 import {
   ClusterLauncher,
@@ -40,7 +40,7 @@ class WorkerNode extends LaunchedProcess {
         ? StandaloneModule.forRoot(platform, { viewFiles: await ViewFiles.of(options) })
         : RaftLogModule.forRoot(platform, platform.peerTransport());
     const app = await createApp(platform, root);
-    await app.listen(options.httpPort, options.bind).catch(async (error: unknown) => {
+    await listen(platform, app).catch(async (error: unknown) => {
       await app.close();
       throw error;
     });
