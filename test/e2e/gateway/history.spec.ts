@@ -49,6 +49,14 @@ const append = (topic: string, records: readonly object[]) =>
   request(gateway.server).post(`/v1/topics/${topic}/records`).send({ records }).expect(200);
 
 describe('the history of an entry', () => {
+  test('tells at the end of a page whether a deletion removed the entry', async () => {
+    await put('removed', '1');
+    for (const change of ['delete', 'none']) {
+      await append('default', [{ key: 'removed', value: null }]);
+      expect((await history('removed', { limit: 1 })).versions).toMatchObject([{ change }]);
+    }
+  });
+
   test('lists the change that each record made, newest first', async () => {
     await put('other', 'x');
     const first = await put('seen', '1');

@@ -75,7 +75,8 @@ export class EntryHistory {
         (records.length >= limit || bytes >= bytesMax) &&
         (records.length >= limit + FOLDED_RECORDS_MAX ||
           bytes >= 2 * bytesMax ||
-          records.slice(limit - 1).some(isWholeWrite));
+          // The change of a deletion depends on the record before it.
+          records.slice(records[limit - 1]?.value ? limit - 1 : limit).some(isWholeWrite));
       while (!scan.done && !isEnough() && time.clock.monotonicMs() < endMs) {
         for (const record of await scan.next(keyFilter(key), Math.min(limit, STEP_RECORDS))) {
           records.push(record);

@@ -37,6 +37,7 @@ export const foldVersions = (
   const versions = records.map((record): EntryVersion => {
     const command = record.op === undefined ? null : commandOf(record.op);
     if (hasFailed(record)) return { record, change: 'none', command, entry: null };
+    const mayHaveExisted = !known && record.key !== null;
     known =
       isWholeWrite(record) ||
       (known && record.outcome !== 'unknown' && (command === null || !isOnSeveralKeys(command)));
@@ -47,7 +48,12 @@ export const foldVersions = (
     stampBatch(batch, { firstOffset: offset, term: asTerm(1), logTime, group: asGroupId(1) });
     map.applyBatches(batch);
     const entry = map.get(key, logTime);
-    return { record, change: changeOf(before, entry, record), command, entry };
+    return {
+      record,
+      change: mayHaveExisted && entry === null ? 'delete' : changeOf(before, entry, record),
+      command,
+      entry,
+    };
   });
   const entryAt = (time: LogTime): Entry | null => {
     if (records.length === 0) return null;
