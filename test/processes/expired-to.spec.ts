@@ -103,10 +103,9 @@ describe('expiredTo on three nodes', () => {
   test('is set and removed by the CLI, and then reports evictions in their order', async () => {
     const cli = async (...words: string[]): Promise<void> => {
       const printed = jest.spyOn(console, 'log').mockImplementation(() => undefined);
-      const before = { ...process.env };
       Object.assign(process.env, { TIDELINE_USER: 'admin', TIDELINE_PASSWORD: PASSWORD });
       await main(['node', 'tideline', 'topic', ...words, '--address', cluster.addresses[0]]);
-      process.env = before;
+      for (const name of ['TIDELINE_USER', 'TIDELINE_PASSWORD']) delete process.env[name];
       printed.mockRestore();
     };
     const put = (...keys: string[]) =>

@@ -99,10 +99,9 @@ test('only administrators get the join secret, with the command that adds a node
   expect((await ask(nodes[0], '/v1/cluster', basic('prometheus', 'fire'))).status).toBe(200);
 
   const printed = jest.spyOn(console, 'log').mockReturnValue();
-  const before = { ...process.env };
   Object.assign(process.env, { TIDELINE_USER: 'admin', TIDELINE_PASSWORD: PASSWORD });
   await main(['node', 'tideline', 'cluster', 'status', '--join-secret', '--address', nodes[1].nativeAddress]);
-  process.env = before;
+  for (const name of ['TIDELINE_USER', 'TIDELINE_PASSWORD']) delete process.env[name];
   const lines = printed.mock.calls.join('\n');
   printed.mockRestore();
 
