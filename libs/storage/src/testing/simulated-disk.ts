@@ -477,7 +477,7 @@ export class SimulatedDisk implements FileSystem {
 
   readdirSync(path: string): string[] {
     if (this.down) throw new DiskDown();
-    if (!this.directories.has(path)) throw diskError('ENOENT', path);
+    if (!this.directories.has(path)) throw diskError(this.names.has(path) ? 'ENOTDIR' : 'ENOENT', path);
     return [...this.names.keys(), ...this.directories]
       .filter((name) => name.startsWith(path) && name !== path && name !== '/' && folderOf(name) === path)
       .map((name) => name.slice(name.lastIndexOf('/') + 1))
@@ -486,10 +486,20 @@ export class SimulatedDisk implements FileSystem {
 
   renameSync(from: string, to: string): void {
     if (this.counts()) this.goDown();
+    if (this.directories.has(from)) return this.renameFolder(from, to);
     const inode = this.inode(from);
     this.change(to, (names) => {
       names.delete(from);
       names.set(to, inode);
+    });
+  }
+
+  private renameFolder(from: string, to: string): void {
+    const within = (paths: Iterable<string>): string[] =>
+      [...paths].filter((path) => `${path}/`.startsWith(`${from}/`));
+    for (const path of within(this.directories)) this.directories.add(to + path.slice(from.length)).delete(path);
+    this.change(to, (names) => {
+      for (const path of within(names.keys())) names.set(to + path.slice(from.length), names.get(path)!).delete(path);
     });
   }
 

@@ -26,7 +26,7 @@ export class Inode {
 
   private writable(number: number): Buffer {
     let page = this.dirty.get(number);
-    if (!page) {
+    if (!page || page === ZERO_PAGE) {
       page = Buffer.from(this.page(number));
       this.dirty.set(number, page);
     }
@@ -37,10 +37,13 @@ export class Inode {
     let at = position;
     for (const piece of pieces) {
       for (let done = 0; done < piece.length;) {
-        const page = this.writable(Math.floor(at / PAGE));
+        const number = Math.floor(at / PAGE);
         const within = at % PAGE;
         const count = Math.min(PAGE - within, piece.length - done);
-        page.set(piece.subarray(done, done + count), within);
+        const bytes = piece.subarray(done, done + count);
+        // Most pages are the zeros with which a log prepares its segments.
+        if (count === PAGE && ZERO_PAGE.equals(bytes)) this.dirty.set(number, ZERO_PAGE);
+        else this.writable(number).set(bytes, within);
         done += count;
         at += count;
       }
