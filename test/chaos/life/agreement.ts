@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { TidelineClient } from '#client';
 import { Countdown } from '../countdown.js';
 import type { Findings } from '../final-checks.js';
-import { PARTS, type Application } from './application.js';
+import type { Application } from './application.js';
 import type { Counts, Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
 import type { Release, Rows } from './part.js';
@@ -67,7 +67,9 @@ export const compareReaders = async (
 ): Promise<Map<string, Findings>> => {
   const countdown = new Countdown(CAUGHT_UP_MS_MAX);
   const findings = new Map<string, Findings>();
-  for (const [view, rows] of PARTS.flatMap((part) => Object.entries(part.expected?.(app.model, release) ?? {}))) {
+  for (const [view, rows] of app.site.parts.flatMap((part) =>
+    Object.entries(part.expected?.(app.model, release) ?? {}),
+  )) {
     const check = async (): Promise<Findings> =>
       (await Promise.all(nodes.map((node) => differencesOn(node, view, rows)))).flat();
     findings.set(`view ${view} on each node`, await eventually(check, countdown));

@@ -20,6 +20,13 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     chore: 'burst of bad events',
     is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
   },
+  // The following chores are done only on seeded nodes.
+  {
+    manual: 'operations.md#failures-and-maintenance',
+    chore: 'full disks',
+    is: ({ code }, call) => code === 'storage-full' && call.startsWith('write'),
+  },
+  { manual: 'operations.md#failures-and-maintenance', chore: 'silent node', is: ({ code }) => code === 'timeout' },
 ];
 
 /** Returns the place in the manual that announces the error of a call during one of these chores, or null. */

@@ -7,26 +7,14 @@ import { announcementOf } from './announced-errors.js';
 import type { Journal } from './journal.js';
 import type { Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
-import type { Part } from './part.js';
-import { bank } from './parts/bank.js';
-import { billing } from './parts/billing.js';
-import { carts } from './parts/carts.js';
-import { jobs } from './parts/jobs.js';
-import { mailer } from './parts/mailer.js';
-import { meter } from './parts/meter.js';
-import { orders } from './parts/orders.js';
-import { payments } from './parts/payments.js';
-import { visits } from './parts/visits.js';
 import { Reading } from './reading.js';
+import type { Site } from './site.js';
 
-export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs, visits, bank];
-
-/** The pause of each writer between two writes. */
-const TURN_MS = 100;
 /** A call that takes longer is mentioned. It fails at the client's timeout of ten seconds. */
 const SLOW_MS = 3_000;
 
 interface Surroundings {
+  readonly site: Site;
   /** The nodes whose addresses the application is started with. */
   readonly nodes: readonly LifeNode[];
   readonly model: Model;
@@ -42,6 +30,7 @@ interface Attempt {
 
 /** Runs the parts on one client with default options, and judges every error that they get. */
 export class Application implements Surroundings {
+  readonly site: Site;
   readonly nodes: readonly LifeNode[];
   readonly model: Model;
   readonly journal: Journal;
@@ -56,9 +45,9 @@ export class Application implements Surroundings {
 
   private constructor(
     readonly client: TidelineClient,
-    { nodes, model, journal, rng }: Surroundings,
+    { site, nodes, model, journal, rng }: Surroundings,
   ) {
-    [this.nodes, this.model, this.journal, this.rng] = [nodes, model, journal, rng];
+    [this.site, this.nodes, this.model, this.journal, this.rng] = [site, nodes, model, journal, rng];
     this.following = this.runParts('follow');
   }
 
@@ -87,13 +76,13 @@ export class Application implements Surroundings {
 
   private runParts(role: 'write' | 'follow'): Promise<unknown> {
     const ended = (error: Error): void => this.journal.problem(`a part has ended: ${error.stack}`);
-    return Promise.all(PARTS.map(async (part) => part[role]?.(this).catch(ended)));
+    return Promise.all(this.site.parts.map(async (part) => part[role]?.(this).catch(ended)));
   }
 
   /* ---- for the parts ---- */
 
   async nextTurn(): Promise<boolean> {
-    await pause(TURN_MS);
+    await pause(this.site.turnMs());
     return this.isWriting;
   }
 

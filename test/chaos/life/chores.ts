@@ -1,11 +1,9 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, View } from '#api';
 import { SeededRng, randomBelow } from '#kernel';
 import { compareReaders } from './agreement.js';
 import { Application } from './application.js';
-import { MEMORY_BYTES_MAX, type Operator } from './operator.js';
+import type { Operator } from './operator.js';
 
 export type Chore = (operator: Operator) => Promise<void>;
 
@@ -23,8 +21,8 @@ const BALLAST_ENTRY_BYTES = 64 * 1024;
 const FULL_MS = 1_000;
 
 const writeLines = (operator: Operator, name: string, values: readonly object[]): string => {
-  const file = join(operator.folder, name);
-  writeFileSync(file, values.map((value) => JSON.stringify(value)).join('\n'));
+  const file = `${operator.site.folder}/${name}`;
+  operator.site.writeFile(file, values.map((value) => JSON.stringify(value)).join('\n'));
   return file;
 };
 
@@ -39,13 +37,8 @@ const replaceDisk: Chore = async (operator) => {
 
 /** Follows "Replacing a machine" in docs/operations.md. The node that goes may be the new one. */
 const addAndRemoveNode: Chore = async (operator) => {
-  const added = operator.machines.find((machine) => !operator.nodes.includes(machine))!;
-  await operator.start(added);
-  operator.nodes = [...operator.nodes, added];
-  const [[removed, id]] = operator.shuffled([...(await operator.ids())]);
-  await removed.endsWithZero(() => operator.tideline(`cluster remove ${id}`));
-  operator.nodes = operator.nodes.filter((node) => node !== removed);
-  removed.emptyDisk();
+  await operator.addNode();
+  await operator.remove(operator.shuffled(operator.nodes)[0]);
 };
 
 /** Follows docs/changing.md#versions. The old version stays registered until all nodes have switched, and goes with their next start. */
@@ -65,7 +58,7 @@ const raiseVersion: Chore = async (operator) => {
 
 /** The logs are trimmed during the following chores. The run checks at its end that they were. */
 const changeRetention: Chore = async (operator) => {
-  for (const topic of TRIMMED_TOPICS)
+  for (const topic of operator.existing(TRIMMED_TOPICS))
     await operator.tideline(`topic alter ${topic} --yes --retention ${operator.shuffled(['2s', '5s', '20s'])[0]}`);
 };
 
@@ -84,7 +77,9 @@ const splitOneOf = async (operator: Operator, candidates: readonly string[]): Pr
 
 const split: Chore = async (operator) => {
   await Promise.all(
-    [SPLIT_TOPICS, STREAM_TOPICS, BANK_TOPICS].map((topics) => splitOneOf(operator, operator.shuffled(topics))),
+    [SPLIT_TOPICS, STREAM_TOPICS, BANK_TOPICS].map((topics) =>
+      splitOneOf(operator, operator.shuffled(operator.existing(topics))),
+    ),
   );
 };
 
@@ -121,7 +116,7 @@ const fillMemory: Chore = async (operator) => {
     });
   });
   await pause(FULL_MS);
-  if (randomBelow(operator.rng, 2) === 0 && operator.memoryBytesMax === MEMORY_BYTES_MAX) {
+  if (randomBelow(operator.rng, 2) === 0 && operator.memoryBytesMax === operator.site.memoryBytesMax) {
     operator.memoryBytesMax *= 1.5;
     await operator.restartInTurn();
     await operator.untilStatus('lacks', 'memory-full');
@@ -132,11 +127,11 @@ const fillMemory: Chore = async (operator) => {
 
 /** Follows docs/backup.md#one-topic. The application's followers go on at the restored node, and must agree with the model of the backup. */
 const backUpAndRestore: Chore = async (operator) => {
-  const { journal } = operator;
+  const { site, journal } = operator;
   const beside = operator.machines.at(-1)!;
   const backup = await operator.backUp();
   await operator.restore(backup, [beside]);
-  const app = await Application.start({ nodes: [beside], model: backup.model, journal, rng: new SeededRng(0) });
+  const app = await Application.start({ site, nodes: [beside], model: backup.model, journal, rng: new SeededRng(0) });
   for (const [reader, findings] of await compareReaders(app, [beside], operator.release))
     for (const finding of findings) journal.problem(`${reader} differs: ${finding}`);
   await app.close();

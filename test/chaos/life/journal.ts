@@ -11,13 +11,17 @@ export class Journal {
   readonly calls = new Map<string, number>();
   readonly errors = new Map<string, number>();
 
-  constructor(readonly say: (text: string) => void) {}
+  constructor(
+    readonly say: (text: string) => void,
+    private readonly onProblem?: (line: string) => void,
+  ) {}
 
   problem(text: string): void {
     const line = this.chore === '' ? text : `${this.chore}: ${text}`;
     if (this.problems.includes(line) || this.problems.length >= PROBLEMS_MAX) return;
-    this.say(`PROBLEM at ${new Date().toISOString()}, ${line}`);
+    this.say(`PROBLEM at ${new Date(Date.now()).toISOString()}, ${line}`);
     this.problems.push(line);
+    this.onProblem?.(line);
   }
 
   count(what: 'chores' | 'calls' | 'errors', name: string): void {

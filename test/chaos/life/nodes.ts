@@ -1,8 +1,5 @@
-import { once } from 'node:events';
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
 import type { Journal } from './journal.js';
+import type { NodeProcess, Site } from './site.js';
 
 const [NATIVE_PORT, REDIS_PORT, KAFKA_PORT, LOG_PORT] = [1, 3, 5, 10];
 const PROBE_MS_MAX = 5_000;
@@ -17,18 +14,19 @@ export interface NodeSettings {
 
 /** One machine: its ports, its data directory, its copy of the views, and the standalone node that runs there. */
 export class LifeNode {
-  private process: LaunchedProcess | null = null;
-  private isEndExpected = false;
+  private process: NodeProcess | null = null;
+  /** True from the moment at which the operator stops, kills or removes the node until its next start. */
+  isEndExpected = false;
 
   constructor(
     readonly name: string,
     private readonly basePort: number,
-    private readonly folder: string,
+    private readonly site: Site,
     private readonly journal: Journal,
   ) {}
 
   get dataDir(): string {
-    return join(this.folder, this.name);
+    return `${this.site.folder}/${this.name}`;
   }
 
   get httpAddress(): string {
@@ -52,23 +50,18 @@ export class LifeNode {
   }
 
   start(settings: NodeSettings): void {
-    const { name, basePort, folder } = this;
-    const views = join(folder, `${name}-views.ts`);
-    writeFileSync(views, settings.views);
+    const { name, basePort } = this;
     const args = [
       `--base-port=${basePort}`,
       `--data-dir=${this.dataDir}`,
-      `--views=${views}`,
       `--memory-max=${settings.memoryBytesMax}`,
       ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(LOG_PORT)).join()}`] : []),
     ];
-    const onUnexpectedExit = (_process: unknown, why: string): void => {
-      if (!this.isEndExpected) this.journal.problem(`${name} has ended by itself: ${why}`);
-    };
-    const options = { nodes: 1, split: false, dataDir: folder, basePort, onUnexpectedExit };
     this.isEndExpected = false;
-    this.process = new LaunchedProcess(name, 'standalone', basePort, args, options);
-    this.process.start();
+    this.process = this.site.launch({ name, basePort, args, views: settings.views });
+    void this.process.ended.then(
+      (end) => this.isEndExpected || this.journal.problem(`${name} has ended by itself with ${end}`),
+    );
   }
 
   /** Resolves with null if `/readyz` answers 200, and otherwise with the reason. */
@@ -91,17 +84,17 @@ export class LifeNode {
   async endsWithZero(cause: () => Promise<unknown>): Promise<void> {
     this.isEndExpected = true;
     await cause();
-    const child = this.process!.child!;
-    if (this.process!.running) await once(child, 'exit');
-    if (child.exitCode !== 0) this.journal.problem(`${this.name} has ended with ${child.exitCode ?? child.signalCode}`);
+    const end = await this.process!.ended;
+    if (end !== 0) this.journal.problem(`${this.name} has ended with ${end}`);
   }
 
   /** The signal is sent before this returns. */
   async kill(): Promise<void> {
+    this.isEndExpected = true;
     await this.process?.stop('SIGKILL');
   }
 
   emptyDisk(): void {
-    rmSync(this.dataDir, { recursive: true, force: true });
+    this.site.emptyDisk(this.name);
   }
 }

@@ -1,18 +1,15 @@
-import { join } from 'node:path';
 import type { Cluster } from '#api';
 import { randomBelow, type Rng } from '#kernel';
-import { runTideline } from '../../support/command-line.js';
 import type { Findings } from '../final-checks.js';
 import { countsOn, eventually } from './agreement.js';
-import { PARTS } from './application.js';
 import type { Journal } from './journal.js';
 import { Model, type Counts } from './model.js';
 import { LifeNode } from './nodes.js';
 import type { Release } from './part.js';
+import type { Site } from './site.js';
 
 /** Three nodes, one that is added, and one that is restored beside them. */
 export const MACHINES = 5;
-export const MEMORY_BYTES_MAX = 48 * 1024 * 1024;
 
 export interface Backup {
   /** The writes that were acknowledged before the backup began, and the model when it had ended. */
@@ -27,22 +24,28 @@ export class Operator {
   nodes: readonly LifeNode[];
   /** What a node gets at its next start. */
   release: Release = { versions: [1], format: 0 };
-  memoryBytesMax = MEMORY_BYTES_MAX;
+  memoryBytesMax: number;
   model = new Model();
   /** The time of each topic's last split, by `performance.now()`. */
   readonly splitAtMs = new Map<string, number>();
 
   constructor(
-    readonly folder: string,
-    basePort: number,
+    readonly site: Site,
     readonly journal: Journal,
     readonly rng: Rng,
   ) {
     this.machines = Array.from(
       { length: MACHINES },
-      (_, i) => new LifeNode(`node-${i + 1}`, basePort + 100 * i, folder, journal),
+      (_, i) => new LifeNode(`node-${i + 1}`, site.basePort + 100 * i, site, journal),
     );
     this.nodes = this.machines.slice(0, 3);
+    this.memoryBytesMax = site.memoryBytesMax;
+  }
+
+  /** Returns those of the topics that the site's parts have. */
+  existing(names: readonly string[]): string[] {
+    const all = this.site.parts.flatMap(({ topics = [] }) => topics.map((words) => words.split(' ')[0]));
+    return names.filter((name) => all.includes(name));
   }
 
   shuffled<T>(items: readonly T[]): T[] {
@@ -62,8 +65,8 @@ export class Operator {
   }
 
   private async run(args: readonly string[], nodes: readonly LifeNode[]): Promise<string> {
-    const env = { TIDELINE_ADDRESS: nodes.map((node) => node.nativeAddress).join() };
-    const { code, stdout, stderr } = await runTideline(args, env);
+    const addresses = nodes.map((node) => node.nativeAddress);
+    const { code, stdout, stderr } = await this.site.tideline(args, addresses);
     if (code !== 0) throw new Error(`tideline ${args.join(' ')} exits with ${code}: ${stdout}${stderr}`);
     return stdout;
   }
@@ -94,7 +97,7 @@ export class Operator {
 
   /** Starts a node with the present release, and waits for `/readyz`. */
   async start(node: LifeNode, joined = this.nodes): Promise<void> {
-    const views = PARTS.map((part) => part.views?.(this.release) ?? '').join('\n');
+    const views = this.site.parts.map((part) => part.views?.(this.release) ?? '').join('\n');
     this.journal.say(`  start ${node.name}`);
     node.start({
       join: joined,
@@ -106,6 +109,21 @@ export class Operator {
 
   async startAll(): Promise<void> {
     await Promise.all(this.nodes.map((node) => this.start(node)));
+  }
+
+  async addNode(): Promise<void> {
+    const added = this.machines.find((machine) => !this.nodes.includes(machine))!;
+    await this.start(added);
+    this.nodes = [...this.nodes, added];
+  }
+
+  /** Removes a member, and resolves with the id that it had. */
+  async remove(removed: LifeNode): Promise<number> {
+    const id = (await this.ids()).get(removed)!;
+    await removed.endsWithZero(() => this.tideline(`cluster remove ${id}`));
+    this.nodes = this.nodes.filter((node) => node !== removed);
+    removed.emptyDisk();
+    return id;
   }
 
   async untilMayStop(id: number): Promise<void> {
@@ -124,16 +142,16 @@ export class Operator {
   /** The folder belongs to one cluster, so all backups but the first add to it. */
   async backUp(): Promise<Backup> {
     const acknowledged = new Map(this.model.acknowledged);
-    await this.tideline('backup', join(this.folder, 'backup'));
+    await this.tideline('backup', `${this.site.folder}/backup`);
     const model = this.model.copy();
-    await this.tideline('verify', join(this.folder, 'backup'));
+    await this.tideline('verify', `${this.site.folder}/backup`);
     return { acknowledged, model };
   }
 
   /** Restores the last backup on the first of the nodes and starts them all. The backup's model is cut to what they have. */
   async restore({ acknowledged, model }: Backup, nodes: readonly LifeNode[]): Promise<void> {
     for (const node of nodes) node.emptyDisk();
-    await this.tideline('restore --data-dir', nodes[0].dataDir, join(this.folder, 'backup'));
+    await this.tideline('restore --data-dir', nodes[0].dataDir, `${this.site.folder}/backup`);
     await Promise.all(nodes.map((node) => this.start(node, nodes.length > 1 ? nodes : [])));
     const counts = await countsOn(nodes[0], model);
     for (const [key, count] of acknowledged)

@@ -12,7 +12,7 @@ export interface Release {
 /** The entries that a view must have, by key. */
 export type Rows = ReadonlyMap<string, unknown>;
 
-/** One part of the application. `PARTS` in application.ts lists them. */
+/** One part of the application. A `Site` lists those that it runs. */
 export interface Part {
   /** The arguments of `tideline topic create` for each of its topics. */
   readonly topics?: readonly string[];

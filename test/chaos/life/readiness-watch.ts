@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Journal } from './journal.js';
 import type { LifeNode } from './nodes.js';
+import type { Site } from './site.js';
 
 const READY_NODES_MIN = 2;
-const POLL_MS = 100;
 
 /** Asks `/readyz` of all nodes, as a load balancer does. Fewer than two ready nodes are a problem. */
 export class ReadinessWatch {
@@ -11,14 +11,14 @@ export class ReadinessWatch {
   private readonly watching: Promise<void>;
 
   constructor(
-    private readonly cluster: { readonly nodes: readonly LifeNode[] },
+    private readonly cluster: { readonly nodes: readonly LifeNode[]; readonly site: Site },
     private readonly journal: Journal,
   ) {
     this.watching = this.watch();
   }
 
   private async watch(): Promise<void> {
-    for (; !this.isStopped; await pause(POLL_MS)) {
+    for (; !this.isStopped; await pause(this.cluster.site.turnMs())) {
       const answers = await Promise.all(this.cluster.nodes.map((node) => node.whyUnready()));
       const reasons = answers.filter((reason) => reason !== null);
       if (answers.length - reasons.length < READY_NODES_MIN)

@@ -1,25 +1,18 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
-import type { Cluster } from '#api';
 import { SeededRng } from '#kernel';
 import { freeBasePort } from '../../support/free-ports.js';
-import type { Findings } from '../final-checks.js';
 import type { Sleeper } from '../sleeper.js';
 import { Verdicts, counts } from '../verdicts.js';
-import { compareReaders, eventually } from './agreement.js';
-import { Application, PARTS } from './application.js';
-import { CHORES, TRIMMED_TOPICS } from './chores.js';
+import { CHORES } from './chores.js';
 import { Journal } from './journal.js';
+import { Life } from './life.js';
 import { MACHINES, Operator } from './operator.js';
-import { ReadinessWatch } from './readiness-watch.js';
+import { realSite } from './real-site.js';
 
 /** A run of at least so many minutes ends with a restore of the whole cluster. */
 const WHOLE_RESTORE_MINUTES_MIN = 5;
-/** The time for which the application runs before its first chore and after its last. */
-const CALM_MS = 2_000;
-const CHORE_MS_MAX = 5 * 60_000;
 
 export interface LifeOptions {
   readonly minutes: number;
@@ -32,6 +25,7 @@ export interface LifeOptions {
 class LifeRun {
   readonly verdicts = new Verdicts();
   private readonly journal: Journal;
+  private readonly life: Life;
 
   constructor(
     private readonly options: LifeOptions,
@@ -39,12 +33,13 @@ class LifeRun {
     private readonly sleeper: Sleeper,
   ) {
     this.journal = operator.journal;
+    this.life = new Life(operator, this.verdicts);
   }
 
   async run(): Promise<void> {
     const { operator, options, journal, verdicts } = this;
     await operator.startAll();
-    for (const topic of PARTS.flatMap(({ topics = [] }) => topics)) await operator.tideline(`topic create ${topic}`);
+    await this.life.createTopics();
     await this.live(this.schedule());
     if (options.minutes >= WHOLE_RESTORE_MINUTES_MIN && options.only === '' && this.goesOn) await this.restoreCluster();
     console.log(
@@ -73,42 +68,19 @@ class LifeRun {
     }
   }
 
-  /** Runs the application during the chores, and then compares every reader with the model. */
-  private async live(chores: Iterable<string>): Promise<void> {
-    const { operator, journal, verdicts } = this;
-    const { nodes, model } = operator;
-    const watch = new ReadinessWatch(operator, journal);
-    const app = await Application.start({ nodes, model, journal, rng: new SeededRng(operator.rng.nextU32()) });
-    app.startWriting();
-    await pause(CALM_MS);
-    for (const name of chores) {
-      if (!this.goesOn) break;
-      await this.doChore(name, () => CHORES[name](operator));
-    }
-    await pause(CALM_MS);
-    await app.stopWriting();
-    for (const [reader, findings] of await compareReaders(app, operator.nodes, operator.release))
-      verdicts.report(`${reader} agrees with the model`, findings);
-    if (journal.chores.has('changed retention'))
-      verdicts.report('the logs with a retention are trimmed', await eventually(() => this.untrimmed(app)));
-    verdicts.report('the status has no problem', await eventually(() => this.statusProblems()));
-    await Promise.all([app.close(), watch.stop()]);
-  }
-
-  private async doChore(name: string, chore: () => Promise<void>): Promise<void> {
-    const { journal } = this;
-    journal.say(name);
-    journal.chore = name;
-    const overdue = pause(CHORE_MS_MAX, null, { ref: false }).then(() => Promise.reject(new Error('it does not end')));
-    await Promise.race([chore(), overdue]).catch((error: Error) => journal.problem(error.message));
-    journal.chore = '';
-    journal.count('chores', name);
+  private live(chores: Iterable<string>): Promise<void> {
+    return this.life.live(async () => {
+      for (const name of chores) {
+        if (!this.goesOn) break;
+        await this.life.doChore(name, () => CHORES[name](this.operator));
+      }
+    });
   }
 
   /** Follows the restore with Compose in docs/backup.md. The application then starts again, and lives through two further chores. */
   private async restoreCluster(): Promise<void> {
     const { operator } = this;
-    await this.doChore('restored cluster', async () => {
+    await this.life.doChore('restored cluster', async () => {
       const backup = await operator.backUp();
       await Promise.all(operator.nodes.map((node) => node.stop()));
       await operator.restore(backup, operator.nodes);
@@ -116,27 +88,14 @@ class LifeRun {
     });
     if (this.goesOn) await this.live(['rolling restart', 'replaced disk']);
   }
-
-  private async untrimmed({ client }: Application): Promise<Findings> {
-    const extents = await Promise.all(TRIMMED_TOPICS.map((topic) => client.extent(topic)));
-    return TRIMMED_TOPICS.filter((_, i) => extents[i].firstOffset <= 1);
-  }
-
-  /** A burst of bad events fixes `balances` under its version, which the status reports until the next restart (docs/changing.md#versions). */
-  private async statusProblems(): Promise<Findings> {
-    const { problems } = await this.operator.ask<Cluster>('cluster status');
-    const isFixed = this.operator.release.format > 0;
-    return problems
-      .filter(({ code, detail }) => !(isFixed && code === 'view-code-changed' && detail.includes('view balances ')))
-      .map(({ detail }) => detail);
-  }
 }
 
 /** Resolves with the number of failed checks. */
 export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text: string) => void): Promise<number> => {
   const folder = mkdtempSync(join(tmpdir(), 'tideline-life-'));
   say(`seed ${options.seed}, ${options.minutes} minutes from ${new Date().toISOString()}, data in ${folder}`);
-  const operator = new Operator(folder, await freeBasePort(MACHINES), new Journal(say), new SeededRng(options.seed));
+  const site = realSite(folder, await freeBasePort(MACHINES));
+  const operator = new Operator(site, new Journal(say), new SeededRng(options.seed));
   const killAll = (): Promise<unknown> => Promise.all(operator.machines.map((machine) => machine.kill()));
   process.once('exit', () => void killAll());
   // This would end an application's process. A client library can cause it.
