@@ -6,6 +6,7 @@ import {
   errorOfCall,
   isRegionUnreachable,
   isTidelineError,
+  lastAttemptMsMin,
   retryDelayMs,
   toTidelineError,
   type Clock,
@@ -31,10 +32,12 @@ const APPLIED_PAUSE = { minMs: 2, maxMs: 100 };
 /** The target for group 0, which belongs to no topic. */
 export const METADATA: Target = { topic: '__meta', partition: 0 };
 
-interface Call<T> {
+export interface Call<T> {
   readonly timeoutMs: number;
   /** A fixed time limit per attempt, which may exceed the rest of `timeoutMs`. By default an attempt ends within `timeoutMs`. */
   readonly attemptMs?: number;
+  /** The time for one more search after an attempt without an answer, since a leader that hangs may have a successor by then. */
+  readonly afterSilenceMs?: number;
   /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
   /** False if `sequence-gap` is left to the caller, which knows when the previous batch has arrived. Default true. */
@@ -98,24 +101,26 @@ export class LeaderCalls {
       } catch (thrown) {
         error = toTidelineError(thrown);
       }
+      if (error.code === 'timeout' && call.afterSilenceMs !== undefined)
+        return this.onLeader(target, { timeoutMs: call.afterSilenceMs, repeatable: call.repeatable, run: call.run });
       if (error.outcome === 'unknown') inDoubt = true;
       if (isRegionUnreachable(error)) void this.map.refresh();
       if (!this.mayRepeat(error, call)) throw errorOfCall(error, inDoubt, false);
-      if (namesLeader(error) && hints < HINTS_FOLLOWED_MAX && deadline > this.clock.monotonicMs()) {
+      const leftMs = deadline - this.clock.monotonicMs();
+      const spareMs = leftMs - (inDoubt || call.attemptMs !== undefined ? 0 : lastAttemptMsMin(call.timeoutMs));
+      if (namesLeader(error) && hints < HINTS_FOLLOWED_MAX && spareMs > 0) {
         hints++;
         continue;
       }
       hints = 0;
       void this.map.refresh();
-      const leftMs = deadline - this.clock.monotonicMs();
-      if (leftMs > 0) {
-        // A batch that overtook its predecessor waits only for that batch's retry, not for an election.
-        const pauseMs = error.code === 'sequence-gap' ? 1 : retryDelayMs(attempt++, { rng: this.rng });
-        await this.sleep(Math.min(leftMs, pauseMs));
-      }
+      // A batch that overtook its predecessor waits only for that batch's retry, not for an election.
+      const pauseMs = error.code === 'sequence-gap' ? 1 : retryDelayMs(attempt++, { rng: this.rng });
+      const isTooLate = pauseMs >= spareMs;
+      if (leftMs > 0) await this.sleep(isTooLate ? leftMs : pauseMs);
       if (this.isClosed)
         throw errorOfCall(new TidelineError('shutting-down', 'the command log is closed'), inDoubt, false);
-      if (this.clock.monotonicMs() >= deadline) throw errorOfCall(error, inDoubt, true);
+      if (isTooLate || this.clock.monotonicMs() >= deadline) throw errorOfCall(error, inDoubt, true);
     }
   }
 

@@ -57,7 +57,7 @@ import type {
 import { PageUnpacker, unpackedTail } from './unpacked-reads.js';
 import { followTail, startAfterControl, type TailSource } from './following-tail.js';
 import { LeaderAppends } from './leader-appends.js';
-import { LeaderCalls, METADATA } from './leader-calls.js';
+import { LeaderCalls, METADATA, type Call } from './leader-calls.js';
 import type { LogNodeDirectory } from './log-node-directory.js';
 import type { LogNode } from './log-node.js';
 import type { LogPorts } from './log-ports.js';
@@ -75,9 +75,9 @@ export const BEAT_TIMEOUT_MS = 1_000;
  * The search for a leader that gives the status is short, so that a missing leader is reported soon. The answer has its own time, because
  * a new leader first waits up to 2.5 s for the beat of every node.
  */
-const CONTROLLER_LIMITS: Readonly<Record<string, { readonly timeoutMs: number; readonly attemptMs?: number }>> = {
+const CONTROLLER_LIMITS: Readonly<Record<string, Omit<Call<never>, 'repeatable' | 'run'>>> = {
   beat: { timeoutMs: BEAT_TIMEOUT_MS },
-  status: { timeoutMs: 3_000, attemptMs: 4_000 },
+  status: { timeoutMs: 3_000, attemptMs: 4_000, afterSilenceMs: 2_000 },
 };
 export const TAIL_CREDIT_BYTES = 4 * 1024 * 1024;
 /** Recovery takes long, because it waits for the nodes of the lost region to answer. */

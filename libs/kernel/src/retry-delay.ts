@@ -11,3 +11,6 @@ export const retryDelayMs = (
   const fullMs = Math.min(maxMs, minMs * 2 ** Math.min(attempt, 20));
   return rng === undefined ? fullMs : fullMs / 2 + randomBelow(rng, Math.floor(fullMs / 2) + 1);
 };
+
+/** The least time with which a rejected call is retried. An unanswered retry would make the call's outcome unknown. */
+export const lastAttemptMsMin = (timeoutMs: number): number => Math.min(500, timeoutMs / 4);

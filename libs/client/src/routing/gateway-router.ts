@@ -6,6 +6,7 @@ import {
   isRegionUnreachable,
   layoutOf,
   newCountIn,
+  lastAttemptMsMin,
   retryDelayMs,
   toTidelineError,
   unknownTopic,
@@ -35,8 +36,6 @@ export const ATTEMPT_TIMEOUT_MS = 4_000;
 const LAG_MS_MAX = 10_000;
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
-/** The least time with which a rejected call is retried. An unanswered retry would make the call's outcome unknown. */
-const lastAttemptMsMin = (timeoutMs: number): number => Math.min(500, timeoutMs / 4);
 
 export interface RouterOptions {
   readonly pool: GatewayPool;
