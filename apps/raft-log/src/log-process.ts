@@ -162,6 +162,7 @@ export class LogProcess implements LogCopies, LogNodes {
   private cancelRefreshPause: (() => void) | null = null;
   /** Whether a leader has changed during the pause. */
   private hasNewLeaders = false;
+  private firstTopics: 'unasked' | 'asked' | 'answered' = 'unasked';
   private closed = false;
   private logListener: Listener | null = null;
   /** Rejections that have been logged. Each is logged once, though it recurs with every attempt to connect. */
@@ -366,8 +367,7 @@ export class LogProcess implements LogCopies, LogNodes {
 
   /** The readiness check `replicas`: the node is not about to end, and has what it takes over from a member at its address. */
   get replicasCheck(): ReturnType<typeof takeoverCheck> {
-    if (this.follower?.metadata.members.nodes.get(this.node.nodeId)?.leaving === 'removed')
-      return { ok: false, detail: 'the node is being removed, and then ends' };
+    if (this.isBeingRemoved) return { ok: false, detail: 'the node is being removed, and then ends' };
     // A founder has no predecessor.
     if (this.membership.founders.has(this.directory.directoryId)) return { ok: true };
     const members = [...(this.follower?.metadata.members.nodes.values() ?? [])];
@@ -387,9 +387,19 @@ export class LogProcess implements LogCopies, LogNodes {
     return this.follower ? [...this.follower.metadata.topics.values()] : [];
   }
 
-  /** Whether this node leads the metadata, and has yet to create some topics of `--topics`. */
-  get isCreatingTopics(): boolean {
-    return this.local.leader?.createsWanted ?? false;
+  /** Whether topics of `--topics` are still to come. A follower asks the leader once, which answers when it has created those that it will. */
+  awaitsFirstTopics(): boolean {
+    const missing = this.parts.options.topics.findLast(({ name }) => !this.follower?.metadata.knows(name));
+    if (missing !== undefined && this.firstTopics === 'unasked') {
+      this.firstTopics = 'asked';
+      void Promise.allSettled([this.commandLog.topic(missing.name)]).then(() => (this.firstTopics = 'answered'));
+    }
+    return this.local.leader?.createsWanted === true || (missing !== undefined && this.firstTopics === 'asked');
+  }
+
+  /** Whether an operator has asked to remove this node, which then gives its replicas to others first. */
+  get isBeingRemoved(): boolean {
+    return this.follower?.metadata.members.nodes.get(this.node.nodeId)?.leaving === 'removed';
   }
 
   /** Whether the metadata names a voter of the group on this node. For group 0, every node of the home region counts as a voter. */

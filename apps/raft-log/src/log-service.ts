@@ -61,7 +61,7 @@ export class LogService implements OnModuleInit {
       // A node that knows the leader of the metadata is with the majority, so a partition without a leader has none for any node.
       const isOwn = without.some(({ id }) => id === META_GROUP);
       if (log.topics.length === 0) return leaders.failed({ isOwn, detail: 'the topics are not known yet' });
-      if (log.isCreatingTopics)
+      if (log.awaitsFirstTopics())
         return leaders.failed({
           isOwn,
           detail: 'the topics of --topics are being created',

@@ -46,7 +46,11 @@ export class RaftLogModule {
               say,
               sayError: (message) => logger.error(message),
               onFatal: machine.fatal,
-              onRefused: machine.exitRejected,
+              // A node whose removal is complete finishes its requests. Any other that is refused must not acknowledge anything more.
+              onRefused: async (refusal) => {
+                if (log.isBeingRemoved && 'removed' in refusal.details) await platform.stop.run();
+                machine.exitRejected(refusal);
+              },
               onSync: (id, elapsedMs) => {
                 const group = log.node.group(id);
                 if (!group) return;
