@@ -39,7 +39,7 @@ interface KnownOfCluster {
   readonly reports: Reports;
   readonly needs: ReadonlyMap<GroupId, LogNeed>;
   readonly regions: ClusterStatus['regions'];
-  /** Nodes that came with an older copy of their data directory. */
+  /** The members that came with an older copy of their data directory. A founder among them may have no record yet. */
   readonly refused: ReadonlySet<NodeId>;
   readonly wallMs: number;
 }
@@ -113,7 +113,7 @@ export const clusterStatus = ({
     ...(splits.length > 0 && { splits }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
-      ...nodes.filter(({ id }) => refused.has(id)).map(({ id }) => outdatedProblem(id)),
+      ...[...refused].map(outdatedProblem),
       ...nodes
         .filter(({ id, state }) => state === 'away' && !refused.has(id))
         .map((away) => awayProblem(away, metadata, wallMs)),

@@ -373,7 +373,9 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
 
   private get statusNow(): ClusterStatus {
     const { reports, lags, needs } = this.leading();
-    const { node, directory, clock } = this.parts;
+    const { node, directory, clock, group } = this.parts;
+    const { refused } = directory.runs;
+    const members = this.metadata.members.withConfigured(group.configuration.voters);
     return clusterStatus({
       clusterId: directory.membership!.clusterId,
       node: node.nodeId,
@@ -385,7 +387,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
         isUp: (id) => reports.beats(this.metadata.members).has(id),
         rttMs: (id) => node.peerRttMs(id),
       }),
-      refused: directory.runs.refused,
+      refused: new Set(members.filter(({ id, state }) => state !== 'gone' && refused.has(id)).map(({ id }) => id)),
       wallMs: clock.wallMs(),
     });
   }
