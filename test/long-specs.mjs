@@ -16,4 +16,6 @@ export const LONG_SPECS = [
   'test/packages/',
   'test/processes/',
   'test/sim/every-scenario.',
+  'test/sim/nodes/every-chore.',
+  'test/sim/nodes/membership.',
 ];

@@ -56,43 +56,6 @@ const records = (count: number, value: unknown) => ({
 });
 
 test(
-  'an empty node at the address of a member is ready when the next node may stop',
-  async () => {
-    machines = await separateMachines();
-    const [lost, next, third] = await startThree();
-    await ask(lost, '/v1/views/default/entries/k', 'PUT', 'before');
-    expect(await tideline(next, 'cluster', 'may-stop')).toMatchObject({ code: 0, stdout: 'node 2 may stop\n' });
-
-    await lost.stop('SIGKILL');
-    const refusal = await tideline(third, 'cluster', 'may-stop', '2');
-    expect(refusal).toMatchObject({ code: 1, stdout: expect.stringContaining('node 2 should not stop now') });
-    // An answer takes seconds, in which the new node could have taken over. So that node starts only after the first refusal.
-    let isRefused = false;
-    const waiting = runTideline(['-a', third.nativeAddress, 'cluster', 'may-stop', '2', '--wait', '2m'], {}, () => {
-      isRefused = true;
-    });
-    await untilTrue('the first refusal', async () => isRefused);
-    rmSync(join(machines.directory, lost.name), { recursive: true });
-    lost.start();
-    await ready(lost);
-    expect(await jsonOf(next, '/v1/cluster/members/self/may-stop')).toEqual({
-      node: 2,
-      mayStop: true,
-      reasons: [],
-      unavailable: [],
-    });
-    expect(await waiting).toMatchObject({ code: 0, stderr: expect.stringContaining('node 1 does not answer') });
-    expect((await ask(third, '/v1/cluster/members/9/may-stop')).status).toBe(404);
-
-    await next.stop();
-    expect(await (await connect(lost)).view('default').get('k')).toBe('before');
-    expect((await ask(lost, '/v1/views/default/entries/k', 'PUT', 'after')).status).toBe(200);
-    expect((await statusOf(third)).nodes.map(({ id }) => id)).toEqual([2, 3, 4]);
-  },
-  TEST_MS,
-);
-
-test(
   'nodes stay ready, also after a restart, beside a halted view, a rejected one, a database that is down and a lost partition',
   async () => {
     machines = await separateMachines();
@@ -243,87 +206,6 @@ test(
     const beside = machines.start('beside', 3, ...counting(''));
     await ready(beside);
     for (const key of ['k', 'bad']) expect(await jsonOf(beside, `/v1/views/pings/entries/${key}`)).toBe(1);
-  },
-  TEST_MS,
-);
-
-test(
-  'the status says that writes are refused when a derived view has filled the memory',
-  async () => {
-    machines = await separateMachines();
-    const views = viewsFile(`
-      import { count, events } from 'tideline/views';
-      export const seen = events('visits').groupBy(({ page }) => ({ page })).aggregate({ visits: count() }).view({ name: 'seen', version: 1 });`);
-    const node = machines.start('node', 0, '--memory-max', '4MiB', '--memory', '256MiB', ...views);
-    await ready(node);
-    await ask(node, '/v1/topics', 'POST', { name: 'visits', view: { kind: 'none' } });
-    let page = 0;
-    const visit = () => ({ key: `k${page}`, value: { page: String(page++).padEnd(500, '-') } });
-    const write = () =>
-      jsonOf<{ code?: string }>(node, '/v1/topics/visits/records', 'POST', {
-        records: Array.from({ length: 100 }, visit),
-      });
-    await untilTrue('the problem memory-full', async () => {
-      await write();
-      return (await statusOf(node)).problems.some(({ code }) => code === 'memory-full');
-    });
-    await untilTrue('a refusal', async () => (await write()).code === 'storage-full');
-    expect((await statusOf(node)).nodes[0].viewBytes).toBeGreaterThanOrEqual(4 * 1024 * 1024);
-  },
-  TEST_MS,
-);
-
-test(
-  'a small node gets no more views than it can hold, and the status says what stays for that reason',
-  async () => {
-    machines = await separateMachines();
-    const large = machines.start('large', 0, '--memory-max', '128MiB', '--durability', 'os');
-    await ready(large);
-    await ask(large, '/v1/topics', 'POST', { name: 'big', partitions: 4, copies: 1 });
-    const client = await connect(large);
-    for (let i = 0; i < 400; i++) await client.set('big', `k${i}`, 'x'.repeat(100_000));
-    const small = [1, 2].map((i) =>
-      machines.start(`small-${i}`, i, '--join', machines.list(0), '--memory-max', '16MiB'),
-    );
-    await ready(...small);
-    const isResting = async () => {
-      const { moves, topics } = await statusOf(large);
-      const big = topics.find(({ name }) => name === 'big')!.partitions;
-      return moves.length === 0 && big.filter(({ replicas }) => replicas[0] !== 1).length === 2;
-    };
-    await untilTrue('each small node to get one partition', isResting);
-    for (let i = 0; i < 20; i++) await client.set('big', `more${i}`, 'x');
-    expect(await tideline(large, 'topic', 'alter', 'big', '--replicas', '3')).toMatchObject({ code: 0 });
-    expect(await problem(large, 'move-held')).toContain('the views do not fit on node');
-    for (let i = 0; i < 20; i++) await client.set('big', `more${i}`, 'y');
-  },
-  TEST_MS,
-);
-
-test(
-  'three nodes with a consumer group become one, by the advice of the refusals',
-  async () => {
-    machines = await separateMachines();
-    const [first, ...leaving] = await startThree();
-    await ask(first, '/v1/views/default/entries/k', 'PUT', 'kept');
-    await ask(first, '/v1/groups/billing/offsets', 'PUT', { topic: 'default', to: 'latest' });
-    const advised: string[] = [];
-    for (const id of ['3', '2']) {
-      for (let ended = await tideline(first, 'cluster', 'remove', id); ended.code !== 0;) {
-        const [, advice] = /or: tideline (.*)/.exec(ended.stderr) ?? [];
-        expect([advice, advised]).toEqual([expect.any(String), expect.not.arrayContaining([advice])]);
-        advised.push(advice);
-        expect(await tideline(first, ...advice.split(' '))).toMatchObject({ code: 0 });
-        ended = await tideline(first, 'cluster', 'remove', id);
-      }
-    }
-    await untilTrue('the removed nodes to end', async () => leaving.every(({ running }) => !running));
-    expect(leaving.map(({ child }) => child!.exitCode)).toEqual([0, 0]);
-    leaving[0].start();
-    await untilTrue('the removed node to end again', async () => !leaving[0].running);
-    expect(leaving[0].child!.exitCode).toBe(0);
-    expect(await jsonOf(first, '/v1/views/default/entries/k')).toBe('kept');
-    expect((await ask(first, '/v1/groups/billing')).status).toBe(200);
   },
   TEST_MS,
 );

@@ -6,13 +6,16 @@
  *     npm run sim -- --seeds 200 --mutant ack-before-sync      with a defect: it must be found
  *     npm run sim -- --scenario part-kill [--seeds 10]         a scenario, or all
  *     npm run sim -- --seeds 300 --nodes 3                     clusters of that size only
+ *     npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
+ *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { differenceOfTraces } from './checkers/same-trace.js';
-import { MUTANTS, copyWithMutant, isMutantName } from './mutants.js';
+import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
+import { NODE_MUTANTS } from './nodes/mutants.js';
 import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
@@ -20,7 +23,13 @@ import { Violation } from './violation.js';
 /** Seeds that are multiples of this number are run twice, and must give the same trace (invariant 28). */
 const TWICE_EVERY = 50;
 
+/** `--nodes` without a number asks for whole nodes. */
+const args = process.argv
+  .slice(2)
+  .map((word, i, all) => (word === '--nodes' && (all[i + 1] ?? '-').startsWith('-') ? '--whole-nodes' : word));
+
 const { values: options } = parseArgs({
+  args,
   options: {
     seed: { type: 'string' },
     seeds: { type: 'string' },
@@ -29,6 +38,9 @@ const { values: options } = parseArgs({
     mutant: { type: 'string' },
     scenario: { type: 'string' },
     nodes: { type: 'string' },
+    'whole-nodes': { type: 'boolean', default: false },
+    only: { type: 'string' },
+    verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
     /** Continues after a failure. The exit code still reports it. */
     'keep-going': { type: 'boolean', default: false },
@@ -46,20 +58,56 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
   return /^\d{1,10}$/.test(text) ? Number(text) : reject(`--${name} is a whole number`);
 };
 
-const { mutant, scenario } = options;
-if (mutant !== undefined && !isMutantName(mutant)) reject(`mutants: ${Object.keys(MUTANTS).join(', ')}`);
-const root = join(import.meta.dirname, '..', '..', '..');
-const copy = mutant === undefined ? null : copyWithMutant(MUTANTS[mutant as keyof typeof MUTANTS], root);
-const program = join(copy ?? root, 'dist', 'test', 'sim');
-const { runSeed } = (await import(join(program, 'run.js'))) as typeof import('./run.js');
-const { SCENARIOS, isScenarioName } = (await import(
-  join(program, 'scenarios', 'index.js')
-)) as typeof import('./scenarios/index.js');
-if (copy !== null) rmSync(copy, { recursive: true });
+const { mutant, scenario, 'whole-nodes': isWhole } = options;
+const mutants: Readonly<Record<string, readonly Replacement[]>> = isWhole ? NODE_MUTANTS : MUTANTS;
+if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
-if (scenario !== undefined && scenario !== 'all' && !isScenarioName(scenario))
-  reject(`scenarios: all, ${Object.keys(SCENARIOS).join(', ')}`);
+if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
+if (!isWhole && (options.only !== undefined || options.verbose)) reject('--only and --verbose need --nodes');
+const root = join(import.meta.dirname, '..', '..', '..');
+const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
+if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
+const program = join(copy ?? root, 'dist', 'test', 'sim');
+
+interface Runs {
+  /** Scenarios that are played in turn with each seed; undefined stands for a run with random faults. */
+  readonly scenarioNames: readonly (string | undefined)[];
+  run(seed: number, scenarioName: string | undefined): Promise<RunResult>;
+}
+
+const runsOfCore = async (): Promise<Runs> => {
+  const { runSeed } = (await import(join(program, 'run.js'))) as typeof import('./run.js');
+  const { SCENARIOS, isScenarioName } = (await import(
+    join(program, 'scenarios', 'index.js')
+  )) as typeof import('./scenarios/index.js');
+  if (scenario !== undefined && scenario !== 'all' && !isScenarioName(scenario))
+    reject(`scenarios: all, ${Object.keys(SCENARIOS).join(', ')}`);
+  return {
+    scenarioNames: scenario === 'all' ? Object.keys(SCENARIOS) : [scenario],
+    run: (seed, scenarioName) => {
+      const given = {
+        ...(nodes === null ? {} : { nodes }),
+        ...(mutant === undefined ? {} : { mutant: mutant as MutantName }),
+        ...(scenarioName === undefined ? {} : { script: SCENARIOS[scenarioName as keyof typeof SCENARIOS] }),
+      };
+      // A run must begin outside of any promise reaction: see microtasks.ts. Node also keeps its leftovers until the turn ends.
+      return new Promise((resolve) => setImmediate(() => resolve(runSeed(seed, given))));
+    },
+  };
+};
+
+const runsOfWholeNodes = async (): Promise<Runs> => {
+  const { CHORE_NAMES, runLife } = (await import(join(program, 'nodes', 'run.js'))) as typeof import('./nodes/run.js');
+  const { only, verbose } = options;
+  if (only !== undefined && !CHORE_NAMES.includes(only)) reject(`chores: ${CHORE_NAMES.join(', ')}`);
+  // The output is bound now, because it belongs to the simulated processes during a run.
+  const write = process.stdout.write.bind(process.stdout);
+  const onNote = verbose ? (line: string) => void write(`${line}\n`) : undefined;
+  return { scenarioNames: [undefined], run: (seed) => runLife(seed, { only, onNote }) };
+};
+
+const { scenarioNames, run } = await (isWhole ? runsOfWholeNodes() : runsOfCore());
 
 const commit = (): string => {
   try {
@@ -77,11 +125,11 @@ const commit = (): string => {
   }
 };
 
-/** Scenarios that are played in turn with each seed; undefined stands for a run with random faults. */
-const scenarioNames = scenario === 'all' ? Object.keys(SCENARIOS) : [scenario];
-
 const replay = (seed: number, scenarioName: string | undefined): string =>
-  `npm run sim -- --seed ${seed}${nodes === null ? '' : ` --nodes ${nodes}`}${mutant === undefined ? '' : ` --mutant ${mutant}`}${scenarioName === undefined ? '' : ` --scenario ${/^[\w-]+$/.test(scenarioName) ? scenarioName : JSON.stringify(scenarioName)}`}`;
+  Object.entries({ seed, nodes: options.nodes, mutant, scenario: scenarioName, only: options.only })
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `--${name} ${/^[\w-]+$/.test(String(value)) ? value : JSON.stringify(value)}`)
+    .reduce((command, option) => `${command} ${option}`, `npm run sim --${isWhole ? ' --nodes' : ''}`);
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -121,7 +169,7 @@ const main = (): void => {
   const coverage: Record<string, number> = {};
   const hashes: string[] = [];
   let last: RunResult | null = null;
-  const next = (turn: number): void => {
+  const next = async (turn: number): Promise<void> => {
     const seed = from + Math.floor(turn / scenarioNames.length);
     const scenarioName = scenarioNames[turn % scenarioNames.length];
     if (
@@ -131,15 +179,9 @@ const main = (): void => {
       summarize();
       return;
     }
-    const run = (): RunResult =>
-      runSeed(seed, {
-        ...(nodes === null ? {} : { nodes }),
-        ...(mutant === undefined ? {} : { mutant: mutant as keyof typeof MUTANTS }),
-        ...(scenarioName === undefined ? {} : { script: SCENARIOS[scenarioName as keyof typeof SCENARIOS] }),
-      });
-    let result = run();
+    let result = await run(seed, scenarioName);
     if (result.failure === null && seed % TWICE_EVERY === 0) {
-      const message = differenceOfTraces(result, run());
+      const message = differenceOfTraces(result, await run(seed, scenarioName));
       if (message !== null) result = { ...result, failure: { invariant: 28, message, last: [] } };
       twice++;
     }
@@ -148,7 +190,7 @@ const main = (): void => {
     events += result.events;
     simulatedMs += result.simulatedMs;
     operations += result.operations;
-    commits += result.commits;
+    commits += result.commits ?? 0;
     hashes.push(result.hash);
     for (const [kind, times] of Object.entries(result.faults)) faults[kind] = (faults[kind] ?? 0) + times;
     for (const [what, times] of Object.entries(result.coverage)) coverage[what] = (coverage[what] ?? 0) + times;
@@ -165,8 +207,7 @@ const main = (): void => {
         `${runs} seeds, ${(simulatedMs / 1000).toFixed(0)} simulated s, ${((performance.now() - startedMs) / 1000).toFixed(0)} s`,
       );
     }
-    // Node keeps a run's leftovers, above all rejected promises, until the turn of the event loop ends.
-    setImmediate(next, turn + 1);
+    void next(turn + 1);
   };
   const summarize = (): void => {
     const seconds = (performance.now() - startedMs) / 1000;
@@ -176,15 +217,15 @@ const main = (): void => {
         .join(' · ');
     print('');
     print(
-      `${runs} seeds from ${from}: ${failures} failed · ${(simulatedMs / 1000).toFixed(0)} simulated s in ${seconds.toFixed(1)} s (${(simulatedMs / 1000 / seconds).toFixed(0)} × real time, ${(simulatedMs / 1000 / cpuSeconds()).toFixed(0)} × processor time) · ${twice} run twice · ${events} events (${(events / seconds / 1000).toFixed(0)} k/s) · ${operations} operations · ${commits} commits`,
+      `${runs} seeds from ${from}: ${failures} failed · ${(simulatedMs / 1000).toFixed(0)} simulated s in ${seconds.toFixed(1)} s (${(simulatedMs / 1000 / seconds).toFixed(0)} × real time, ${(simulatedMs / 1000 / cpuSeconds()).toFixed(0)} × processor time) · ${twice} run twice · ${events} events (${(events / seconds / 1000).toFixed(0)} k/s) · ${operations} operations${isWhole ? '' : ` · ${commits} commits`}`,
     );
-    print(`faults: ${list(faults)}`);
+    print(`${isWhole ? 'chores' : 'faults'}: ${list(faults)}`);
     print(`seen: ${list(coverage)}`);
     if (only !== null && last !== null) print(`trace hash ${last.hash}`);
     else print(`trace hash ${hashes.reduce(combine, '0')}`);
     process.exitCode = failures > 0 ? 1 : 0;
   };
-  next(0);
+  void next(0);
 };
 
 /** Returns the processor time so far, in seconds. On a busy machine it says more than the wall clock. */
@@ -199,5 +240,4 @@ const combine = (all: string, one: string): string =>
     .toString(16)
     .padStart(16, '0');
 
-// Runs must begin outside of any promise reaction: see microtasks.ts.
-setTimeout(main, 0);
+main();

@@ -716,8 +716,6 @@ export const SCENARIO_MUTANTS = {
   ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
-export const isMutantName = (name: string): name is MutantName => Object.hasOwn(MUTANTS, name);
-
 /**
  * Returns the new texts of the compiled files that the replacements change.
  * @throws when a text is not in its file exactly once

@@ -27,7 +27,8 @@ export interface RunResult {
   readonly events: number;
   readonly simulatedMs: number;
   readonly operations: number;
-  readonly commits: number;
+  /** Runs of whole nodes do not count them. */
+  readonly commits?: number;
   readonly faults: { readonly [K in FaultKind]?: number };
   readonly coverage: { readonly [what: string]: number };
   readonly failure: { readonly invariant: number; readonly message: string; readonly last: readonly string[] } | null;

@@ -6,7 +6,7 @@ import { reservePorts } from './free-ports.js';
 import { untilTrue } from './until-true.js';
 
 /** Returns `3 up 127.0.0.1:7400` for each node, according to the given node. */
-const nodesAt = async ({ httpAddress }: LaunchedProcess): Promise<string> => {
+export const nodesAt = async ({ httpAddress }: { readonly httpAddress: string }): Promise<string> => {
   try {
     const response = await fetch(`http://${httpAddress}/v1/cluster`);
     const { nodes } = (await response.json()) as {

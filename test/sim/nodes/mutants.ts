@@ -1,0 +1,73 @@
+import type { Replacement } from '../mutants.js';
+
+const NODE_REQUESTS = 'libs/cluster/src/node-requests.js';
+const TOPIC_DIRECTORY = 'apps/gateway/src/service/topic-directory.js';
+
+/** Races that whole nodes must find. Each of them once made a test of real processes fail now and then. */
+export const NODE_MUTANTS = {
+  /** Two steps guard against this race, and each of them hides the lack of the other. */
+  'late-node-denies-new-topic': [
+    { file: TOPIC_DIRECTORY, find: 'only !== undefined && this.known(only) === null', replace: 'false' },
+    { file: TOPIC_DIRECTORY, find: 'cluster?.catchUp()', replace: 'cluster?.refresh()' },
+  ],
+  'changes-wait-for-no-node': [
+    { file: 'libs/command-log/src/leader-calls.js', find: 'await Promise.all(waits);', replace: '' },
+  ],
+  'stopping-node-is-ready': [{ file: 'libs/platform/src/health.js', find: 'hasBegun', replace: 'hasNotBegun' }],
+  'stop-cuts-requests-off': [
+    { file: 'libs/platform/src/stop.js', find: 'while(!isDone() &&', replace: 'while(false &&' },
+  ],
+  'new-leader-hears-lost-node': [
+    { file: NODE_REQUESTS, find: 'await this.leader.commit(()=>[]);', replace: '' },
+    {
+      file: NODE_REQUESTS,
+      find: 'const { reports } = this.leader.leading();\n        const askedAtMs = clock.monotonicMs();',
+      replace: 'const askedAtMs = clock.monotonicMs(); const { reports } = this.leader.leading();',
+    },
+  ],
+  'health-needs-earlier-read': [
+    {
+      file: 'apps/gateway/src/cluster-views/routing-view-query.js',
+      find: 'this.topicOf(nameOf(each))',
+      replace: 'null',
+    },
+  ],
+  'first-reporter-is-alone': [{ file: 'libs/command-log/src/beats.js', find: '>= OWN_AFTER_ANSWERS', replace: '>= 1' }],
+  'removed-node-still-reports': [
+    { file: 'libs/cluster/src/reports.js', find: "beat !== null && state !== 'gone' &&", replace: 'beat !== null &&' },
+  ],
+  'former-failure-refuses-read': [
+    {
+      file: 'apps/materializer/src/streams/hosted-streams.js',
+      find: 'if (hosted.haltedError !== null) return reject(',
+      replace: 'if (hosted.haltedError !== null || hosted.forwardError?.retriable === false) return reject(',
+    },
+  ],
+  'ready-before-first-topics': [
+    { file: 'apps/raft-log/src/log-service.js', find: 'if (log.awaitsFirstTopics())', replace: 'if (false)' },
+  ],
+  'each-write-looks-up': [
+    {
+      file: 'libs/client/src/write-look-ups.js',
+      find: 'return new Promise(',
+      replace: 'return lookUp().then(write); new Promise(',
+    },
+  ],
+  'last-attempt-begins-too-late': [
+    {
+      file: 'libs/client/src/routing/gateway-router.js',
+      find: 'const isTooLate = ',
+      replace: 'const isTooLate = false && ',
+    },
+  ],
+  'conflict-pauses-as-long-as-run': [
+    { file: 'libs/client/src/transactions/transactions.js', find: 'Math.min(runMs, PAUSE_MS_MAX)', replace: 'runMs' },
+  ],
+  'status-gives-up-on-new-leader': [
+    {
+      file: 'libs/command-log/src/routing-command-log.js',
+      find: 'attemptMs: 4_000,\n        afterSilenceMs: 2_000',
+      replace: '',
+    },
+  ],
+} as const satisfies Record<string, readonly Replacement[]>;

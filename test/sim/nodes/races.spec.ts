@@ -1,0 +1,75 @@
+import { expect, test } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Cluster, Topic, TopicList } from '#api';
+import { ask, call } from './rest-calls.js';
+import { onSeededNodes } from './seeded-cluster.js';
+import type { SeededNode } from './seeded-node.js';
+import { isRefused } from './simulated-http.js';
+
+const put = (node: SeededNode) => ask(node, '/v1/views/default/entries/k', { method: 'PUT', body: 1 });
+
+test(
+  'no founder is ready before it has all topics of --topics',
+  onSeededNodes(async (cluster) => {
+    const names = ['default', ...'abcdefgh'];
+    const nodes = [0, 1, 2].map((i) => cluster.launch(`node-${i}`, i, [cluster.join(0, 1, 2), `--topics=${names}`]));
+    while (!nodes.some((node) => node.leadsMetadata)) await pause(1);
+    const leader = nodes.find((node) => node.leadsMetadata)!;
+    const followers = nodes.filter((node) => node !== leader);
+    for (const { disk } of nodes) Object.assign(disk.faults, { latencyMsMin: 20, latencyMsMax: 60 });
+    const countWhenReady = async (node: SeededNode) => {
+      while (!(await node.isReady())) await pause(5);
+      return (await call<TopicList>(node, '/v1/topics')).topics.length;
+    };
+    expect(await Promise.all(followers.map(countWhenReady))).toEqual([names.length, names.length]);
+  }),
+);
+
+test(
+  'the status finds the successor of a leader of the metadata that hangs',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start();
+    const other = nodes.find((node) => !node.leadsMetadata)!;
+    await call(other, '/v1/cluster');
+    nodes.find((node) => node.leadsMetadata)!.process!.pause(20_000);
+    const { problems } = await call<Cluster>(other, '/v1/cluster');
+    expect(JSON.stringify(problems)).not.toContain('the metadata have no leader');
+  }),
+);
+
+test(
+  'a write that a gateway cannot deliver until its time is up stays rejected',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ args: ['--request-timeout-ms=1000'] });
+    const { partitions } = await call<Topic>(nodes[0], '/v1/topics', { body: { name: 'lone', copies: 1 } });
+    const [holder] = nodes.splice(partitions[0].replicas[0] - 1, 1);
+    await holder.stop();
+    Object.assign(cluster.simulation.network.weather, { delayMsMin: 40, delayMsMax: 60 });
+    const outcomeOf = async (_: unknown, n: number) => {
+      await pause(100 + 37 * n);
+      const request = { method: 'PUT', body: 'v', headers: { 'idempotency-key': `${n}` } };
+      return ((await (await fetch(`${nodes[0].url}/v1/views/lone/entries/k`, request)).json()) as { outcome: string })
+        .outcome;
+    };
+    expect(new Set(await Promise.all(Array.from({ length: 30 }, outcomeOf)))).toEqual(new Set(['rejected']));
+  }),
+);
+
+test(
+  'a node that is removed answers its requests before it ends',
+  onSeededNodes(async (cluster) => {
+    const [first, , , leaving] = await cluster.start({ nodes: 4 });
+    for (const { disk } of cluster.processes) Object.assign(disk.faults, { latencyMsMin: 50, latencyMsMax: 60 });
+    const lastOutcome = async () => {
+      for (;;) {
+        const answer = await put(leaving).catch((error: unknown) => (isRefused(error) ? 'rejected' : 'cut off'));
+        if (typeof answer === 'string') return answer;
+        if (answer.status !== 200) return answer.json.outcome;
+      }
+    };
+    const outcomes = Promise.all([lastOutcome(), pause(30).then(lastOutcome)]);
+    expect(await cluster.tideline(first, 'cluster', 'remove', '4')).toMatchObject({ code: 0 });
+    expect(await outcomes).toEqual(['rejected', 'rejected']);
+    expect(await leaving.process!.ended).toBe(0);
+  }),
+);

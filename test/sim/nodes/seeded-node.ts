@@ -1,0 +1,181 @@
+import 'reflect-metadata';
+// Nest imports these when it creates an application, and a run cannot wait for the real disk.
+import '@nestjs/microservices';
+import '@nestjs/microservices/microservices-module.js';
+import { pbkdf2Sync } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import { LogProcess } from '#apps/raft-log';
+import { StandaloneModule } from '#apps/standalone';
+import type { Catalog } from '#catalog';
+import { META_GROUP } from '#kernel';
+import {
+  TidelineLogger,
+  createApp,
+  loadOptions,
+  openPlatform,
+  closeOnSignal,
+  exitRejected,
+  fatal,
+  type Machine,
+  type ProcessPort,
+} from '#platform';
+import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { SimulatedDisk } from '../../../libs/storage/src/testing/simulated-disk.js';
+import type { Launch } from '../../chaos/life/site.js';
+import type { SimulatedProcess } from './simulated-process.js';
+import type { Simulation } from './simulation.js';
+import { exportsOf } from './views-text.js';
+
+const GIB = 1024 ** 3;
+/** The default follows the real machine. This is less than any has, and so it bounds `--memory` too. */
+const ENVIRONMENT = { TIDELINE_MEMORY_MAX: '256MiB' };
+/** A process needs up to one of these times to load its code. The short one lets it meet the election that its end has caused. */
+const LOAD_MS_MAX = [20, 500];
+
+/** A simulated machine, on which the real modules of a standalone node run. It has the calls of `LaunchedProcess`. */
+export class SeededNode {
+  readonly disk: SimulatedDisk;
+  catalog: Catalog;
+  /** The present or last life; null before the first start. */
+  process: SimulatedProcess | null = null;
+  /** True from SIGTERM until the next start. */
+  isStopping = false;
+  private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
+  private signals = new EventEmitter();
+  private log: LogProcess | null = null;
+
+  constructor(
+    private readonly simulation: Simulation,
+    readonly name: string,
+  ) {
+    this.disk = new SimulatedDisk(
+      {
+        defer: (task) => simulation.current.io.defer(task),
+        after: (ms, task) => simulation.current.io.after(ms, task),
+      },
+      simulation.rng.fork(),
+      { latencyMsMax: simulation.pick([1, 5, 20]), directWrites: 'refused-at-open' },
+    );
+    this.catalog = this.emptyCatalog();
+  }
+
+  get httpAddress(): string {
+    return `127.0.0.1:${this.launch.basePort}`;
+  }
+
+  get nativeAddress(): string {
+    return `127.0.0.1:${this.launch.basePort + 1}`;
+  }
+
+  get url(): string {
+    return `http://${this.httpAddress}`;
+  }
+
+  get running(): boolean {
+    return this.process?.end === null;
+  }
+
+  get leadsMetadata(): boolean {
+    return this.running && this.log?.node.group(META_GROUP)?.isLeader === true;
+  }
+
+  isReady(): Promise<boolean> {
+    return fetch(`${this.url}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  }
+
+  /** Starts a process, by default as the last one was started. */
+  start(launch = this.launch): void {
+    const { simulation, disk } = this;
+    const process = simulation.spawn(this.name);
+    const signals = new EventEmitter();
+    [this.launch, this.process, this.signals, this.isStopping, this.log] = [launch, process, signals, false, null];
+    process.eventMsMax = simulation.pick([0, 0.02, 0.1, 0.3]);
+    if (disk.isDown) disk.restart();
+    process.onEnd((end) => {
+      simulation.note(`${process.name} ends with ${end}`);
+      disk.stop();
+    });
+    const port: ProcessPort = Object.assign(signals, {
+      exit: (code: number) => process.exit(code),
+      stderr: { write: (text: string) => process.print('stderr', text) },
+    });
+    process.scheduler.after(simulation.upTo(simulation.pick(LOAD_MS_MAX)), () => {
+      this.serve(process, port).catch((error: Error) => exitRejected(error, port));
+    });
+  }
+
+  /** Does what `runServer` does in a real process. */
+  private async serve(process: SimulatedProcess, port: ProcessPort): Promise<void> {
+    const { args, views } = this.launch;
+    const options = loadOptions({ app: 'standalone', argv: args, env: ENVIRONMENT, readFile: () => '' });
+    // Nest has one logger for all applications, so a line belongs to the process that is running.
+    const write = (line: string): void => {
+      const { msg, context } = JSON.parse(line) as { msg: string; context?: string };
+      if (context !== 'InstanceLoader') this.simulation.current.print('stderr', `${msg}\n`);
+    };
+    const logger = new TidelineLogger({ ...options, logFormat: 'json', sink: { write } });
+    const platform = openPlatform(options, { logger, machine: this.machineOf(process, port) });
+    const app = await createApp(platform, StandaloneModule.forRoot(platform, { views: exportsOf(views) }));
+    closeOnSignal(app, {
+      timeoutMs: options.shutdownTimeoutMs,
+      process: port,
+      scheduler: process.scheduler,
+    });
+    this.log = app.get(LogProcess);
+    const started = app.init();
+    platform.stop.at('start', () => started);
+    await started;
+    const fastify = app.getHttpAdapter().getInstance();
+    await fastify.ready();
+    this.simulation.http.listen(this.httpAddress, { process, fastify });
+  }
+
+  private machineOf({ scheduler, transport }: SimulatedProcess, port: ProcessPort): Machine {
+    const { clock, rng } = this.simulation;
+    return {
+      clock,
+      scheduler,
+      rng: rng.fork(),
+      ids: rng.fork(),
+      fs: this.disk,
+      files: { max: Infinity, count: () => this.disk.openFiles },
+      memory: { bytesMax: () => 4 * GIB, heapBytesMax: () => 2 * GIB, residentBytes: () => null },
+      hasSockets: false,
+      transportWith: () => transport,
+      lookUp: async () => [],
+      openCatalog: async () => this.catalog,
+      joinKeyOf: () => null,
+      joinSecretOf: () => null,
+      pbkdf2: (password, salt, _iterations, bytes, digest, done) =>
+        scheduler.defer(() => done(null, pbkdf2Sync(password, salt, 1, bytes, digest))),
+      fatal: (error) => fatal(error, port),
+      exitRejected: (error) => exitRejected(error, port),
+    };
+  }
+
+  kill(signal: 'SIGTERM' | 'SIGKILL'): void {
+    const { process, signals } = this;
+    if (signal === 'SIGKILL') return process?.exit(signal);
+    this.isStopping = true;
+    process?.io.defer(() => signals.emit(signal, signal) || process.exit(signal));
+  }
+
+  /** Resolves when the process has ended. */
+  async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
+    this.kill(signal);
+    await this.process?.ended;
+  }
+
+  emptyDisk(): void {
+    this.disk.replace();
+    this.catalog = this.emptyCatalog();
+  }
+
+  private emptyCatalog(): Catalog {
+    const [snapshots, archive] = [new InMemorySnapshotCatalog(), new InMemoryArchive(this.simulation.clock)];
+    return { url: 'memory', snapshots, archive, ping: async () => undefined, close: async () => undefined };
+  }
+}
