@@ -7,8 +7,12 @@ import { toTidelineError } from '#kernel';
 import { NO_FAULTS } from '../../../../libs/storage/src/testing/simulated-disk.js';
 import type { LifeNode } from '../../../chaos/life/nodes.js';
 import { call } from '../rest-calls.js';
+import type { SeededCluster } from '../seeded-cluster.js';
 import type { Scene, SeededChore } from './seeded-chore.js';
 
+const POLL_MS = 50;
+/** A delayed node has heard of a new leader within this time. */
+const HEARD_MS = 500;
 const LEADERS_LOST = 2;
 const DOWN_MS_MAX = 3_000;
 const SILENT_MS = { min: 1_500, more: 4_000 };
@@ -56,6 +60,16 @@ export const lostLeader: SeededChore = {
   },
 };
 
+/** Votes can be split for seconds, so the status is wrong only if it misses a leader that the majority has had for a while. */
+const checkStatus = async (cluster: SeededCluster, asked: LifeNode, majority: readonly LifeNode[]): Promise<void> => {
+  const status = call<Cluster>(asked, '/v1/cluster');
+  let ledMs = 0;
+  while ((await Promise.race([status, pause(POLL_MS)])) === undefined)
+    ledMs = majority.some(({ name }) => cluster.node(name).leadsMetadata) ? ledMs + POLL_MS : 0;
+  const isDenied = (await status).problems.some(({ detail }) => detail.includes('the metadata have no leader'));
+  assert(!isDenied || ledMs < HEARD_MS, `the status of ${asked.name} denies a leader that has led for ${ledMs} ms`);
+};
+
 /**
  * A node stands still or is cut off for seconds. The others have a majority, so their status must find a leader of the metadata.
  * When the node wakes up, it must not deny a topic that they have created.
@@ -76,16 +90,15 @@ export const silentNode: SeededChore = {
         [silent.name],
         rest.map(({ name }) => name),
       );
-    const askStatus = async (node: LifeNode): Promise<void> => {
-      const { problems } = await call<Cluster>(node, '/v1/cluster');
-      const wrong = problems.find(({ detail }) => detail.includes('the metadata have no leader'));
-      assert(wrong === undefined, `${node.name} has a majority, and says: ${wrong?.detail}`);
-    };
     const createTopic = async (): Promise<void> => {
       await call(others[0], '/v1/topics', { body: { name: 'unheard' } });
       if (how === 'paused') await call(victim, '/v1/topics/unheard');
     };
-    await Promise.all([createTopic(), pause(ms).then(() => simulation.network.heal()), ...others.map(askStatus)]);
+    await Promise.all([
+      createTopic(),
+      pause(ms).then(() => simulation.network.heal()),
+      ...others.map((node) => checkStatus(cluster, node, others)),
+    ]);
     await cluster.ready([cluster.node(victim.name)]);
   },
 };
