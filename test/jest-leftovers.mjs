@@ -1,8 +1,11 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { jest, removeSpies } from './jest-globals.mjs';
 
-/** A socket takes a few turns to close. The wait counts polls, so that a stalled machine does not use it up. */
-const POLLS_MAX = 300;
+/**
+ * A socket takes a few turns to close, and a loop that was stopped ends after its pause, which in KafkaJS takes five seconds. The wait counts
+ * polls, so that a stalled machine does not use it up.
+ */
+const POLLS_MAX = 600;
 const POLL_MS = 10;
 /** With `-i`, Jest's reporter shares the process and sets short timers. One of so many polls finds none of them. */
 const FIRST_POLLS = 30;
