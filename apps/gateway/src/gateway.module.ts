@@ -1,14 +1,6 @@
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import type { LogPorts } from '#command-log';
-import {
-  HealthRegistry,
-  Metrics,
-  MetricsHistory,
-  isLoopback,
-  seldom,
-  type Platform,
-  type TidelineOptions,
-} from '#platform';
+import { HealthRegistry, MetricsHistory, isLoopback, seldom, type Platform, type TidelineOptions } from '#platform';
 import { DeclaredTopics, type ViewQuery } from '#views';
 import { AdminPassword } from './access/admin-password.js';
 import { Access } from './access/access.js';
@@ -70,7 +62,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
 @Module({})
 export class GatewayModule {
   static forRoot(parts: GatewayModuleOptions): DynamicModule {
-    const { options, machine } = parts.platform;
+    const { options, machine, metrics } = parts.platform;
     const { clock, scheduler, rng, ids, pbkdf2 } = machine;
     const { time = { clock, scheduler } } = parts;
     return {
@@ -82,13 +74,12 @@ export class GatewayModule {
         { provide: DECLARED_TOPICS, ...(parts.declared ?? { useValue: new DeclaredTopics() }) } as never,
         {
           provide: GatewayServices,
-          inject: [COMMAND_LOG, VIEW_QUERY, DECLARED_TOPICS, HealthRegistry, Metrics, MetricsHistory],
+          inject: [COMMAND_LOG, VIEW_QUERY, DECLARED_TOPICS, HealthRegistry, MetricsHistory],
           useFactory: (
             ports: LogPorts,
             views: ViewQuery,
             declared: DeclaredTopics,
             health: HealthRegistry,
-            metrics: Metrics,
             history: MetricsHistory,
           ) => {
             const routing = new RoutingCheck(ports, clock);

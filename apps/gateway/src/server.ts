@@ -1,29 +1,21 @@
 import 'reflect-metadata';
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
-import { NO_NODE, systemRng, type NodeId } from '#kernel';
+import { NO_NODE, type NodeId } from '#kernel';
 import type { Transport } from '#net';
-import {
-  FaultJudge,
-  HealthRegistry,
-  formatAddress,
-  portsOf,
-  runServer,
-  type Platform,
-  type TidelineOptions,
-} from '#platform';
+import { FaultJudge, HealthRegistry, formatAddress, portsOf, runServer, type Platform } from '#platform';
 import { ViewFiles } from '#view-files';
 import { DeclaredTopics, topicsOf, type PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
-const remoteLog = (options: TidelineOptions, transport: Transport): LogPorts => {
+const remoteLog = ({ options, machine }: Platform, transport: Transport): LogPorts => {
   const directory = new RemoteLogNodeDirectory({
     transport,
     hello: { nodeId: NO_NODE, clusterId: '', software: 'tideline', addresses: {} },
     seeds: options.join.map(formatAddress),
   });
   const { region, requestTimeoutMs: timeoutMs } = options;
-  return new RoutingCommandLog({ directory, rng: systemRng, region, timeoutMs }).ports;
+  return new RoutingCommandLog({ directory, rng: machine.rng, region, timeoutMs }).ports;
 };
 
 /** A host that has stopped counts as alive for ten seconds. If it still does after this time, the fault is this gateway's. */
@@ -84,7 +76,7 @@ await runServer({
   module: async (platform) => {
     const declared = await declaredTopics(platform);
     const transport = platform.peerTransport();
-    const ports = remoteLog(platform.options, transport);
+    const ports = remoteLog(platform, transport);
     platform.stop.at('logs', () => ports.log.close());
     const views = (health: HealthRegistry): RoutingViewQuery => remoteViews(platform, transport, health, ports);
     return GatewayModule.forRoot({

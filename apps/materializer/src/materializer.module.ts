@@ -129,11 +129,7 @@ export class MaterializerModule {
     for (const [name, [plan]] of derived) handles.set(name, firstTopicOf(plan));
     return {
       module: MaterializerModule,
-      imports: [
-        parts.platform.module,
-
-        ...(parts.imports ?? []),
-      ],
+      imports: [parts.platform.module, ...(parts.imports ?? [])],
       providers: [
         { provide: COMMAND_LOG, ...parts.commandLog } as never,
         {

@@ -1,19 +1,10 @@
 import 'reflect-metadata';
 import { ViewMemory, membershipOf } from '#cluster';
 import { Beats, RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
-import {
-  THIS_PROGRAM,
-  NO_NODE,
-  TidelineError,
-  isTidelineError,
-  systemRng,
-  systemScheduler,
-  toTidelineError,
-  pause,
-} from '#kernel';
+import { THIS_PROGRAM, NO_NODE, TidelineError, isTidelineError, toTidelineError, pause } from '#kernel';
 import type { Hello, Transport } from '#net';
 import { exitRejected, formatAddress, runServer, type Platform } from '#platform';
-import { nodeFileSystem, openDataDirectory } from '#storage';
+import { openDataDirectory } from '#storage';
 import { ViewFiles } from '#view-files';
 import { MaterializerModule } from './materializer.module.js';
 
@@ -35,16 +26,17 @@ const exitIfAllForeign = async (transport: Transport, hello: Hello, seeds: reado
 };
 
 /** Connects to the log on other nodes. A new data directory first joins the cluster to get its node id. */
-const joinLog = async ({ options, logger }: Platform, transport: Transport): Promise<LogPorts> => {
+const joinLog = async ({ options, logger, machine }: Platform, transport: Transport): Promise<LogPorts> => {
   const { region, zone } = options;
-  const data = openDataDirectory({ fs: nodeFileSystem, directory: options.dataDir });
+  const { fs, rng, scheduler } = machine;
+  const data = openDataDirectory({ fs, directory: options.dataDir });
   // The id keeps a host with snapshots out of a cluster that continues its own from a backup or from one disk.
   const clusterId = data.membership?.clusterId ?? '';
   const hello = { nodeId: NO_NODE, clusterId, software: 'tideline', addresses: {} };
   const seeds = options.join.map(formatAddress);
   if (clusterId !== '') void exitIfAllForeign(transport, { ...hello, service: 'log' }, seeds);
   const directory = new RemoteLogNodeDirectory({ transport, hello, seeds });
-  const log = new RoutingCommandLog({ directory, rng: systemRng, region });
+  const log = new RoutingCommandLog({ directory, rng, region });
   const addresses = {
     view: `${options.advertiseHost}:${options.viewPort}`,
     http: `${options.advertiseHost}:${options.httpPort}`,
@@ -57,7 +49,7 @@ const joinLog = async ({ options, logger }: Platform, transport: Transport): Pro
       const error = toTidelineError(thrown);
       if (!error.retriable) throw error;
       logger.log(`waiting to join a cluster: ${error.message}`);
-      await pause(systemScheduler, JOIN_PAUSE_MS);
+      await pause(scheduler, JOIN_PAUSE_MS);
     }
   }
   const { nodeId } = data.membership;
@@ -65,9 +57,9 @@ const joinLog = async ({ options, logger }: Platform, transport: Transport): Pro
   const viewMemory = new ViewMemory(options.memory, (message) => logger.warn(message));
   const beats = new Beats({
     controller: log.controller,
-    scheduler: systemScheduler,
+    scheduler,
     identity: { node: nodeId, ...node, holds: ['views'] },
-    room: (viewBytes) => ({ disk: nodeFileSystem.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
+    room: (viewBytes) => ({ disk: fs.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
     onRefused: exitRejected,
   });
   beats.start();

@@ -1,6 +1,15 @@
 import { decideEntry, foundersOf, membershipOf, votersAmong, type Neighbour } from '#cluster';
 import { RemoteLogNodeDirectory, RoutingCommandLog } from '#command-log';
-import { FIRST_PROGRAM, NO_NODE, TidelineError, toTidelineError, type Clock, type Rng, type Scheduler } from '#kernel';
+import {
+  FIRST_PROGRAM,
+  NO_NODE,
+  TidelineError,
+  pause,
+  toTidelineError,
+  type Clock,
+  type Rng,
+  type Scheduler,
+} from '#kernel';
 import type { ConnectionHandler, Hello, Transport } from '#net';
 import type { DataDirectory, Membership } from '#storage';
 import type { Admission, Newcomer } from '#wire';
@@ -77,9 +86,7 @@ export const enterCluster = async (options: EnterClusterOptions): Promise<void> 
         }
       }
       if (problem !== said && waitedMs >= SAY_AFTER_MS) say((said = problem));
-      await new Promise<void>((resolve) => {
-        options.scheduler.after(ROUND_MS, resolve);
-      });
+      await pause(options.scheduler, ROUND_MS);
     }
   } finally {
     await listener.close();
