@@ -4,6 +4,7 @@ import type { Beat } from '#wire';
 import { ReplicaCluster, type ClusterMachine } from '../../replica/src/testing/index.js';
 import { LEASE_MS, logCopiesOf } from './reports.js';
 import { MetadataNode, beatOf, passing } from './testing/index.js';
+import { takeoverOf } from './takeover.js';
 
 describe('the metadata leader, tracking nodes,', () => {
   let cluster: ReplicaCluster;
@@ -77,6 +78,16 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(takeover).toBe(`taking over from node ${dead.id}: 1 replica to go`);
     const { problems } = await passing(cluster, leader.status());
     expect(problems).toContainEqual({ code: 'node-away', detail: expect.stringContaining('takes over from it') });
+  });
+
+  test('counts the replicas that a newcomer lacks before the other voters have reported to this leader', async () => {
+    await beatFor(3000);
+    const dead = crashOne();
+    await beatFor(3000);
+    const { leader, metadata } = leading();
+    const newcomer = beatOf(0, { addresses: beatOf(dead.id).addresses, directory: 'empty' });
+    const { node } = await passing(cluster, leader.join(newcomer));
+    expect(takeoverOf(node, { metadata, beats: new Map() }, [])).toMatch(/replicas? to go/);
   });
 
   test('lets a newcomer take over that asks at the moment of the first election after a restart of all nodes', async () => {

@@ -44,11 +44,14 @@ export const takeoverOf = (id: NodeId, { metadata, beats }: NodesNow, voters: re
       : predecessorsOf(node, presentOf(metadata.members)).filter(({ leaving }) => leaving === 'removed');
   if (predecessors.length === 0) return null;
   const reported = new ReportedCopies(beats);
+  // A new leader lacks the beats of some nodes that are up, and their partitions must not seem lost.
+  const notAway = presentOf(metadata.members).filter(({ state }) => state !== 'away');
+  const up = new Set([...beats.keys(), ...notAway.map((each) => each.id)]);
   for (const { id: from } of predecessors) {
     const replicas = metadata.partitions.filter(
       ({ place }) =>
         keptCopies(place).map(nodeOfCopy).includes(from) &&
-        place.voters.filter((name) => beats.has(nodeOfCopy(name))).length * 2 > place.voters.length,
+        place.voters.filter((name) => up.has(nodeOfCopy(name))).length * 2 > place.voters.length,
     );
     const views = handoversOf(metadata, reported).filter(
       ({ from: host, missing, remaining }) =>
