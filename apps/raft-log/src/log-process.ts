@@ -8,6 +8,7 @@ import {
   removedNode,
   trimLogs,
   type LogNodes,
+  type NodeRecord,
   type TopicEntry,
   type TopicSpec,
 } from '#cluster';
@@ -367,7 +368,7 @@ export class LogProcess implements LogCopies, LogNodes {
 
   /** The readiness check `replicas`: the node is not about to end, and has what it takes over from a member at its address. */
   get replicasCheck(): ReturnType<typeof takeoverCheck> {
-    if (this.isBeingRemoved) return { ok: false, detail: 'the node is being removed, and then ends' };
+    if (this.record?.leaving === 'removed') return { ok: false, detail: 'the node is being removed, and then ends' };
     // A founder has no predecessor.
     if (this.membership.founders.has(this.directory.directoryId)) return { ok: true };
     const members = [...(this.follower?.metadata.members.nodes.values() ?? [])];
@@ -397,9 +398,9 @@ export class LogProcess implements LogCopies, LogNodes {
     return this.local.leader?.createsWanted === true || (missing !== undefined && this.firstTopics === 'asked');
   }
 
-  /** Whether an operator has asked to remove this node, which then gives its replicas to others first. */
-  get isBeingRemoved(): boolean {
-    return this.follower?.metadata.members.nodes.get(this.node.nodeId)?.leaving === 'removed';
+  /** This node's record in its copy of the metadata. */
+  get record(): NodeRecord | undefined {
+    return this.follower?.metadata.members.nodes.get(this.node.nodeId);
   }
 
   /** Whether the metadata names a voter of the group on this node. For group 0, every node of the home region counts as a voter. */

@@ -67,6 +67,8 @@ export class LogService implements OnModuleInit {
           detail: 'the topics of --topics are being created',
           progress: log.topics.length,
         });
+      if (without.length === 0 && log.record?.state === 'away')
+        return leaders.failed({ isOwn, detail: 'the cluster still counts this node as away' });
       if (without.length === 0) return leaders.passed(`${groups.length} partitions`);
       const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
       return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });

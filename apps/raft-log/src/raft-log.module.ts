@@ -48,7 +48,7 @@ export class RaftLogModule {
               onFatal: machine.fatal,
               // A node whose removal is complete finishes its requests. Any other that is refused must not acknowledge anything more.
               onRefused: async (refusal) => {
-                if (log.isBeingRemoved && 'removed' in refusal.details) await platform.stop.run();
+                if (log.record?.leaving === 'removed' && 'removed' in refusal.details) await platform.stop.run();
                 machine.exitRejected(refusal);
               },
               onSync: (id, elapsedMs) => {

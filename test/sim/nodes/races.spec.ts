@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Cluster, Topic, TopicList } from '#api';
+import type { Cluster, TopicList } from '#api';
+import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -41,8 +42,8 @@ test(
   'a write that a gateway cannot deliver until its time is up stays rejected',
   onSeededNodes(async (cluster) => {
     const nodes = await cluster.start({ args: ['--request-timeout-ms=1000'] });
-    const { partitions } = await call<Topic>(nodes[0], '/v1/topics', { body: { name: 'lone', copies: 1 } });
-    const [holder] = nodes.splice(partitions[0].replicas[0] - 1, 1);
+    await call(nodes[0], '/v1/topics', { body: { name: 'lone', copies: 1 } });
+    const [holder] = nodes.splice(nodes.indexOf(await cluster.leader('lone')), 1);
     await holder.stop();
     Object.assign(cluster.simulation.network.weather, { delayMsMin: 40, delayMsMax: 60 });
     const outcomeOf = async (_: unknown, n: number) => {
@@ -71,5 +72,20 @@ test(
     expect(await cluster.tideline(first, 'cluster', 'remove', '4')).toMatchObject({ code: 0 });
     expect(await outcomes).toEqual(['rejected', 'rejected']);
     expect(await leaving.process!.ended).toBe(0);
+  }),
+);
+
+test(
+  'a node that was away is ready only when the status has it up again',
+  onSeededNodes(async (cluster) => {
+    const [first, second] = await cluster.start();
+    const stateOfSecond = async () =>
+      (await call<Cluster>(first, '/v1/cluster')).nodes.find(({ id }) => id === 2)?.state;
+    await untilTrue('the node to be up', async () => (await stateOfSecond()) === 'up');
+    await second.stop();
+    await untilTrue('the node to be away', async () => (await stateOfSecond()) === 'away');
+    second.start();
+    await cluster.ready();
+    expect(await stateOfSecond()).toBe('up');
   }),
 );

@@ -1,6 +1,8 @@
+import type { Cluster } from '#api';
 import type { Ended } from '../../support/command-line.js';
 import { untilTrue } from '../../support/until-true.js';
 import { runCommand } from './command-line.js';
+import { call } from './rest-calls.js';
 import { SeededNode } from './seeded-node.js';
 import { Simulation } from './simulation.js';
 
@@ -55,6 +57,21 @@ export class SeededCluster {
     await Promise.all(this.processes.map((node) => node.stop(signal)));
   }
 
+  /** Resolves with the node that leads the partition according to the status. */
+  async leader(topic: string, partition = 0): Promise<SeededNode> {
+    let leader: SeededNode | undefined;
+    await untilTrue(`a leader of ${topic}/${partition}`, async () => {
+      const running = this.processes.filter((node) => node.running);
+      const { topics, nodes } = await call<Cluster>(running[0], '/v1/cluster');
+      const id = topics.find(({ name }) => name === topic)?.partitions[partition].leader;
+      leader = running.find(
+        ({ httpAddress }) => httpAddress === nodes.find((node) => node.id === id)?.addresses['http'],
+      );
+      return leader !== undefined;
+    });
+    return leader!;
+  }
+
   tideline(node: SeededNode, ...args: string[]): Promise<Ended> {
     return runCommand(this.simulation, ['--address', node.nativeAddress, ...args]);
   }
@@ -77,7 +94,8 @@ export const onSeededNodes =
     await simulation
       .run(() => story(new SeededCluster(simulation)))
       .catch((error: unknown) => {
-        console.log([`seed ${seed} ended with:`, ...simulation.trace.last(NOTES_SHOWN)].join('\n'));
+        simulation.note(`the test fails; SIM_SEED=${seed} repeats this run`);
+        console.log(simulation.trace.last(NOTES_SHOWN).join('\n'));
         throw error;
       });
   };
