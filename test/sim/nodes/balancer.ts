@@ -4,6 +4,7 @@ import type { Operator } from '../../chaos/life/operator.js';
 import { ask, type RestAnswer } from './rest-calls.js';
 import type { SeededCluster } from './seeded-cluster.js';
 import { isRefused } from './simulated-http.js';
+import type { End } from './simulated-process.js';
 
 const TURN_MS_MAX = 1_000;
 /** A start and a stop are short, so they are met with many more requests. */
@@ -46,16 +47,17 @@ export class Balancer {
       }
       while (!this.isStopped && process!.end === null) {
         const choreAtStart = journal.chore;
-        const path = `/v1/views/counters/entries/${machine.name}-${key}/commands`;
-        const answer = await ask<{ result: number }>(machine, path, { body: { op: 'incrby', args: [1] } }).catch(
-          (error: unknown) => (isRefused(error) ? 'refused' : 'cut off'),
+        const answer = await increment(
+          machine,
+          `${machine.name}-${key}`,
+          node.isStopping && simulation.pick([true, false]),
         );
         const reason = await machine.whyUnready();
         const chores = [choreAtStart, journal.chore];
         const isLeaving = machine.isEndExpected || process!.end !== null;
         if (reason !== null && !isLeaving && !chores.includes('silent node'))
           journal.problem(`a node that was ready is no longer: ${reason}`);
-        const outcome = outcomeOf(answer);
+        const outcome = outcomeOf(answer, process!.end);
         const what = typeof answer === 'string' ? answer : answer.text;
         if (typeof outcome === 'number') {
           journal.count('calls', 'write by REST');
@@ -71,11 +73,26 @@ export class Balancer {
         while (performance.now() < untilMs && !node.isStopping);
       }
     }
+    const last = await ask(this.operator.nodes[0], `/v1/views/counters/entries/${machine.name}-${key}`);
+    if ((last.status === 404 ? 0 : Number(last.text)) !== count)
+      journal.problem(`${machine.name} has answered ${count} increments, and its counter has ${last.text}`);
   }
 }
 
-const outcomeOf = (answer: RestAnswer<{ result: number }> | string): number | 'rejected' | 'unknown' => {
-  if (typeof answer === 'string') return answer === 'refused' ? 'rejected' : 'unknown';
-  if (answer.status === 200) return answer.json.result;
+type Answer = RestAnswer<{ result: number; results?: { result: number }[] }> | 'refused' | 'cut off';
+
+/** A transaction across topics takes several steps, so a stop meets it far more often than a single command. */
+const increment = (machine: LifeNode, key: string, isTransaction: boolean): Promise<Answer> => {
+  const commands = ['counters', 'default'].map((topic) => ({ topic, key, op: { name: 'incrby', args: [1] } }));
+  const answer: Promise<Answer> = isTransaction
+    ? ask(machine, '/v1/transactions', { body: { commands } })
+    : ask(machine, `/v1/views/counters/entries/${key}/commands`, { body: { op: 'incrby', args: [1] } });
+  return answer.catch((error: unknown) => (isRefused(error) ? 'refused' : 'cut off'));
+};
+
+const outcomeOf = (answer: Answer, end: End | null): number | 'rejected' | 'unknown' => {
+  // A request can arrive too late even for its refusal. The counter then shows whether it had no effect.
+  if (typeof answer === 'string') return answer === 'refused' || end === 0 ? 'rejected' : 'unknown';
+  if (answer.status === 200) return (answer.json.results?.[0] ?? answer.json).result;
   return answer.json.outcome === 'rejected' ? 'rejected' : 'unknown';
 };

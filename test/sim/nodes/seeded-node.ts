@@ -31,6 +31,8 @@ const GIB = 1024 ** 3;
 const ENVIRONMENT = { TIDELINE_MEMORY_MAX: '256MiB' };
 /** A process needs up to one of these times to load its code. The short one lets it meet the election that its end has caused. */
 const LOAD_MS_MAX = [20, 500];
+/** SIGTERM arrives up to this late, so that callers who see `isStopping` can have requests under way by then. */
+const SIGNAL_MS_MAX = 100;
 
 /** A simulated machine, on which the real modules of a standalone node run. It has the calls of `LaunchedProcess`. */
 export class SeededNode {
@@ -160,7 +162,7 @@ export class SeededNode {
     const { process, signals } = this;
     if (signal === 'SIGKILL') return process?.exit(signal);
     this.isStopping = true;
-    process?.io.defer(() => signals.emit(signal, signal) || process.exit(signal));
+    process?.io.after(this.simulation.upTo(SIGNAL_MS_MAX), () => signals.emit(signal, signal) || process.exit(signal));
   }
 
   /** Resolves when the process has ended. */

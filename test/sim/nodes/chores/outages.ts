@@ -83,22 +83,19 @@ export const silentNode: SeededChore = {
     const others = operator.nodes.filter((node) => node !== victim);
     const [silent, ...rest] = [victim, ...others].map(({ name }) => cluster.node(name).process!);
     const [ms, how] = [SILENT_MS.min + simulation.upTo(SILENT_MS.more), simulation.pick(['paused', 'cut off'])];
-    simulation.note(`${victim.name} is ${how} for ${Math.round(ms)} ms`);
-    if (how === 'paused') silent.pause(ms);
+    simulation.note(`${victim.name} is ${how}`);
+    if (how === 'paused') silent.pause(POLL_MS);
     else
       simulation.network.partition(
         [silent.name],
         rest.map(({ name }) => name),
       );
-    const createTopic = async (): Promise<void> => {
-      await call(others[0], '/v1/topics', { body: { name: 'unheard' } });
-      if (how === 'paused') await call(victim, '/v1/topics/unheard');
-    };
-    await Promise.all([
-      createTopic(),
-      pause(ms).then(() => simulation.network.heal()),
-      ...others.map((node) => checkStatus(cluster, node, others)),
-    ]);
+    const statuses = Promise.all(others.map((node) => checkStatus(cluster, node, others)));
+    const isOver = Promise.all([call(others[0], '/v1/topics', { body: { name: 'unheard' } }), pause(ms)]);
+    while ((await Promise.race([isOver, pause(POLL_MS / 2)])) === undefined)
+      if (how === 'paused') silent.pause(POLL_MS);
+    simulation.network.heal();
+    await Promise.all([call(victim, '/v1/topics/unheard'), statuses]);
     await cluster.ready([cluster.node(victim.name)]);
   },
 };
