@@ -20,6 +20,8 @@ export interface NodeInApplication {
 
 /**
  * Embeds a complete node in a Nest application. Its providers read the node's views with `@InjectView`.
+ * To write, connect a `TidelineClient` after `listen`; `TidelineModule` would connect before the node's ports are open. The node serves
+ * your `onModuleDestroy` and `beforeApplicationShutdown`, and has stopped by `onApplicationShutdown`.
  *
  *     const node = StandaloneModule.forRoot(['--data-dir', './data'], { views: [totals] });
  *     @Module({ imports: [node.module], providers: [OrderDesk] })
