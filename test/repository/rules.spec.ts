@@ -74,6 +74,20 @@ describe('the import table', () => {
       files: { 'libs/raft/src/index.ts': "import 'node:fs';\n" },
       rule: 'raft-is-pure',
     },
+    'a door that calls a rule of writes itself': {
+      files: {
+        'apps/gateway/src/kafka/produce.ts': "import '../service/writes/record-rules.js';\n",
+        'apps/gateway/src/service/writes/record-rules.ts': 'export const rule = 1;\n',
+      },
+      rule: 'writes-pass-one-admission',
+    },
+    'a registry that imports the type of a kind of view': {
+      files: {
+        'apps/materializer/src/partition/registry.ts': "export type { Kind } from '../derived/kind.js';\n",
+        'apps/materializer/src/derived/kind.ts': 'export type Kind = 1;\n',
+      },
+      rule: 'layers-apps-materializer-partition',
+    },
     'a file behind another library’s index': {
       files: {
         'libs/replica/src/index.ts': "import '../../raft/src/inner.js';\n",
@@ -98,6 +112,15 @@ describe('the import table', () => {
     write('libs/kernel/src/index.ts', 'export const kernel = 1;\n');
     expect(cruise()).toMatchObject({ status: 0 });
   });
+});
+
+test('lint refuses the real clock and a shutdown hook in a server app', () => {
+  const text =
+    "import { systemClock } from '#kernel';\nexport class Part { onModuleDestroy(): number { return systemClock.wallMs(); } }\n";
+  write('apps/gateway/src/part.ts', text);
+  const { status, output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'apps/gateway']);
+  for (const rule of ['no-restricted-imports', 'id-denylist']) expect(output).toContain(rule);
+  expect(status).not.toBe(0);
 });
 
 describe('lint in the consensus core', () => {
