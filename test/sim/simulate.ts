@@ -7,8 +7,9 @@ import type { RunResult as SeedResult } from './run.js';
 
 /** The simulator is a separate compiled program; `npm test` builds it first. */
 const PROGRAM = join(import.meta.dirname, 'main.js');
-/** These save a fifth of the CPU time. */
+/** These save a third of the CPU time. Inlining costs a short run more in the compiler than it gains. */
 const NODE_FLAGS = [
+  '--no-turbo-inlining',
   '--single-threaded-gc',
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
