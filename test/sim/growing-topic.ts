@@ -33,6 +33,7 @@ export class GrowingTopic {
   private writes = 0;
   private writesAtSplit = 0;
   private writers = WRITERS;
+  private isCreated = false;
   private isOver = false;
   private readers: GrowingReaders | null = null;
 
@@ -53,6 +54,7 @@ export class GrowingTopic {
   private operate(): void {
     const { world, topic } = this;
     if (this.isOver) return;
+    this.isCreated ||= topic !== undefined;
     world.queue.after(OPERATE_EVERY_MS, 0, () => this.operate());
     const machine = world.leader(META_GROUP);
     // The initial topics must be created first, since the checkers derive their group numbers from their order.
@@ -165,6 +167,12 @@ export class GrowingTopic {
 
   /** Stops the writers and runs the final checks. The faults must be over. */
   end(): void {
+    // The faults may have left the operator no time to create the topic.
+    must(
+      this.world.runUntil(() => this.isCreated, SETTLE_MS),
+      59,
+      'the topic is not created',
+    );
     this.isOver = true;
     const isAtRest = (): boolean => {
       const { topic } = this;

@@ -13,6 +13,7 @@ import {
   CHILD_WITHOUT_SNAPSHOTS,
   CRASH_AFTER_EACH_STEP,
   CRASH_BESIDE_READERS,
+  CREATED_AFTER_THE_FAULTS,
   HOST_TWO_SPLITS_BEHIND,
   REGION_CUT_OFF,
 } from './split-steps.js';
@@ -62,6 +63,7 @@ export const SCENARIOS = {
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,
   'split-late-host': HOST_TWO_SPLITS_BEHIND,
+  'split-late-topic': CREATED_AFTER_THE_FAULTS,
   'split-targets': SPLIT_TARGETS,
   'split-targets-late-host': HOST_BEHIND_THE_TARGETS,
   'split-region-cut-off': REGION_CUT_OFF,

@@ -69,6 +69,15 @@ export const CRASH_BESIDE_READERS: Script = {
   swarm: (swarm) => ({ ...CRASH_AFTER_EACH_STEP.swarm(swarm), hasSplitReaders: true }),
 };
 
+/** No majority is up until the faults end, so the writers wait for a topic that can be created only then. */
+export const CREATED_AFTER_THE_FAULTS: Script = {
+  swarm: CRASH_BESIDE_READERS.swarm,
+  play(world) {
+    for (const machine of world.up.slice(1)) machine.crash();
+    world.run(2000);
+  },
+};
+
 /** The parent's log is an hour ahead of the clocks when it is split. Its child can write no snapshot for a while, and then all nodes crash. */
 export const CHILD_WITHOUT_SNAPSHOTS: Script = {
   swarm: CRASH_AFTER_EACH_STEP.swarm,
