@@ -20,7 +20,7 @@ import {
   type ProcessPort,
 } from '#platform';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
-import { SimulatedDisk } from '../../../libs/storage/src/testing/simulated-disk.js';
+import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
 import type { SimulatedProcess } from './simulated-process.js';
 import type { Simulation } from './simulation.js';

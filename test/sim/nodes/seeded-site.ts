@@ -2,7 +2,7 @@ import { SourceConnection, restoreBackup, takeBackup, verifyBackup } from '#back
 import { TidelineClient, json } from '#client';
 import { systemScheduler } from '#kernel';
 import { AppendedBatches, ImportPosition } from '../../../apps/cli/src/import/appended-batches.js';
-import { SimulatedDisk } from '../../../libs/storage/src/testing/simulated-disk.js';
+import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Part } from '../../chaos/life/part.js';
 import type { Launch, NodeProcess, Site } from '../../chaos/life/site.js';
 import type { Ended } from '../../support/command-line.js';

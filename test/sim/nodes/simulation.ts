@@ -1,5 +1,5 @@
 import { SeededRng, randomBelow, type Clock } from '#kernel';
-import { MemoryNetwork } from '../../../libs/net/src/testing/memory-network.js';
+import { MemoryNetwork } from '../../../libs/net/src/testing/index.js';
 import { EventQueue } from '../event-queue.js';
 import { Trace } from '../trace.js';
 import { replaceGlobals } from './process-globals.js';

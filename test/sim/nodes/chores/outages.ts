@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, Topic } from '#api';
 import { TidelineClient } from '#client';
 import { toTidelineError } from '#kernel';
-import { NO_FAULTS } from '../../../../libs/storage/src/testing/simulated-disk.js';
+import { NO_FAULTS } from '../../../../libs/storage/src/testing/index.js';
 import type { LifeNode } from '../../../chaos/life/nodes.js';
 import { call } from '../rest-calls.js';
 import type { SeededCluster } from '../seeded-cluster.js';
