@@ -10,7 +10,8 @@ const specifier = (file, path) => relative(dirname(file), path).replaceAll(sep, 
 
 /** Adapts the code that was compiled from `source` to `file`. Its lines stay where the source map has them. */
 export const forJest = (code, source, file) => {
-  const linked = code.replace(/(?<=^import .* from )['"]@jest\/globals['"]/m, "'#jest-globals'");
+  // The compiler puts an import on the last line of the comment before it.
+  const linked = code.replace(/(?<=(^|\*\/ )import .* from )['"]@jest\/globals['"]/m, "'#jest-globals'");
   if (!isSpec(source)) return linked;
   // A spec finds its fixtures beside its source.
   const url = `new URL('${specifier(file, source)}', import.meta.url).href`;
