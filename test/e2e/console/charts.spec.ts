@@ -96,6 +96,20 @@ withBrowser('the charts of the last hour', () => {
       .waitFor();
   });
 
+  test('go on when the time under the pointer is no longer shown', async () => {
+    const page = await open('#/');
+    const { x, y, width } = (await page.locator('.u-over').first().boundingBox())!;
+    await page.mouse.move(x + (width * 200) / 359, y + 20);
+    const moment = page.getByText('09:03:30 · node 3');
+    await moment.waitFor();
+    const series = [{ name: 'recordsIn', of: 'orders', values: [1, 1] }];
+    await page.route('**/v1/history*', (route) => route.fulfill({ json: { ...historyOf(1), series } }));
+    await lookAgain(page);
+    await moment.waitFor({ state: 'detached' });
+    await page.mouse.move(0, 0);
+    await expectSoon(async () => (await legends(page))[0], 'Records/sin 2out –');
+  });
+
   test('are available as a table for screen readers', async () => {
     const page = await open('#/');
     await page.getByRole('button', { name: 'As a table' }).click();

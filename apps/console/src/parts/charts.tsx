@@ -110,8 +110,9 @@ const Moment = ({
   pointed: Signal<number | null>;
   hint: string | undefined;
 }): JSX.Element | null => {
-  if (pointed.value === null || times.length === 0) return null;
-  const at = times[pointed.value];
+  // The pointer's index may stem from other samples than these, or from a chart that had none yet.
+  const at = times[pointed.value ?? -1];
+  if (at === undefined) return null;
   const nearMs = NEAR * (times.at(-1)! - times[0]);
   const events = marks.filter((mark) => Math.abs(mark.at - at) <= nearMs);
   return (
