@@ -33,7 +33,7 @@ export const restAddressesOf = (command: Command): string[] => {
 };
 
 /**
- * Asks the first node that can be reached. A write that was sent is never repeated, because it may have taken effect.
+ * Asks the first node that can be reached and is not stopping. An unanswered write is never repeated, because it may have taken effect.
  * @throws (rejects) TidelineError as the server's problem says, `timeout` or `connection-lost`
  */
 export const askRest = async (
@@ -82,7 +82,9 @@ export const askRest = async (
       unsubscribe(SENDING_CHANNEL, noteSent);
     }
     if (response.ok) return response;
-    throw await problemOf(response);
+    const problem = await problemOf(response);
+    if (problem.code !== 'shutting-down' || problem.outcome !== 'rejected' || address === addresses.at(-1))
+      throw problem;
   }
   throw new TidelineError('connection-lost', `cannot reach ${addresses.join(', ')}: ${why} (${hint})`, {
     outcome: 'rejected',

@@ -89,3 +89,22 @@ test(
     expect(await stateOfSecond()).toBe('up');
   }),
 );
+
+test(
+  'the command line asks the next node when one is stopping',
+  onSeededNodes(async (cluster) => {
+    const [first, second] = await cluster.start();
+    await put(first);
+    Object.assign(first.disk.faults, { latencyMsMin: 200, latencyMsMax: 200 });
+    first.kill('SIGTERM');
+    await untilTrue('a refusal', async () => (await ask(first, '/v1/topics')).json.code === 'shutting-down');
+    const ended = await cluster.tideline(
+      first,
+      '--http',
+      `${first.httpAddress},${second.httpAddress}`,
+      'cluster',
+      'status',
+    );
+    expect(ended).toMatchObject({ code: 0, stderr: '' });
+  }),
+);
