@@ -240,12 +240,13 @@ export class PartitionStart {
   /** Polls for the end of a shared topic's log. Even stale reads are not served until the view has reached it. */
   private async askEnd(build: Build, { target }: HostedPartition): Promise<void> {
     const { log } = this.options.host;
-    while (!build.cancelled && !build.isEndKnown) {
+    // The view may catch up by its tail first. Its build is then over, and nothing would ever cancel it.
+    while (this.build === build && !build.isEndKnown) {
       const end = await log.barrier(target).catch(() => null);
       if (end !== null) build.logEnds(end.offset);
       else await pause(this.scheduler, END_RETRY_MS);
     }
-    if (!build.cancelled) this.serveIfReady(build);
+    if (this.build === build) this.serveIfReady(build);
   }
 
   /** Handles a view's progress, or a new commit offset. */
