@@ -13,7 +13,8 @@ export const beginFile = (globals) => {
 };
 
 const mocker = new ModuleMocker(globalThis);
-const timers = new ModernFakeTimers({ global: globalThis, config: { fakeTimers: {} } });
+// Given `globalThis` itself, the library fakes `node:timers` too. A module of Node that loads meanwhile would keep those timers for good.
+const timers = new ModernFakeTimers({ global: new Proxy(globalThis, {}), config: { fakeTimers: {} } });
 const spied = [];
 
 export const jest = {

@@ -23,6 +23,14 @@ const SPECS = {
       setImmediate(() => { throw new Error('not caught'); });
       return new Promise((resolve) => setImmediate(resolve));
     });`,
+  faked: `
+    import timers from 'node:timers';
+    test('fakes the timers', () => {
+      jest.useFakeTimers();
+      const isShared = timers.setInterval === setInterval;
+      jest.useRealTimers();
+      if (isShared) throw new Error('node:timers is fake too');
+    });`,
   source: `
     import { untilTrue } from '${import.meta.resolve('./until-true.js')}';
     test('fails in compiled code', () => untilTrue('nothing', async () => false, -1));`,
@@ -78,6 +86,10 @@ test.each(['an active TCPServerWrap', 'an active Timeout', 'a spy on uptime', 'a
     expect(resultOf('leftovers')).toMatchObject(failedWith(new RegExp(`left behind.*${leftover}`)));
   },
 );
+
+test('fake timers do not reach the modules of Node, which would keep them for later files', () => {
+  expect(resultOf('faked')).toMatchObject({ status: 'passed' });
+});
 
 test('a test fails at its time limit', () => {
   expect(resultOf('limit')).toMatchObject(failedWith(/Exceeded timeout of 20 ms/));

@@ -1,2 +1,2 @@
-/** What must be closed after the current test. The test runner calls these, the last one first. */
+/** The test runner calls these functions after the current test, the last one first. */
 export const cleanups: (() => Promise<void> | void)[] = [];
