@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Subject, take, toArray, firstValueFrom } from 'rxjs';
+import { isCollected } from '../../kernel/src/testing/index.js';
 import { ItemStream, type ItemBatch } from './item-stream.js';
 
 const setUp = (signal?: AbortSignal) => {
@@ -49,4 +50,19 @@ test('items that arrived before an error are delivered before the error', async 
   batches.error(new Error('lost'));
   expect(await first).toEqual({ done: false, value: 1 });
   await expect(loop.next()).rejects.toThrow('lost');
+});
+
+test('a loop with a signal frees the batches that it has not read when it is left', async () => {
+  const leaveOneUnread = async () => {
+    const { batches, send, stream } = setUp(new AbortController().signal);
+    const loop = stream[Symbol.asyncIterator]();
+    const first = loop.next();
+    const unread = [2];
+    send(1);
+    batches.next({ parts: [unread], release: () => undefined });
+    await first;
+    await loop.return();
+    return new WeakRef(unread);
+  };
+  expect(await isCollected(await leaveOneUnread())).toBe(true);
 });

@@ -67,7 +67,8 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
       ended.push({ error });
       wake();
     };
-    signal.addEventListener('abort', () => wake());
+    const onAbort = (): void => wake();
+    signal.addEventListener('abort', onAbort);
     const subscription = this.batches.subscribe({
       next: (batch) => {
         waiting.push(batch);
@@ -97,6 +98,8 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
         }
       }
     } finally {
+      // Node keeps a combined signal for as long as it has a listener.
+      signal.removeEventListener('abort', onAbort);
       subscription.unsubscribe();
     }
   }
