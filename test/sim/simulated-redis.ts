@@ -43,11 +43,12 @@ const interpreter: Interpreter = {
 
 const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 0, databases: [THINGS] };
 
-/** There are no users, so all commands are allowed. */
-const access = new Access({ cluster: null, time: systemMachine, usersRequired: false });
+/** There are no users, so all commands are allowed and no password is hashed. A shared object would keep the sessions of every run. */
+const openAccess = (): Access =>
+  new Access({ cluster: null, time: systemMachine, usersRequired: false, pbkdf2: () => undefined });
 
 export const simulatedRedis = (gateway: GatewayServices): RedisServer =>
-  new RedisServer(gateway, access, settings, {
+  new RedisServer(gateway, openAccess(), settings, {
     loadInterpreter: () => Promise.resolve(interpreter),
     report: { stopped: () => undefined },
   });

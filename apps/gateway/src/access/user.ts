@@ -189,5 +189,17 @@ export class User {
   }
 }
 
+/** Its rights never change. It keeps no listeners, because it outlives the nodes of its process and would hold their memory. */
+class SystemUser extends User {
+  override whileAllowed(check: () => void): () => void {
+    check();
+    return () => undefined;
+  }
+
+  override onEnd(): () => void {
+    return () => undefined;
+  }
+}
+
 /** The system user, in whose name the process does its own work. */
-export const SYSTEM_USER = new Account('', AccessRules.everything).by('native');
+export const SYSTEM_USER: User = new SystemUser(new Account('', AccessRules.everything), 'native');
