@@ -1,25 +1,29 @@
+import { join } from 'node:path';
 import Sequencer from '@jest/test-sequencer';
 
-const LONGEST = [
-  'chaos',
-  'sim',
-  'bench',
-  'releases',
-  'processes',
-  'packages',
-  'nexmark',
-  'e2e',
-  'repository',
-  'reference',
-];
+const FIRST = [
+  // These take longest. At the end they would run alone, beside idle cores.
+  'test/chaos',
+  'test/sim',
+  'test/packages',
+  'test/bench',
+  'test/releases',
+  'test/processes',
+  'test/nexmark',
+  'test/e2e',
+  // Their buffers cause many full garbage collections, which are cheap until the worker has loaded Nest and the compiler.
+  'libs/views',
+  'libs/wire',
+  'libs/storage',
+  'libs/replica',
+  'apps/materializer',
+].map((folder) => join(import.meta.dirname, '..', folder, '/'));
 
-/** Runs the slow specs that start processes first. At the end they would run alone, beside idle cores. */
-export default class LongestFirst extends Sequencer {
+const rank = ({ path }) => [...FIRST, ''].findIndex((folder) => path.startsWith(folder));
+
+/** Gives the spec files the same order on every machine, so that a file which disturbs a later one does so everywhere. */
+export default class FixedOrder extends Sequencer {
   sort(tests) {
-    const rank = ({ path }) => {
-      const at = LONGEST.findIndex((folder) => path.includes(`/test/${folder}/`));
-      return at < 0 ? LONGEST.length : at;
-    };
-    return [...tests].sort((a, b) => rank(a) - rank(b));
+    return tests.toSorted((a, b) => rank(a) - rank(b) || (a.path < b.path ? -1 : 1));
   }
 }
