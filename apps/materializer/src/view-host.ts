@@ -208,8 +208,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.subscription.add(
       options.cluster?.changes.subscribe((description) => {
         placement.follow(description);
-        if (options.node !== undefined)
-          peers?.follow(placement.otherHostsOf(description.topics.flatMap(({ partitions }) => partitions)));
+        if (options.node !== undefined) peers?.follow(placement.peers);
         for (const view of views.values()) this.place(view);
         this.derived.followCluster(description);
       }),
@@ -338,7 +337,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       events.next({ type: 'snapshot-failed', view: name, partition, error });
     const sources = this.sources.of(hosted, partition, parts, { mapOptions, report });
     const { archive, ...rest } = parts;
-    const hosts = (): string[] => this.placement.otherHostsOf([this.placement.described(source.topicId, partition)!]);
+    const hosts = (): string[] => this.placement.otherHostsOf(this.placement.described(source.topicId, partition)!);
     const copy =
       settings.archive === true && archive && store && peers
         ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })

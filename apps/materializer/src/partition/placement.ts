@@ -1,5 +1,5 @@
 import { logTopicOf, type ClusterDescription, type PartitionDescription, type TopicDescription } from '#command-log';
-import type { NodeId } from '#kernel';
+import { ancestryOf, type NodeId } from '#kernel';
 import type { ViewPart } from '#wire';
 import { hostsBefore } from './bookmarked-writer.js';
 import type { ForwardTarget } from './forwarder.js';
@@ -71,15 +71,33 @@ export class HostPlacement {
     };
   }
 
-  /** Returns the addresses of the other hosts of those partitions that this node hosts too. */
-  otherHostsOf(partitions: readonly PartitionDescription[]): string[] {
+  /** The addresses of the other hosts of this node's partitions, and of their ancestors, from which a child of a split is built. */
+  get peers(): string[] {
+    const needed = [...this.topics.values()].flatMap((topic) =>
+      topic.partitions.flatMap((place, partition) =>
+        this.isHostOf(place)
+          ? [place, ...ancestryOf(topic, partition).map(({ parent }) => topic.partitions[parent])]
+          : [],
+      ),
+    );
+    return this.othersAmong(needed);
+  }
+
+  /** Returns the addresses of the partition's other hosts, if this node hosts it too. */
+  otherHostsOf(place: PartitionDescription): string[] {
+    return this.isHostOf(place) ? this.othersAmong([place]) : [];
+  }
+
+  private isHostOf(place: PartitionDescription): boolean {
     const { node } = this;
-    if (node === undefined) return [];
-    const others = new Set<NodeId>();
-    for (const { hosts, nextHosts } of partitions)
-      if (hosts.includes(node) || nextHosts.includes(node)) for (const id of hosts.concat(nextHosts)) others.add(id);
-    others.delete(node);
-    return this.nodes.flatMap(({ id, addresses }) => (others.has(id) ? (addresses['view'] ?? []) : []));
+    return node !== undefined && (place.hosts.includes(node) || place.nextHosts.includes(node));
+  }
+
+  private othersAmong(places: readonly PartitionDescription[]): string[] {
+    const ids = new Set(places.flatMap(({ hosts, nextHosts }) => hosts.concat(nextHosts)));
+    return this.nodes.flatMap(({ id, addresses }) =>
+      id !== this.node && ids.has(id) ? (addresses['view'] ?? []) : [],
+    );
   }
 
   hostsOf({ topicId, partition }: ViewPart): PartitionHosts {
