@@ -67,6 +67,8 @@ export class Streams {
   /** The faults must be over. */
   stop(): void {
     this.client.isWriting = false;
+    // With two records for each round trip between regions, a healthy stream is too slow for the backlog of the faults.
+    if (this.world.swarm.regions > 1) Object.assign(STREAM_SIZES, SIZES[0]);
     this.settle();
   }
 
