@@ -30,7 +30,7 @@ import type {
   ViewUpkeep,
   WatchChunk,
 } from '#views';
-import { viewServiceV1, type OfferedSnapshot } from '#wire';
+import { viewBackupServiceV1, viewServiceV1, type OfferedSnapshot } from '#wire';
 import { Observable, defer, from, switchMap } from 'rxjs';
 import { PeerMemory } from './peer-memory.js';
 import {
@@ -309,9 +309,13 @@ export class RoutingViewQuery implements ViewQuery {
     const deadline = clock.monotonicMs() + part.timeoutMs;
     const round = firstRound();
     const failures = new HostFailures(clock, deadline);
+    // A backup's calls are routed by their topic, so their `unknown-view` is not about the view of that name.
+    const isOfView = !(name in viewBackupServiceV1);
+    const explained = async (error: TidelineError): Promise<TidelineError> =>
+      isOfView ? this.explained(error, part) : error;
     for (;;) {
       const host = await this.hostFor(part, round, deadline, failures.retriesUntilMs).catch(async (error: unknown) => {
-        throw await this.explained(failures.best ?? toTidelineError(error), part);
+        throw await explained(failures.best ?? toTidelineError(error));
       });
       try {
         if (host === HERE) return await answerHere(local!.views, name, request);
@@ -327,9 +331,10 @@ export class RoutingViewQuery implements ViewQuery {
         });
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        if (!this.mayAskAnother(error, part)) throw await this.explained(error, part);
+        if (!this.mayAskAnother(error, part)) throw await explained(error);
+        const isOfTopic = isOfView && this.hosts.knows(part.view);
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
-        failures.add(error.code === 'connection-lost' ? unreachable(part, error) : error, this.hosts.knows(part.view));
+        failures.add(error.code === 'connection-lost' ? unreachable(part, error) : error, isOfTopic);
         round.failedHosts.add(host);
       }
     }

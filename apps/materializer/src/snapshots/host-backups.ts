@@ -61,7 +61,7 @@ export class HostBackups implements ViewBackups {
   }
 
   async readSnapshot({ host, ...request }: Request<'readSnapshot'>): ReturnType<ViewBackups['readSnapshot']> {
-    if (host !== this.store.host) throw new TidelineError('not-ready', `the snapshot is on ${host}`);
+    if (host !== this.store.host) throw new TidelineError('unknown-view', `the snapshot is on ${host}`);
     const { bytes } = await this.upkeep.piece({ ...request, length: SNAPSHOT_PIECE_BYTES_MAX });
     return { piece: bytes };
   }
@@ -71,8 +71,9 @@ export class HostBackups implements ViewBackups {
     if (!views.has(request.view)) {
       const source = this.store.find(request);
       const entries = source === undefined ? [] : await this.store.list(source);
+      if (entries.length === 0) throw new TidelineError('unknown-view', `view ${request.view} is not hosted here`);
       if (archive === null || !entries.some((entry) => entry.offset >= request.applied && hasWholeArchive(entry)))
-        throw new TidelineError('not-ready', `view ${request.view} is not hosted here`);
+        throw new TidelineError('not-ready', `this host lacks a part of the archive of ${request.view}`);
       return archivePageOf(archive, request);
     }
     const page = await this.upkeep.archivedEntries(request);

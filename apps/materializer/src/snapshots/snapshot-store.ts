@@ -162,12 +162,14 @@ export class SnapshotStore {
     request: { readonly offset: Offset; readonly position: number; readonly length: number },
   ): Promise<{ fileBytes: number; bytes: Buffer }> {
     const path = join(this.folder(source), fileName(request.offset));
-    const { fileSystem } = this.options;
-    if (!fileSystem.existsSync(path)) {
+    let file: DiskFile;
+    try {
+      file = this.options.fileSystem.openSync(path, { readOnly: true });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
       throw new TidelineError('not-found', `no snapshot of ${nameOf(source)} at offset ${request.offset} here`);
     }
     this.keepForReader({ path });
-    const file = fileSystem.openSync(path, { readOnly: true });
     try {
       return { fileBytes: file.sizeSync(), bytes: await readPiece(file, request.position, request.length) };
     } finally {

@@ -40,10 +40,11 @@ const offeredSnapshot = message({
 });
 export type OfferedSnapshot = Decoded<typeof offeredSnapshot>;
 
+/** An offer may lapse, as when its host is lost or its version replaced. If all hosts then answer `unknown-view`, the backup asks for a new one. */
 export const viewBackupServiceV1 = {
   /** Returns a snapshot of each view of the partition: the oldest at `from` or later, or else a new one. */
   offerSnapshots: requestCall(0x0a01, message({ ...partition, from: offset }), list(offeredSnapshot)),
-  /** Reads SNAPSHOT_PIECE_BYTES_MAX of a file, or its rest. Any host but the named one answers `not-ready`. */
+  /** Reads SNAPSHOT_PIECE_BYTES_MAX of a file, or its rest. Any host but the named one answers `unknown-view`. */
   readSnapshot: requestCall(
     0x0a02,
     message({ topic: text, ...viewPart, host: text, offset, position: u64 }),
