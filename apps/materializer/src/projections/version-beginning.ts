@@ -7,6 +7,7 @@ import {
   asOffset,
   assertLevel,
   birthOf,
+  pause,
   viewNameOf,
   viewVersionOf,
   type Layout,
@@ -34,6 +35,8 @@ import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
 import { StartRecords, type LocatedStart } from '../partition/start-records.js';
 import { untilStable } from '../partition/transaction-watch.js';
+
+const COMMIT_POLL_MS = 10;
 
 /** The answer to a request for a view below an offset, if the version begins after that offset. */
 export const BEGINS_LATER = lastingRefusal('the version begins later in the log');
@@ -114,6 +117,8 @@ export class VersionBeginning implements Beginning {
       const next = await this.nextRecord(last, history, request);
       if (next === null || request.cancelled) return null;
       hasAppended = await this.records.append(last, next);
+      // A leader in this process refuses at once while the other record is not committed, and that commit needs the event loop.
+      if (!hasAppended) await pause(host.scheduler, COMMIT_POLL_MS);
     }
     return null;
   }
