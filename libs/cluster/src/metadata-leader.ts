@@ -4,6 +4,7 @@ import {
   OLD_COUNT_MS,
   TidelineError,
   asOffset,
+  waitAtMost,
   type ConfiguredTopicChanges,
   type GroupId,
   type LogTime,
@@ -59,6 +60,8 @@ const UPKEEP_SOON_MS = 100;
 const HOME_STEADY_MS = 10_000;
 /** A wanted topic that was rejected (the disk is nearly full, …) is tried again after this time. */
 const WANTED_RETRY_MS = 1000;
+/** The status must also answer while the metadata's log cannot be read. */
+const STATUS_WAIT_MS = 500;
 
 export interface MetadataLeaderOptions {
   /** Settings of the cluster until an operator changes them; null: this node has not founded it. */
@@ -363,6 +366,10 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
 
   async status(): Promise<ClusterStatus> {
     await this.firstBeats();
+    const { group, scheduler } = this.parts;
+    // A node with a faster disk may have told the caller of a change that is not applied here yet.
+    if (this.metadata.offset < group.commitOffset)
+      await waitAtMost(scheduler, STATUS_WAIT_MS, this.follower.applied(group.commitOffset));
     return this.statusNow;
   }
 
