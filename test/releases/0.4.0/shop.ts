@@ -15,8 +15,14 @@ export class Shop {
 
   /** Returns the values of one key's records. Kafka's records have no content type, so their values are text. */
   async values(topic: string, key: string): Promise<unknown[]> {
-    const page = await this.ask('GET', `/v1/topics/${topic}/records?from=earliest&limit=1000`);
-    const records: { key: string; value: unknown }[] = page['records'];
+    const records: { key: string; value: unknown }[] = [];
+    // A page ends with its segment, and the restore of an old backup begins a new one.
+    for (let from: string | number = 'earliest', isLast = false; !isLast;) {
+      const page = await this.ask('GET', `/v1/topics/${topic}/records?from=${from}&limit=1000`);
+      records.push(...(page['records'] as typeof records));
+      isLast = page['nextOffset'] === from || page['nextOffset'] > page['commitOffset'];
+      from = page['nextOffset'] as number;
+    }
     return records.filter((record) => record.key === key).map(({ value }) => value);
   }
 

@@ -37,7 +37,7 @@ export const recordOperations = (services: GatewayServices) => {
       pattern: 'fetch',
       summary: 'Reads committed records from one partition',
       description:
-        'Rejected writes are left out, and `nextOffset` moves past them. ' +
+        'A page may have fewer than `limit` records although more follow. Rejected writes are left out, and `nextOffset` moves past them. ' +
         "To learn whether a write under a condition was accepted, the reader waits for the topic's view. " +
         'While no host of the view answers, a page with such a write fails with `not-ready` or `timeout`, and a tail pauses.',
       query: parameters(fetchParameters(limits)),
