@@ -473,6 +473,7 @@ export const MUTANTS = {
   'births-skip-no-time': [
     { file: 'libs/replica/src/group/appends.js', find: 'group.logClock.continueFrom(fence.logTime);', replace: '' },
   ],
+  'children-stay-behind': [{ file: SPLITS, find: 'followParents(topic, now.metadata)', replace: '[]' }],
   'parents-snapshotted-first': [
     {
       file: 'apps/materializer/src/view-host.js',
@@ -666,6 +667,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   ...TRANSACTION_SCENARIO_OF,
   'births-skip-no-time': 'split-late-snapshots',
   'parents-snapshotted-first': 'split-late-snapshots',
+  'children-stay-behind': 'split-moving-parent',
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
   'fences-before-regions-know': 'split-lost-home',

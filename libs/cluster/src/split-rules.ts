@@ -9,13 +9,14 @@ import {
   roughByteSize,
   formatDurationMs,
   nodeOfCopy,
+  type GroupId,
   type NodeId,
   type TopicChanges,
 } from '#kernel';
 import type { Beat, RecordInput, SplitObstacle } from '#wire';
 import { ClusterMetadata } from './metadata.js';
-import { copiesIn } from './places.js';
-import { groupsOf, isBeingSplit, placeKey, recordOf, type Place, type TopicEntry } from './records.js';
+import { copiesIn, keptCopies, viewHostsOf } from './places.js';
+import { groupsOf, isBeingSplit, placeKey, recordOf, type Growth, type Place, type TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
 import { assertFilesFor, memoryLeftOf } from './room.js';
 import { recordOfTopic } from './topics.js';
@@ -138,6 +139,24 @@ const placeBeside = ({ voters, far: parentFar, hosts }: Place): Place => {
   return { first: nodes, added, voters: nodes, far, hosts, move: null };
 };
 
+const placesOfChildren = ({ partitions }: TopicEntry, count: number, { places }: ClusterMetadata): Place[] =>
+  Array.from({ length: count - partitions.length }, (_, i) =>
+    placeBeside(places.get(partitions[i % partitions.length])!),
+  );
+
+const announcement = (
+  topic: TopicEntry,
+  keys: Growth['keys'],
+  places: readonly Place[],
+  { nextGroup }: ClusterMetadata,
+): RecordInput[] => {
+  const children = places.map((_, i) => asGroupId(nextGroup + i));
+  return [
+    recordOfTopic({ ...topic, growth: { children, keys, isFencing: false } }),
+    ...children.map((group, i) => recordOf(placeKey(group), places[i])),
+  ];
+};
+
 /**
  * Returns the records that announce a split, or that cancel one if the present count is asked for. They are none if the split is announced
  * already. Errors: `bad-request`, `no-room`, `unsupported-version`, `not-ready`.
@@ -164,14 +183,31 @@ export const decideSplit = (
   if (obstacle !== null) throw refusal(`topic ${name} cannot gain partitions: ${obstacle}`);
   checkPause(topic, now);
   checkRoom(topic, beats);
-  const children = Array.from({ length: count - partitions.length }, (_, i) => asGroupId(metadata.nextGroup + i));
-  const places = children.map((_, i) => placeBeside(metadata.places.get(partitions[i % partitions.length])!));
+  const places = placesOfChildren(topic, count, metadata);
   assertFilesFor(places, metadata.places.values(), beats);
   const keys = hasViews ? 'hashed' : count % partitions.length === 0 ? 'free' : 'unordered';
-  return [
-    recordOfTopic({ ...topic, growth: { children, keys, isFencing: false } }),
-    ...children.map((group, i) => recordOf(placeKey(group), places[i])),
-  ];
+  return announcement(topic, keys, places, metadata);
+};
+
+/**
+ * A parent may move away from its children after the announcement, and would then not keep the snapshots that they are built from. They are
+ * still empty, so the returned records cancel the split and announce it again. They are none while that is not due.
+ */
+export const followParents = (topic: TopicEntry, metadata: ClusterMetadata): readonly RecordInput[] => {
+  const { growth, ...unchanged } = topic;
+  const { partitions } = topic;
+  const { places, members } = metadata;
+  if (growth === undefined || growth.isFencing || partitions.some((group) => places.get(group)!.move !== null))
+    return [];
+  const nodesOf = (group: GroupId): NodeId[] => {
+    const place = places.get(group)!;
+    return [...keptCopies(place).map(nodeOfCopy), ...viewHostsOf(place, members.nodes).hosts];
+  };
+  const isBeside = (child: GroupId, i: number): boolean =>
+    nodesOf(child).every((node) => nodesOf(partitions[i % partitions.length]).includes(node));
+  if (growth.children.every(isBeside)) return [];
+  const beside = placesOfChildren(topic, groupsOf(topic).length, metadata);
+  return [recordOfTopic(unchanged), ...announcement(topic, growth.keys, beside, metadata)];
 };
 
 /** Refuses settings that do not go with a split. Errors: `bad-request`, `unsupported-version`, `not-ready` */

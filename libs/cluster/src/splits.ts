@@ -16,7 +16,7 @@ import { groupsOf, isBeingSplit, type TopicEntry } from './records.js';
 import { homeHostsAmong } from './regions.js';
 import { ReportedCopies } from './reports.js';
 import { standbysOf } from './split-regions.js';
-import { obstacleTo, viewsOf } from './split-rules.js';
+import { followParents, obstacleTo, viewsOf } from './split-rules.js';
 import { recordOfTopic } from './topics.js';
 
 /*
@@ -130,15 +130,20 @@ export const splitStatuses = (now: SplitsNow): SplitStatus[] =>
     ...progressOf(topic, now, new ReportedCopies(now.beats)),
   }));
 
-/** Returns the records that begin step 3 or end step 6, where that is due. Pure. */
-export const splitSteps = (now: SplitsNow): RecordInput[] =>
-  topicsBeingSplit(now.metadata)
+/** Returns the records that repeat step 1, begin step 3 or end step 6, where that is due. Pure. */
+export const splitSteps = (now: SplitsNow): readonly RecordInput[] => {
+  const topics = topicsBeingSplit(now.metadata);
+  // One topic is announced at a time, since each takes the next groups.
+  const again = topics.map((topic) => followParents(topic, now.metadata)).find(({ length }) => length > 0);
+  if (again !== undefined) return again;
+  return topics
     .filter((topic) => progressOf(topic, now, new ReportedCopies(now.beats)).waitsFor === '')
     .map(({ isSettling: _isSettling, growth, ...topic }) => {
       if (growth === undefined) return recordOfTopic(topic);
       const keys = viewsOf(topic, now.beats).size > 0 ? 'hashed' : growth.keys;
       return recordOfTopic({ ...topic, growth: { ...growth, keys, isFencing: true } });
     });
+};
 
 /** The log nodes of the cluster, as this node reaches them. */
 export interface SplitNodes {

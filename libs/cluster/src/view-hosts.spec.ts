@@ -112,6 +112,15 @@ describe('a materializer of a trimmed topic', () => {
     expect(settle()).toEqual([3]);
   });
 
+  test('is kept until a split has settled', () => {
+    visits([2], { isSettling: true });
+    report(3, { visits: {}, 'sessions@2': {} });
+    wish(2, 'remove');
+    expect([settle(), stateOf(2)]).toEqual([[2, 3], 'draining']);
+    visits([2, 3]);
+    expect([settle(), stateOf(2)]).toEqual([[3], 'gone']);
+  });
+
   test('stays a host when it is lost, so that it keeps its snapshots if it returns', () => {
     visits([2]);
     beats.delete(asNodeId(2));

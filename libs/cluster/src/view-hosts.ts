@@ -102,6 +102,8 @@ export const placeViews = (
     const candidates = usable
       .filter((id) => !place.hosts.includes(id) && bytes <= left.get(id)!.toLimit)
       .toSorted((a, b) => rank(a) - rank(b) || hosted.get(a)! - hosted.get(b)! || a - b);
+    // A child needs its parent's snapshots from before the fence, which a successor does not fetch.
+    const isAtFence = topic.growth?.isFencing === true || topic.isSettling === true;
     const { home, far } = regionsOf(topic, metadata.members);
     const hosts = [home, ...far].flatMap((region) => {
       const isNear = (id: NodeId): boolean => region === null || nodes.get(id)?.region === region;
@@ -112,7 +114,8 @@ export const placeViews = (
         isLeaving,
         serves: (id) =>
           reported.beats.has(id) && !reported.isFetchingViews(id, group) && isOpenOn(reported, id, partition),
-        isReplaced: (from) => missingView(reported, partition, { from, remaining }) === null,
+        isReplaced: (from) =>
+          !(isAtFence && reported.beats.has(from)) && missingView(reported, partition, { from, remaining }) === null,
       });
     });
     if (hosts.length === 0 || sameMembers(hosts, place.hosts)) continue;

@@ -1,12 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import { SourceConnection, takeBackup, verifyBackup, type BackupSource } from '#backup';
-import { TidelineClient } from '#client';
 import { systemScheduler } from '#kernel';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
-import { untilTrue } from '../../support/until-true.js';
-import { call } from './rest-calls.js';
 import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
+import { trim } from './trim.js';
 
 const ARGS = ['--topics=sales:1', '--snapshot-interval-ms=1000'];
 const totals = (version: number, options = '') => `
@@ -18,17 +16,7 @@ const SECOND = FIRST + totals(2, 'migrate: { from: Totals1, state: (old) => 2 * 
 /** Starts nodes whose topic is trimmed, so that a backup needs its snapshots. */
 const startTrimmed = async (cluster: SeededCluster, nodes: number) => {
   const [first] = await cluster.start({ nodes, args: ARGS, views: FIRST });
-  const client = await TidelineClient.connect({ addresses: [first.nativeAddress] });
-  const retain = (ms: number | null) =>
-    call(first, '/v1/topics/sales', { method: 'PATCH', body: { retention: { ms } } });
-  await retain(1000);
-  const isTrimmed = async () => {
-    await client.append('sales', [{ key: 'a', type: 'sold', value: '1' }]);
-    await pause(1000);
-    return (await client.extent('sales', 0)).firstOffset > 1;
-  };
-  await untilTrue('the log to be trimmed', isTrimmed, 120_000);
-  await retain(null);
+  await trim(first, 'sales', 'sold');
 };
 
 /** Takes a backup in which `change` happens just before the first call of a kind. Returns the views of the last offer. */

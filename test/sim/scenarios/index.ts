@@ -15,6 +15,7 @@ import {
   CRASH_BESIDE_READERS,
   CREATED_AFTER_THE_FAULTS,
   HOST_TWO_SPLITS_BEHIND,
+  PARENT_ON_THE_MOVE,
   REGION_CUT_OFF,
 } from './split-steps.js';
 import { HOST_BEHIND_THE_TARGETS, SPLIT_TARGETS } from './split-targets.js';
@@ -62,6 +63,7 @@ export const SCENARIOS = {
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,
+  'split-moving-parent': PARENT_ON_THE_MOVE,
   'split-late-host': HOST_TWO_SPLITS_BEHIND,
   'split-late-topic': CREATED_AFTER_THE_FAULTS,
   'split-targets': SPLIT_TARGETS,

@@ -6,7 +6,7 @@ import { GROWING } from '../checkers/splits.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { failFiles, heal, hide, setClocks, withAutomaticPlacement } from './stage.js';
+import { failFiles, heal, hide, others, requestNodeChange, setClocks, withAutomaticPlacement } from './stage.js';
 
 /** The topic, as the leader of the metadata knows it. */
 export const topicOf = (world: World, name: string): TopicEntry | undefined =>
@@ -20,6 +20,14 @@ export const until = (world: World, name: string, what: string, holds: (topic: T
   };
   must(world.runUntil(hasPassed, 60_000, 1), 59, `the topic is not ${what}`);
   return topicOf(world, name)!;
+};
+
+const untilTrimmed = (world: World): TopicEntry =>
+  until(world, GROWING, 'trimmed', ({ partitions: [id] }) => (world.leader(id)?.group(id)?.logStartOffset ?? 0) > 1);
+
+const restartAll = (world: World): void => {
+  for (const machine of world.up) machine.crash();
+  for (const machine of world.machines) machine.start();
 };
 
 /** After each step of two splits the power fails: on the leader of the metadata, of a parent or of a child, or on all nodes. */
@@ -82,21 +90,13 @@ export const CREATED_AFTER_THE_FAULTS: Script = {
 export const CHILD_WITHOUT_SNAPSHOTS: Script = {
   swarm: CRASH_AFTER_EACH_STEP.swarm,
   play(world, growing) {
-    const logStart = (): number => {
-      const [group] = growing!.topic!.partitions;
-      return world.leader(group)?.group(group)?.logStartOffset ?? 0;
-    };
-    const restartAll = (): void => {
-      for (const machine of world.up) machine.crash();
-      for (const machine of world.machines) machine.start();
-    };
     growing!.maySplit = false;
     // The child cannot be built from the log alone.
-    until(world, GROWING, 'trimmed', () => logStart() > 1);
+    untilTrimmed(world);
     // Running nodes follow a clock that is set only slowly.
     for (const offsetMs of [3_600_000, 0]) {
       setClocks(world, offsetMs);
-      restartAll();
+      restartAll(world);
       world.run(4000);
     }
     const repair = failFiles(world.machines, `/${GROWING}-1/`);
@@ -104,7 +104,30 @@ export const CHILD_WITHOUT_SNAPSHOTS: Script = {
     until(world, GROWING, 'split', ({ partitions }) => partitions.length > 1);
     world.run(15_000);
     repair();
-    restartAll();
+    restartAll(world);
+  },
+};
+
+/** A split is announced while the only replica of its trimmed parent moves. The child can write no snapshot for a while, and then all nodes crash. */
+export const PARENT_ON_THE_MOVE: Script = {
+  swarm: (swarm) => ({ ...CRASH_AFTER_EACH_STEP.swarm(swarm), nodes: 2, voters: 2, isUpgraded: false }),
+  play(world, growing) {
+    growing!.maySplit = false;
+    const [parent] = untilTrimmed(world).partitions;
+    const leaving = world.leader(parent)!;
+    const resumeMove = failFiles(others(world, leaving), `/${GROWING}-0/`);
+    const repair = failFiles(world.machines, `/${GROWING}-1/`);
+    requestNodeChange(world, leaving, 'drain');
+    until(world, GROWING, 'moving', () => world.topicFolders.places.get(parent)!.move !== null);
+    growing!.maySplit = true;
+    until(world, GROWING, 'growing', ({ growth }) => growth !== undefined);
+    resumeMove();
+    until(world, GROWING, 'split', ({ partitions }) => partitions.length > 1);
+    world.run(15_000);
+    repair();
+    restartAll(world);
+    until(world, GROWING, 'settled', ({ isSettling }) => !isSettling);
+    requestNodeChange(world, leaving, 'stay');
   },
 };
 
