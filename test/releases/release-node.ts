@@ -24,6 +24,10 @@ export const startReleaseNode = async (program: readonly string[]): Promise<Rele
   return { ...node, ask: askNode(node.url) };
 };
 
+/** Returns an option of Node by which a program's wall clock shows this time now, and goes on from there. */
+export const clockAt = (time: string): string =>
+  `--import=data:text/javascript,const { now } = Date; Date.now = () => now() + ${Date.parse(time) - Date.now()};`;
+
 const copyFiles = (from: string, to: string, convert: (name: string, bytes: Buffer) => [string, Buffer]): void => {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;

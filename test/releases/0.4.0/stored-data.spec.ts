@@ -4,9 +4,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TIDELINE } from '../../support/command-line.js';
 import { untilTrue } from '../../support/until-true.js';
-import { startReleaseNode, unpack, type ReleaseNode } from '../release-node.js';
+import { clockAt, startReleaseNode, unpack, type ReleaseNode } from '../release-node.js';
 import { beginPayment, connectProducer, writeViews } from './contents.js';
 import { Shop } from './shop.js';
+
+/** Some hours after the folder was written. Its empty consumer group expires within a week. */
+const CLOCK = clockAt('2026-12-30T06:00:00Z');
 
 /** The folder was left by a node that was killed. Each test goes on from the one before it. */
 describe('a data folder of release 0.4.0', () => {
@@ -16,7 +19,7 @@ describe('a data folder of release 0.4.0', () => {
   let shop: Shop;
 
   const start = async (): Promise<void> => {
-    node = await startReleaseNode([TIDELINE, 'start', '--data-dir', dataDir, '--views', writeViews(folder, 2)]);
+    node = await startReleaseNode([CLOCK, TIDELINE, 'start', '--data-dir', dataDir, '--views', writeViews(folder, 2)]);
     shop = new Shop(node.basePort);
   };
   const expectValues = async (topic: string, key: string, values: unknown[]): Promise<void> => {
