@@ -1,17 +1,9 @@
 // Compiles apps, libs and test from TypeScript to dist with SWC (types are checked by `npm run check`).
 // `--if-needed` compiles only the files that are newer than what was compiled from them. `--specs` compiles the specs too.
-import {
-  copyFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  existsSync,
-} from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync, existsSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { removeFolder, sourcesIn } from './folders.mjs';
 import { bundleConsoleSpecs, forJest, isSpec } from './specs.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -19,17 +11,16 @@ const ifNeeded = process.argv.includes('--if-needed');
 const withSpecs = process.argv.includes('--specs');
 const out = join(root, 'dist');
 const consoleFolder = join(root, 'apps/console');
-const sources = [];
-const walk = (dir) => {
-  for (const entry of readdirSync(dir, { withFileTypes: true })) {
-    const path = join(dir, entry.name);
-    if (entry.isDirectory()) {
-      // The console is built by vite.
-      if (path !== consoleFolder) walk(path);
-    } else if (isSpec(path) ? withSpecs : /(?<!\.d)\.(ts|proto)$/.test(entry.name)) sources.push(path);
-  }
-};
-for (const top of ['libs', 'apps', 'test']) if (existsSync(join(root, top))) walk(join(root, top));
+const files = ['libs', 'apps', 'test']
+  .map((top) => join(root, top))
+  .filter(existsSync)
+  .flatMap(sourcesIn);
+/** The console is built by vite. */
+const isOfConsole = (file) => file.startsWith(consoleFolder + sep);
+const consoleFiles = files.filter(isOfConsole);
+const sources = files.filter(
+  (file) => !isOfConsole(file) && (isSpec(file) ? withSpecs : /(?<!\.d)\.(ts|proto)$/.test(file)),
+);
 
 /** Imports a tool of the build, or ends the process with advice. */
 const tool = (name) =>
@@ -49,13 +40,12 @@ const stale = (source) => {
     return true;
   }
 };
-if (!ifNeeded) rmSync(out, { recursive: true, force: true });
+if (!ifNeeded) await removeFolder(out);
 const work = ifNeeded ? sources.filter(stale) : sources;
 const image = join(out, 'image');
 if (work.length > 0) {
   // The image is removed first, so that the next build remakes it if this one is interrupted.
-  if (work.some((source) => !isSpec(source) && !source.startsWith(join(root, 'test'))))
-    rmSync(image, { recursive: true, force: true });
+  if (work.some((source) => !isSpec(source) && !source.startsWith(join(root, 'test')))) await removeFolder(image);
   // A production image has no compiler: dist is built before and nothing is stale.
   const { transformFile } = await tool('@swc/core');
   const config = JSON.parse(readFileSync(join(root, '.swcrc'), 'utf8'));
@@ -89,18 +79,17 @@ const consoleInputs = join(out, 'console-inputs.json');
 const consoleIsStale = () => {
   if (!existsSync(consolePage) || !existsSync(consoleInputs)) return true;
   const built = statSync(consolePage).mtimeMs;
-  const files = readdirSync(consoleFolder, { recursive: true, withFileTypes: true });
-  return files.some((file) => file.isFile() && statSync(join(file.parentPath ?? file.path, file.name)).mtimeMs > built);
+  return consoleFiles.some((file) => statSync(file).mtimeMs > built);
 };
 if (existsSync(consoleFolder) && consoleIsStale()) {
   const { build } = await tool('vite');
+  await removeFolder(image);
   const { output } = await build({ configFile: join(consoleFolder, 'vite.config.js'), logLevel: 'warn' });
   writeFileSync(consoleInputs, JSON.stringify(output.flatMap(({ moduleIds = [] }) => moduleIds)));
-  rmSync(image, { recursive: true, force: true });
   process.stderr.write('built the console\n');
 }
 
-if (withSpecs) await bundleConsoleSpecs(await tool('esbuild'));
+if (withSpecs) await bundleConsoleSpecs(await tool('esbuild'), consoleFiles.filter(isSpec));
 
 // The image bundles the programs: a server then starts in about one second of CPU time, instead of four from 1,700 files.
 // A clone that npm made for packing starts no server and needs no image.

@@ -1,16 +1,20 @@
 // Settings and steps that the packages and the image have in common.
-import { copyFileSync, cpSync, readFileSync, readdirSync } from 'node:fs';
+import { copyFileSync, cpSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rollup } from 'rollup';
 import { dts } from 'rollup-plugin-dts';
+import { sourcesIn } from './folders.mjs';
 
 /** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
 const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs'];
 
+/** Makes a pattern in which `/` stands for either separator, because esbuild gives its plugins the system's own paths. */
+const pathPattern = (source) => new RegExp(source.replaceAll('/', String.raw`[/\\]`));
+
 /** Unused TypeORM drivers and Fastify's schema compilers. They are imported but never called, and are a sixth of the code. */
-const UNUSED = new RegExp(
+const UNUSED = pathPattern(
   [
     'typeorm/driver/(sqlserver|cockroachdb|sap|mysql|oracle|aurora-\\w+|spanner|mongodb|cordova|expo|nativescript|react-native|sqljs|capacitor)/',
     '@fastify/(ajv|fast-json-stringify)-compiler/',
@@ -62,27 +66,29 @@ export const packageFiles = (files = {}) => ({
   name: 'package-files',
   setup: ({ onLoad, onResolve, resolve }) => {
     // @grpc/reflection looks for its proto files above its own folder.
-    onLoad({ filter: /@grpc\/reflection\/.*\.js$/ }, ({ path }) => ({
+    onLoad({ filter: pathPattern('@grpc/reflection/.*\\.js$') }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replace("'../../proto/", "'./proto/"),
     }));
     // Lua's WebAssembly file becomes a part of the bundle.
-    onLoad({ filter: /\/lua\/lua-file\.js$/ }, () => ({
+    onLoad({ filter: pathPattern('/lua/lua-file\\.js$') }, () => ({
       contents: "export { default as LUA_FILE } from 'wasmoon-lua5.1/dist/liblua5.1.wasm';",
     }));
     onLoad({ filter: /\.wasm$/ }, ({ path }) => ({ contents: readFileSync(path), loader: 'binary' }));
     // esbuild renames a class that refers to itself, and Nest's classes log under their own names.
-    onLoad({ filter: /\/@nestjs\/.*\.js$/ }, ({ path }) => ({
+    onLoad({ filter: pathPattern('/@nestjs/.*\\.js$') }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replaceAll(/new Logger\((\w+)\.name\b/g, "new Logger('$1'"),
     }));
     onLoad({ filter: UNUSED }, () => ({ contents: 'module.exports = {};' }));
     // The module for Nest injects the very class that the client's entry point exports.
     if ('#client' in files)
       onResolve({ filter: /^\.\.\// }, ({ importer }) =>
-        /client\/src\/nest\/[^/]+$/.test(importer) ? { path: files['#client'], external: true } : undefined,
+        pathPattern('client/src/nest/[\\w.-]+$').test(importer)
+          ? { path: files['#client'], external: true }
+          : undefined,
       );
     onResolve({ filter: /^[^./]/ }, async ({ path, pluginData, ...from }) => {
       // The gateway's producer comes from the client's library. In another bundle it would have another class of errors than the log.
-      if (path === '#client' && /apps[/\\]gateway[/\\]/.test(from.importer)) return undefined;
+      if (path === '#client' && pathPattern('dist/apps/gateway/').test(from.importer)) return undefined;
       if (path in files) return { path: files[path], external: true };
       if (pluginData === 'asked' || path.startsWith('#')) return undefined;
       const { importer, namespace, resolveDir, kind } = from;
@@ -97,8 +103,8 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 /** Copies the proto files, which the server reads for its first gRPC client, and from which users generate clients. */
 const copyProtos = (folder) => {
   const protos = join(root, 'apps/gateway/src/grpc');
-  for (const name of readdirSync(protos).filter((file) => file.endsWith('.proto')))
-    copyFileSync(join(protos, name), join(folder, name));
+  for (const proto of sourcesIn(protos).filter((file) => file.endsWith('.proto')))
+    copyFileSync(proto, join(folder, basename(proto)));
   cpSync(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'), { recursive: true });
 };
 

@@ -1,19 +1,23 @@
 // `npm run pack [-- FOLDER]`: makes the two packages, `tideline` and the client alone, `@tideline/client`, as files that npm installs.
-import { execFileSync } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execSync } from 'node:child_process';
+import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { AS_FUNCTION_OF_REQUIRE, BUNDLE, RXJS, bundleTypes, importsOf, packageFiles } from './bundle.mjs';
 import { writeClientEntryPoints, writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
+import { removeFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const out = join(root, 'dist/client-package');
 const destination = resolve(process.argv[2] ?? root);
+mkdirSync(destination, { recursive: true });
+/** On Windows npm is a batch file, which only a shell starts. The command has no path in it, because shells differ in their quoting. */
 const npmPack = (folder) =>
-  execFileSync('npm', ['pack', folder, '--pack-destination', destination], {
-    cwd: root,
+  execSync('npm pack', {
+    cwd: folder,
+    env: { ...process.env, npm_config_pack_destination: destination },
     stdio: ['ignore', 'inherit', 'inherit'],
   });
 const ownManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -21,7 +25,7 @@ const ownManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 // `npm run pack` has already run package.mjs, as `prepack`.
 if (process.env.npm_lifecycle_event !== 'pack') await import('./package.mjs');
 const programFolder = join(root, 'dist/program-package');
-rmSync(programFolder, { recursive: true, force: true });
+await removeFolder(programFolder);
 for (const file of [...ownManifest.files, 'README.md', 'LICENSE'])
   cpSync(join(root, file), join(programFolder, file), { recursive: true });
 const programManifest = { ...ownManifest };
@@ -30,7 +34,7 @@ for (const own of ['scripts', 'allowScripts', 'devDependencies', 'overrides', 'i
 writeFileSync(join(programFolder, 'package.json'), `${JSON.stringify(programManifest, null, 2)}\n`);
 npmPack(programFolder);
 
-rmSync(out, { recursive: true, force: true });
+await removeFolder(out);
 mkdirSync(out, { recursive: true });
 const EXTENSIONS = { esm: '.js', cjs: '.cjs' };
 const bundle = (names, format, more = {}) =>

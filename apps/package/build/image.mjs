@@ -1,17 +1,18 @@
 // Makes dist/image: the programs as a few self-contained files. `npm start`, `npx tideline` and clusters on this machine run them, and
 // in a container they take the place of `dist`.
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { BUNDLE, LIBRARIES_OF_COMMANDS, copyServerFiles, packageFiles } from './bundle.mjs';
+import { removeFolder, renameFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const image = join(root, 'dist/image');
 /** The image is built here and renamed at the end, so that an interrupted build starts over. */
 const out = join(root, 'dist/image-unfinished');
-rmSync(out, { recursive: true, force: true });
+await removeFolder(out);
 
 const programs = [
   ...['standalone', 'raft-log', 'materializer', 'gateway'].map((app) => `apps/${app}/src/main`),
@@ -56,5 +57,5 @@ writeFileSync(
   JSON.stringify({ type, version, imports }).replaceAll(/dist\/(image\/)?/g, ''),
 );
 
-rmSync(image, { recursive: true, force: true });
-renameSync(out, image);
+await removeFolder(image);
+await renameFolder(out, image);

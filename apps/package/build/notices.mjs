@@ -1,6 +1,6 @@
 // Says what a bundle contains of other people's packages: their licence texts for people, and a CycloneDX list for scanners.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -22,7 +22,8 @@ const COMPILED_IN = {
 const licenceTextOf = (folder, { license, author }) => {
   const files = readdirSync(folder, { withFileTypes: true })
     .filter((file) => file.isFile())
-    .map(({ name }) => name);
+    .map(({ name }) => name)
+    .toSorted();
   const texts = (pattern) =>
     files.filter((name) => pattern.test(name)).map((name) => readFileSync(join(folder, name), 'utf8').trim());
   const own = texts(/licen[cs]e|copying|notice/i);
@@ -35,7 +36,9 @@ const licenceTextOf = (folder, { license, author }) => {
 
 /** Returns the installed packages that the files belong to, by name and version. */
 const packagesOf = (files) => {
-  const folders = new Set(files.map((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0]).filter(Boolean));
+  const folders = new Set(
+    files.map((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file.replaceAll(sep, '/'))?.[0]).filter(Boolean),
+  );
   const packages = new Map();
   for (const folder of folders) {
     const manifest = manifestOf(resolve(root, folder));

@@ -1,5 +1,5 @@
 // Makes dist/package, which is all that an installed package has of the program. ../README.md lists its files.
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -14,6 +14,7 @@ import {
   packageFiles,
 } from './bundle.mjs';
 import { writeEntryPoint, writeNestEntryPoint } from './entry-points.mjs';
+import { removeFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -21,7 +22,7 @@ const out = join(root, 'dist/package');
 
 process.argv.push('--if-needed');
 await import('./build.mjs');
-rmSync(out, { recursive: true, force: true });
+await removeFolder(out);
 mkdirSync(out, { recursive: true });
 
 /** Large libraries have files of their own, which are read only if they are used. */

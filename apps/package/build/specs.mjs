@@ -20,10 +20,10 @@ export const forJest = (code, source, file) => {
 };
 
 /** The console is written for a bundler, so each of its specs is bundled with the modules that it tests. */
-export const bundleConsoleSpecs = ({ build }) =>
+export const bundleConsoleSpecs = ({ build }, specs) =>
   build({
     absWorkingDir: root,
-    entryPoints: ['apps/console/src/**/*.spec.ts'],
+    entryPoints: specs,
     outbase: '.',
     outdir: 'dist',
     bundle: true,
