@@ -11,12 +11,14 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 test('every way to start a server gives Node the same flags', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   expect(scripts['start']).toContain(`node ${SERVER_NODE_FLAGS.join(' ')} apps/cli/bin/tideline.cjs`);
-  expect(read('apps/cli/bin/tideline.cjs').split('\n')[1]).toContain(
-    `exec node ${SERVER_NODE_FLAGS.join(' ')} "$0" "$@"`,
-  );
+  for (const flag of SERVER_NODE_FLAGS) expect(read('apps/cli/bin/tideline.cjs')).toContain(`'${flag}'`);
   expect(read('Dockerfile')).toContain(
     `ENTRYPOINT [${['sh', 'apps/cli/bin/process-1.sh', 'node', ...SERVER_NODE_FLAGS].map((flag) => JSON.stringify(flag)).join(', ')}]`,
   );
+});
+
+test("the command's first line names Node alone, as BusyBox and npm on Windows need", () => {
+  expect(read('apps/cli/bin/tideline.cjs')).toMatch(/^#!\/usr\/bin\/env node\n/);
 });
 
 test.each([

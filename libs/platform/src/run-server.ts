@@ -1,3 +1,4 @@
+import { isMainThread } from 'node:worker_threads';
 import type { DynamicModule, Type, INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
@@ -59,8 +60,8 @@ export const runServer = (server: ServerApp): Promise<void> =>
       return;
     }
     const options = loadOptions({ app: name, argv, env: process.env });
-    // Other users of the machine get no access to the files of this process.
-    process.umask(process.umask() | 0o007);
+    // Other users of the machine get no access to the files of this process. For a node in a thread, bin/tideline.cjs sets the mask.
+    if (isMainThread) process.umask(process.umask() | 0o007);
     const logger = new TidelineLogger({ ...options, fields: { app: name } });
     if (options.insecure && !isLoopback(options.bind)) {
       logger.warn(`--insecure: whoever reaches ${options.bind} may read, change and delete everything in this cluster`);
