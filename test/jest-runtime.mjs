@@ -21,14 +21,15 @@ class NoStorage {
 
 /** Loads jest-circus anew, since it keeps the tests of one spec file in its module and its event handlers in a global. */
 const loadFramework = (path) => {
-  const { AsyncLocalStorage } = hooks;
+  // From Node 22 on, the property has only a getter.
+  const original = Object.getOwnPropertyDescriptor(hooks, 'AsyncLocalStorage');
   delete require.cache[path];
   delete globalThis[Symbol.for('EVENT_HANDLERS')];
-  hooks.AsyncLocalStorage = NoStorage;
+  Object.defineProperty(hooks, 'AsyncLocalStorage', { value: NoStorage });
   try {
     return require(path);
   } finally {
-    hooks.AsyncLocalStorage = AsyncLocalStorage;
+    Object.defineProperty(hooks, 'AsyncLocalStorage', original);
   }
 };
 

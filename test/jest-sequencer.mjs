@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import Sequencer from '@jest/test-sequencer';
 
 const FIRST = [
@@ -20,10 +20,11 @@ const FIRST = [
 ].map((folder) => join(import.meta.dirname, '..', folder, '/'));
 
 const rank = ({ path }) => [...FIRST, ''].findIndex((folder) => path.startsWith(folder));
+const nameOf = ({ path }) => path.replaceAll(sep, '/');
 
 /** Gives the spec files the same order on every machine, so that a file which disturbs a later one does so everywhere. */
 export default class FixedOrder extends Sequencer {
   sort(tests) {
-    return tests.toSorted((a, b) => rank(a) - rank(b) || (a.path < b.path ? -1 : 1));
+    return tests.toSorted((a, b) => rank(a) - rank(b) || (nameOf(a) < nameOf(b) ? -1 : 1));
   }
 }

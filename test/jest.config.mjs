@@ -1,14 +1,16 @@
-import { dirname } from 'node:path';
+import { dirname, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LONG_SPECS } from './long-specs.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
-const long = `(${LONG_SPECS.map((start) => start.replaceAll('.', '\\.')).join('|')})`;
-const IGNORED = { quick: [`<rootDir>/${long}`], all: [], added: [`<rootDir>/(?!${long})`] };
+/** Jest would put `<rootDir>` into a pattern unescaped. It turns each `/` into the system's separator. */
+const patternOf = (path) => path.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
+const long = `(${LONG_SPECS.map(patternOf).join('|')})`;
+const IGNORED = { quick: [`^${patternOf(root)}/${long}`], all: [], added: [`^${patternOf(root)}/(?!${long})`] };
 /** Specs that are named by their paths run under either command. */
 const namesPaths = process.argv.some(
-  (word) => /^(\.\/)?(apps|libs|test)(\/|$)/.test(word) && !word.endsWith('.config.mjs'),
+  (word) => /^(\.[/\\])?(apps|libs|test)([/\\]|$)/.test(word) && !word.endsWith('.config.mjs'),
 );
 const specs =
   process.env.TIDELINE_TEST_SPECS ?? (process.env.npm_lifecycle_event === 'test' && !namesPaths ? 'quick' : 'all');
@@ -16,7 +18,8 @@ const specs =
 export default {
   rootDir: root,
   roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
-  testMatch: ['**/*.spec.ts'],
+  // The build passes over hidden files.
+  testMatch: ['**/[^.]*.spec.ts'],
   testPathIgnorePatterns: IGNORED[specs],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',
   runtime: '<rootDir>/test/jest-runtime.mjs',
