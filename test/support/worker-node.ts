@@ -37,7 +37,7 @@ class WorkerNode extends LaunchedProcess {
     const platform = openPlatform(options, { logger: new TidelineLogger({ ...options, sink }) });
     const root =
       this.app === 'standalone'
-        ? StandaloneModule.forRoot(platform, { viewFiles: await ViewFiles.of(options) })
+        ? StandaloneModule.forRoot(platform, { viewFiles: await ViewFiles.of(platform) })
         : RaftLogModule.forRoot(platform, platform.peerTransport());
     const app = await createApp(platform, root);
     await listen(platform, app).catch(async (error: unknown) => {

@@ -4,6 +4,7 @@ import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { registerApplyCommand } from './commands/apply.js';
 import { registerArchiveCommand } from './commands/archive.js';
 import { registerBackupCommands } from './commands/backup.js';
+import { registerBundleCommand } from './commands/bundle.js';
 import { registerClusterCommands } from './commands/cluster.js';
 import { registerEntryCommands } from './commands/entries.js';
 import { registerExportCommand } from './commands/export.js';
@@ -61,6 +62,7 @@ export const buildProgram = (): Command => {
   registerClusterCommands(program);
   registerTopicCommands(program);
   registerApplyCommand(program);
+  registerBundleCommand(program);
   registerRecordCommands(program);
   registerEntryCommands(program);
   registerGroupCommands(program);
@@ -79,10 +81,11 @@ export const buildProgram = (): Command => {
 
 /** Runs one command; the exit code is set, nothing is thrown. */
 export const main = async (argv: readonly string[]): Promise<void> => {
+  const program = buildProgram();
   try {
     // The server parses its own options, --help included.
     if (argv[2] === 'start') await runStart(argv.slice(3));
-    else await buildProgram().parseAsync([...argv]);
+    else await program.parseAsync([...argv]);
   } catch (error) {
     if (error instanceof CommanderError) {
       process.exitCode = error.exitCode === 0 ? ExitCode.Done : ExitCode.Usage;
@@ -97,4 +100,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     if (error instanceof UsageError) process.stderr.write('(tideline --help lists the commands)\n');
     process.exitCode = code;
   }
+  // These commands have run the application's code, whose timers and connections would keep the process alive.
+  if (['apply', 'bundle'].includes(program.args[0]))
+    process.stdout.write('', () => process.stderr.write('', () => process.exit()));
 };

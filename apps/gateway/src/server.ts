@@ -55,7 +55,7 @@ const remoteViews = (
 
 /** A gateway takes only the topics from the files of `--views`. */
 const declaredTopics = async ({ options, logger }: Platform): Promise<DeclaredTopics> => {
-  const files = await ViewFiles.of(options);
+  const files = await ViewFiles.of({ options, logger });
   if (files === null) return new DeclaredTopics();
   const declared = new DeclaredTopics(topicsOf(files));
   if (options.watch) {

@@ -72,7 +72,7 @@ await runServer({
   argv: process.argv.slice(2),
   module: async (platform) => {
     const transport = platform.peerTransport();
-    const viewFiles = await ViewFiles.of(platform.options);
+    const viewFiles = await ViewFiles.of(platform);
     const ports = await joinLog(platform, transport);
     return MaterializerModule.forRoot({ platform, transport, viewFiles, commandLog: { useFactory: () => ports } });
   },

@@ -4,6 +4,6 @@ export * from '#backup';
 export { openCatalog } from '#catalog';
 export { machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
 export { nodeFileSystem, verifyDataDirectory } from '#storage';
-export { releaseInFiles } from '#view-files';
+export { bundleViews, releaseInFiles } from '#view-files';
 export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';
 export { startTestNode } from './testing.js';

@@ -11,7 +11,7 @@ export const startStandalone = (argv: readonly string[], parts: StandaloneParts 
     usage: 'tideline start [options]',
     argv,
     module: async (platform) =>
-      StandaloneModule.forRoot(platform, { ...parts, viewFiles: await ViewFiles.of(platform.options) }),
+      StandaloneModule.forRoot(platform, { ...parts, viewFiles: await ViewFiles.of(platform) }),
     started: ({ options }) => process.stdout.write(banner(options)),
   });
 

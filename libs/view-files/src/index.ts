@@ -1,3 +1,4 @@
+export { bundleViews } from './bundling/bundling.js';
 export { releaseInFiles } from './release.js';
 export { ViewFiles } from './view-files.js';
 export type { ViewStep } from './view-forecast.js';

@@ -1,5 +1,5 @@
 import { inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
-import { ViewFiles } from './view-files.js';
+import { ViewFiles, type Warnings } from './view-files.js';
 import { viewStepsFor, type ServingCluster, type ViewStep } from './view-forecast.js';
 
 /** `tideline apply` reads a user's files through this interface. It gets no view definitions, because its bundle has its own classes. */
@@ -10,8 +10,8 @@ export interface Release {
 }
 
 /** @throws (rejects) TidelineError `bad-option` */
-export const releaseInFiles = async (path: string): Promise<Release> => {
-  const files = await ViewFiles.open(path);
+export const releaseInFiles = async (path: string, warnings: Warnings): Promise<Release> => {
+  const files = await ViewFiles.open(path, false, warnings);
   return {
     topics: inOrderOfCreation(topicsOf(files).values()),
     viewSteps: (cluster) => viewStepsFor(cluster, files.definitions),

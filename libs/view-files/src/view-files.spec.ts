@@ -1,8 +1,13 @@
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import type { TidelineError } from '#kernel';
+import type { ProjectionDefinition } from '#views';
+import { VirtualTime } from '../../kernel/src/testing/index.js';
+import { LOAD_MS_MAX, exportedDeclarations } from './exported-declarations.js';
+import { ViewSources } from './sources/view-sources.js';
+import { Repository, declaring, seenBy } from './testing/repository.js';
 import { ViewFiles } from './view-files.js';
 
 const VIEW = `import { Apply, View, type ViewEvent } from 'tideline/views';
@@ -95,5 +100,158 @@ describe("projections in a user's files", () => {
     } finally {
       files.stop();
     }
+  });
+});
+
+describe("the views of a user's repository", () => {
+  let repository: Repository;
+  let files: ViewFiles | undefined;
+  let warnings: string[];
+  const open = async (path: string, isWatched = false) => {
+    warnings = [];
+    return (files = await ViewFiles.open(repository.path(path), isWatched, { warn: (text) => warnings.push(text) }));
+  };
+  const names = () => files!.topics.map(({ name }) => name);
+  /** Returns a function that makes a change, and waits until a reload gives what is expected. */
+  const following = (resultOf: () => unknown) => {
+    let reloaded = (_result: unknown): void => undefined;
+    files!.follow({ changed: () => reloaded(resultOf()), failed: ({ message }) => reloaded(message) });
+    return (change: () => void, expected: RegExp) =>
+      new Promise<void>((resolve) => {
+        reloaded = (result) => void (expected.test(String(result)) && resolve());
+        change();
+      });
+  };
+  afterEach(() => {
+    files?.stop();
+    repository.remove();
+  });
+
+  test.each([
+    { target: 'ES2017', removeComments: true, experimentalDecorators: true, emitDecoratorMetadata: true },
+    { module: 'nodenext', verbatimModuleSyntax: true, importHelpers: true },
+  ])('have the edition and the texts of functions that 0.4.0 gave them, under %j', async (compilerOptions) => {
+    repository = new Repository({ 'views.ts': VIEW, 'money.ts': MONEY, 'tsconfig.json': { compilerOptions } });
+    const [{ id, code }] = (await open('views.ts', true)).definitions as ProjectionDefinition[];
+    expect([id, code.join().replaceAll(/\s+/g, '')]).toEqual([
+      'cents@1-0e190dcb',
+      'paid,paid(sum,{value}){return(sum??0)+(0,money_js_1.centsOf)(value);},,',
+    ]);
+  });
+
+  test('are found in subfolders, where no script, test, output or hidden file is run', async () => {
+    const FAILS = `${declaring('wrong')} throw new Error('was run');`;
+    repository = new Repository({
+      'top.ts': declaring('top'),
+      'orders/deep/views.ts': declaring('deep'),
+      'orders/again': '-> .',
+      'users/declare.ts': "export { topic as declare } from 'tideline/views';",
+      'users/views.ts': declaring('users').replace(/.*/, "import { declare as topic } from './declare';"),
+      'scripts/seed.ts': "import '../top'; throw new Error('was run'); export {};",
+      'web/page.ts': 'export const title = document.title;',
+      '._top.ts': '\0\u0005',
+      '.#top.ts': '-> nowhere',
+      ...Object.fromEntries(
+        ['..data', 'node_modules/a', 'dist', 'test', '__mocks__'].map((name) => [`${name}/a.ts`, FAILS]),
+      ),
+      'orders/views.spec.ts': FAILS,
+    });
+    await open('.');
+    expect([names(), warnings]).toEqual([['top', 'users', 'deep'], []]);
+  });
+
+  test('stay those of the folder itself if a subfolder has copies', async () => {
+    const own = { 'topics.ts': declaring('paid'), 'views.ts': VIEW, 'money.ts': MONEY };
+    repository = new Repository(own);
+    repository.write(Object.fromEntries(Object.entries(own).map(([name, text]) => [`old/${name}`, text])));
+    expect([(await open('.')).definitions.length, names()]).toEqual([1, ['paid']]);
+    expect(warnings).toEqual([
+      expect.stringMatching(/old.topics\.ts is left out, .* declare topic paid too/),
+      expect.stringMatching(/old.views\.ts is left out, .* declare view cents too/),
+    ]);
+  });
+
+  test('load with a warning if their config extends one that was not deployed', async () => {
+    repository = new Repository({ 'views.ts': declaring('paid'), 'tsconfig.json': { extends: '@tsconfig/node20' } });
+    await open('views.ts');
+    expect([names(), warnings]).toEqual([
+      ['paid'],
+      [expect.stringMatching(/tsconfig\.json: .*@tsconfig\/node20.* not found/)],
+    ]);
+  });
+
+  test.each([
+    ["import './b';", "export {};\nawait 0;\nawait Promise.reject(new Error('late'));", /b\.ts:3: Error: late/],
+    [
+      "require('./b');",
+      'export const a = await 0;',
+      /b\.ts: a module with a top-level await cannot be loaded by require/,
+    ],
+    ["import './b';", "\nimport { a } from '@app/absent';\na();", /b\.ts:2: Error: there is no module @app\/absent/],
+    ["import './b';", "\n\nimport 'broken';", /b\.ts(:3)?: Error: in a package/],
+    ["import './b';", "import './c.json';", /c\.json: SyntaxError/],
+  ])('name the file that fails: %s %j', async (a, b, error) => {
+    repository = new Repository({
+      'a.ts': a,
+      'b.ts': b,
+      'c.json': '{',
+      'node_modules/broken/index.js': "throw new Error('in a package');",
+    });
+    await expect(open('a.ts')).rejects.toThrow(error);
+  });
+
+  test('are refused if a top-level await never ends', async () => {
+    repository = new Repository({ 'a.ts': "import './b';", 'b.ts': 'export const a = await new Promise(() => 0);' });
+    const [path, scheduler] = [repository.path('a.ts'), new VirtualTime()];
+    const loading = exportedDeclarations(await ViewSources.at(path), { path, scheduler, warn: () => undefined });
+    scheduler.pass(LOAD_MS_MAX);
+    await expect(loading).rejects.toThrow('b.ts: a top-level await has not ended within 120 s');
+  });
+
+  test('follow a library, JSON and an extended config, each with a new edition', async () => {
+    const base = (target: string) => ({
+      'config/base.json': { compilerOptions: { target, paths: { '@app/money': ['../libs/money'] } } },
+    });
+    const library = (n: number) => ({
+      'libs/money.ts': `import rate from './rate.json'; ${MONEY} class A { a?: 1 } export const seen = [${n}, rate, 'a' in new A()];`,
+    });
+    repository = new Repository({
+      ...base('ES2022'),
+      ...library(1),
+      'tsconfig.json': { extends: './config/base.json' },
+      'libs/rate.json': '1',
+      'src/views.ts':
+        VIEW.replace("centsOf } from './money.js'", "centsOf, seen } from '@app/money'") + declaring('paid', 'seen'),
+    });
+    const ids = new Set([(await open('src/views.ts', true)).definitions[0].id]);
+    const after = following(() => ids.add(files!.definitions[0].id) && seenBy(files!));
+    await after(() => repository.write(library(2)), /^2,1,true$/);
+    await after(() => repository.write({ 'libs/rate.json': '3' }), /^2,3,true$/);
+    await after(() => repository.write(base('ES2021')), /^2,3,false$/);
+    expect(ids.size).toBe(4);
+  });
+
+  test('follow subfolders that come, go and come again', async () => {
+    repository = new Repository({ 'a.ts': declaring('a') });
+    await open('.', true);
+    const after = following(names);
+    await after(() => repository.write({ 'more/b.ts': declaring('b') }), /^a,b$/);
+    await after(() => repository.remove('more'), /^a$/);
+    await after(() => repository.write({ 'more/b.ts': declaring('c') }), /^a,c$/);
+    await after(() => repository.write({ 'more/b.ts': declaring('d') }), /^a,d$/);
+    expect(names()).toEqual(['a', 'd']);
+  });
+
+  test('keep a newer load when an older one ends late', async () => {
+    repository = new Repository({ 'a.ts': declaring('first') });
+    await open('a.ts', true);
+    const after = following(names);
+    const waiting = new Promise<() => void>((resolve) => process.once('view-waits', resolve));
+    repository.write({ 'a.ts': `${declaring('slow')} await new Promise((end) => process.emit('view-waits', end));` });
+    const end = await waiting;
+    await after(() => repository.write({ 'a.ts': declaring('newest') }), /^newest$/);
+    end();
+    await new Promise(setImmediate);
+    expect(names()).toEqual(['newest']);
   });
 });

@@ -1,17 +1,13 @@
-import { readdirSync, statSync, watch, type FSWatcher } from 'node:fs';
-import { dirname, join } from 'node:path';
-import type typescript from 'typescript';
+import { watch, type FSWatcher } from 'node:fs';
+import { join } from 'node:path';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
-import {
-  isDeclaredTopic,
-  isViewDeclaration,
-  viewDefinitionOf,
-  type Declarations,
-  type DeclaredTopic,
-  type ViewDeclaration,
-  type ViewDefinition,
-} from '#views';
-import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
+import type { Declarations, DeclaredTopic, ViewDefinition } from '#views';
+import { ViewBundle, isBundle } from './view-bundle.js';
+import { exportedDeclarations } from './exported-declarations.js';
+import { isFolder, isPassedOver } from './sources/view-folder.js';
+import { ViewSources } from './sources/view-sources.js';
+import { isModuleFile } from './view-code.js';
+import { reachedFrom } from './view-modules.js';
 
 /** Debounce delay of a reload, since an editor writes a file in several steps. */
 const DEBOUNCE_MS = 100;
@@ -23,114 +19,115 @@ export interface ViewFilesFollower {
   failed(error: TidelineError): void;
 }
 
-/** The views and topics exported by a user's file, or by the files of a folder. */
+export interface Warnings {
+  warn(message: string): void;
+}
+
+/** The views and topics exported by a user's file, by the files of a folder, or by a bundle. */
 export class ViewFiles implements Declarations {
-  private watchers = new Map<string, FSWatcher>();
+  private readonly watchers = new Map<string, FSWatcher>();
   private cancelReload: () => void = () => undefined;
-  private files: readonly string[] = [];
+  /** Those of the last load; null for a bundle. */
+  private sources: ViewSources | null = null;
+  /** Counts changes and stops. A load that one of them overtakes is dropped. */
+  private changes = 0;
   definitions: readonly ViewDefinition[] = [];
   topics: readonly DeclaredTopic[] = [];
 
   private constructor(
     private readonly path: string,
     private readonly isWatched: boolean,
-    private readonly compiler: typeof typescript,
+    private readonly warnings?: Warnings,
   ) {}
 
-  /** The files that the options name; null: they name none. @throws (rejects) TidelineError `bad-option` */
+  /** The files that a node's options name; null: they name none. @throws (rejects) TidelineError `bad-option` */
   static async of({
-    views,
-    watch: isWatched,
+    options: { views, watch: isWatched },
+    logger,
   }: {
-    readonly views: string | null;
-    readonly watch: boolean;
+    readonly options: { readonly views: string | null; readonly watch: boolean };
+    readonly logger: Warnings;
   }): Promise<ViewFiles | null> {
-    return views === null ? null : ViewFiles.open(views, isWatched);
+    return views === null ? null : ViewFiles.open(views, isWatched, logger);
   }
 
   /**
    * With `isWatched`, the files may be followed, and a changed source makes a new edition of a view even if its version is the same.
    * @throws (rejects) TidelineError `bad-option` that says what is wrong, and where
    */
-  static async open(path: string, isWatched = false): Promise<ViewFiles> {
-    // TypeScript is loaded lazily, because that takes a fifth of a second.
-    const { default: compiler } = await import('typescript');
-    const files = new ViewFiles(path, isWatched, compiler);
-    files.load();
-    return files;
+  static async open(path: string, isWatched = false, warnings?: Warnings): Promise<ViewFiles> {
+    const files = new ViewFiles(path, isWatched, warnings);
+    return Object.assign(files, await files.load());
   }
 
-  private load(): void {
-    const modules = new ViewModules(this.compiler);
+  private async load(): Promise<Declarations> {
+    const { path, isWatched } = this;
+    const warn = (message: string): void => this.warnings?.warn(message);
+    if (isBundle(path)) {
+      if (isWatched) throw new TidelineError('bad-option', `views ${path}: --watch needs the sources, not a bundle`);
+      return exportedDeclarations(new ViewBundle(path), { path, warn });
+    }
+    const sources = (this.sources = await ViewSources.at(path));
     try {
-      const found = new Map<ViewDeclaration, ViewModule>();
-      const topics = new Set<DeclaredTopic>();
-      for (const file of filesAt(this.path)) {
-        const module = modules.load(file);
-        for (const value of Object.values(module.exports)) {
-          if (isViewDeclaration(value) && !found.has(value)) found.set(value, module);
-          if (isDeclaredTopic(value)) topics.add(value);
-        }
-      }
-      if (found.size === 0 && topics.size === 0)
-        throw new TidelineError(
-          'bad-option',
-          `views ${this.path}: no class marked with @View is exported, no derived view and no topic`,
-        );
-      this.definitions = [...found].map(([type, module]) =>
-        viewDefinitionOf(type, this.isWatched ? editionOf(module) : ''),
-      );
-      this.topics = [...topics];
+      return await exportedDeclarations(sources, {
+        path,
+        warn,
+        editionOf: (module) => (isWatched ? sources.editionOf(reachedFrom(module)) : ''),
+      });
     } finally {
-      this.files = [...modules.files];
+      sources.forgetTypes();
+      for (const problem of sources.problems)
+        warn(`${problem}; the views are compiled without those settings. Deploy the result of \`tideline bundle\``);
     }
   }
 
   /** Reads the files again whenever one of them changes, until `stop` is called. */
   follow(follower: ViewFilesFollower): void {
-    const reload = (): void => {
+    const reload = async (): Promise<void> => {
+      const { changes } = this;
+      const loading = this.load();
+      await Promise.allSettled([loading]);
+      if (changes !== this.changes) return;
       try {
-        this.load();
-        follower.changed(this);
+        this.watchFolders(reloadSoon);
+        follower.changed(Object.assign(this, await loading));
       } catch (error) {
         follower.failed(toTidelineError(error));
       }
-      this.watchFolders(reloadSoon);
     };
     const reloadSoon = (): void => {
+      this.changes++;
       this.cancelReload();
-      this.cancelReload = systemScheduler.after(DEBOUNCE_MS, reload);
+      this.cancelReload = systemScheduler.after(DEBOUNCE_MS, () => void reload());
     };
     this.watchFolders(reloadSoon);
   }
 
-  /** Watches folders instead of files, because editors replace a file with a new one. */
+  /**
+   * Watches folders instead of files, because editors replace a file with a new one. Each gets a new watcher, since a folder may have been
+   * replaced too. The folders of earlier loads stay, because a failed load finds only some.
+   */
   private watchFolders(changed: () => void): void {
-    for (const folder of new Set(this.files.map((file) => dirname(file)))) {
-      if (this.watchers.has(folder)) continue;
-      const watcher = watch(folder, { persistent: false }, (_event, name) => {
-        if (name === null || isModuleFile(name)) changed();
+    const folders = new Set([...this.watchers.keys(), ...(this.sources?.folders ?? [])]);
+    for (const folder of [...folders].filter(isFolder)) {
+      const watcher = watch(folder, { persistent: false }, (event, name) => {
+        if (name === null) return changed();
+        const path = join(folder, name);
+        const isNewOrGone = event === 'rename' && (folders.has(path) || isFolder(path));
+        const mayCount = isModuleFile(name) || /^(package|tsconfig.*)\.json$/.test(name) || isNewOrGone;
+        if (this.sources?.files.includes(path) || (mayCount && !isPassedOver(name))) changed();
       });
-      // A folder that is removed ends its watcher.
-      watcher.on('error', () => this.watchers.delete(folder));
+      // Windows ends the watcher of a folder that is removed.
+      watcher.on('error', changed);
+      this.watchers.get(folder)?.close();
       this.watchers.set(folder, watcher);
     }
   }
 
   stop(): void {
+    this.changes++;
     this.cancelReload();
     for (const watcher of this.watchers.values()) watcher.close();
     this.watchers.clear();
   }
 }
-
-/** @throws TidelineError `bad-option` */
-const filesAt = (path: string): string[] => {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats === undefined) throw new TidelineError('bad-option', `views ${path}: there is no such file or folder`);
-  if (!stats.isDirectory()) return [path];
-  return readdirSync(path)
-    .filter((name) => isModuleFile(name) && !/\.(spec|test)\.\w+$/.test(name))
-    .toSorted()
-    .map((name) => join(path, name));
-};

@@ -1,123 +1,194 @@
-import { createHash } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { SourceMap, createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { SourceMap, createRequire, isBuiltin } from 'node:module';
+import { dirname } from 'node:path';
+import { pathToFileURL, fileURLToPath } from 'node:url';
+import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
-import type typescript from 'typescript';
 import { TidelineError } from '#kernel';
 import * as published from '#views/package';
+import { LINKS, VIEWS_SPECIFIER, defect, type CompiledModule, type ImportTarget, type ViewCode } from './view-code.js';
 
-/** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
 const VIEWS_PACKAGE = { __esModule: true, ...published };
+const VARIABLES = ['exports', 'module', 'require', '__filename', '__dirname', LINKS];
 
-/** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */
-export const isModuleFile = (name: string): boolean => /\.[cm]?[jt]s$/.test(name) && !/\.d\.[cm]?ts$/.test(name);
+/** Exports travel in this wrapper, because a promise would unwrap exports that have a `then`. */
+interface Exporter {
+  exports: unknown;
+}
+
+/** What compiled code calls in place of the syntax of ES modules. Bundles contain such calls, so the names must stay. */
+interface ModuleLinks {
+  readonly meta: Pick<ImportMeta, 'url' | 'filename' | 'dirname' | 'resolve'>;
+  load(specifier: string): Exporter | Promise<Exporter>;
+  import(specifier: string | URL): Promise<unknown>;
+  namespace(exports: unknown): unknown;
+}
 
 /** A module that was run, or is running. */
-export interface ViewModule {
+export interface ViewModule extends Exporter, CompiledModule {
   readonly path: string;
-  readonly source: string;
-  readonly exports: Record<string, unknown>;
-  /** The files that it imports. */
+  /** The application's own files that it imports. */
   readonly imports: Set<ViewModule>;
+  state: 'new' | 'running' | 'done' | TidelineError;
+  /** Settles at the module's end, unless `require` has begun it. */
+  end?: Promise<void>;
 }
 
 /**
- * Compiles and runs TypeScript or JavaScript modules and their relative imports, without checking types. Packages are resolved by Node from
- * the importing file. An instance runs each module once, so reloading needs a new instance.
+ * Runs compiled modules. Each import is awaited where it stands, so modules run in the order of CommonJS, also in circles, and may still
+ * await at their top level. An instance runs each module once, so reloading needs a new instance.
  */
 export class ViewModules {
   private readonly modules = new Map<string, ViewModule>();
 
-  constructor(private readonly compiler: typeof typescript) {}
+  constructor(private readonly code: ViewCode) {}
 
-  /** Files that were read, also those that could not be run. */
-  get files(): Iterable<string> {
-    return this.modules.keys();
+  /** The file that began last of those that are still running. */
+  get unfinished(): string | undefined {
+    return [...this.modules.values()].findLast(({ state }) => state === 'running')?.path;
   }
 
-  /** @throws TidelineError `bad-option` with the file and the line */
-  load(path: string): ViewModule {
-    const loaded = this.modules.get(path);
-    if (loaded !== undefined) return loaded;
-    const module: ViewModule = { path, source: readFileSync(path, 'utf8'), exports: {}, imports: new Set() };
-    this.modules.set(path, module);
-    const { code, map } = this.compile(module);
-    const scope = { exports: module.exports };
-    const run = compileFunction(code, ['exports', 'module', 'require', '__filename', '__dirname'], { filename: path });
-    try {
-      run(module.exports, scope, (specifier: string) => this.import(module, specifier), path, dirname(path));
-    } catch (error) {
-      if (error instanceof TidelineError) throw error;
-      throw defect(path, lineOf(error, path, map), String(error), error);
-    }
-    // A CommonJS module may replace `module.exports`.
-    if (scope.exports !== module.exports) Object.assign(module.exports, scope.exports);
+  /** @throws (rejects) TidelineError `bad-option` with the file and the line */
+  async load(path: string, importer?: ViewModule): Promise<ViewModule> {
+    const module = this.moduleAt(path, importer);
+    if (module.state === 'new') await (module.end = this.runAsync(module));
+    else if (module.state === 'running' && !(importer && reachedFrom(module).has(importer))) await module.end;
     return module;
   }
 
-  private import(from: ViewModule, specifier: string): unknown {
-    if (specifier === 'tideline/views') return VIEWS_PACKAGE;
-    if (!/^\.{1,2}\//.test(specifier) || specifier.endsWith('.json'))
-      return createRequire(from.path)(specifier) as unknown;
-    const path = fileOf(join(dirname(from.path), specifier));
-    if (path === null) throw new Error(`there is no module ${specifier}`);
-    const module = this.load(path);
-    from.imports.add(module);
+  private moduleAt(path: string, importer?: ViewModule): ViewModule {
+    let module = this.modules.get(path);
+    if (module === undefined) {
+      module = { ...this.code.compiled(path), path, exports: {}, imports: new Set(), state: 'new' };
+      this.modules.set(path, module);
+    }
+    if (module.state instanceof TidelineError) throw module.state;
+    importer?.imports.add(module);
+    return module;
+  }
+
+  private async runAsync(module: ViewModule): Promise<void> {
+    try {
+      await this.begin(module, `async function () {\n${module.code}\n}`, (specifier) => this.import(module, specifier));
+      module.state = 'done';
+    } catch (error) {
+      throw failed(module, error);
+    }
+  }
+
+  /** `require` cannot wait, so the module's imports are required too. The blanks keep the columns of the source map. */
+  private runSync(module: ViewModule): void {
+    const code = module.code.replaceAll(`await ${LINKS}.load(`, `      ${LINKS}.load(`);
+    try {
+      this.begin(module, `function () {\n${code}\n}`, (specifier) => ({ exports: this.require(module, specifier) }));
+      module.state = 'done';
+    } catch (error) {
+      const awaits = error instanceof SyntaxError && /\bawait\b/.test(code) && lineOf(error, module) === null;
+      throw failed(module, awaits ? 'a module with a top-level await cannot be loaded by require: import it' : error);
+    }
+  }
+
+  /** The code is a function of its own, since ES modules often declare `__dirname` or `require`. */
+  private begin(module: ViewModule, text: string, load: ModuleLinks['load']): unknown {
+    const { path, exports } = module;
+    module.state = 'running';
+    const url = pathToFileURL(path).href;
+    const resolve = (specifier: string): string => this.targetOf(module, specifier).path;
+    const require = Object.assign((specifier: string) => this.require(module, specifier), { resolve });
+    const links: ModuleLinks = {
+      meta: {
+        url,
+        filename: path,
+        dirname: dirname(path),
+        resolve: (name) => (/^([./]|\w+:)/.test(name) ? new URL(name, url) : pathToFileURL(resolve(name))).href,
+      },
+      load,
+      import: async (specifier) => namespaceOf((await this.import(module, String(specifier))).exports),
+      namespace: namespaceOf,
+    };
+    const scope = compileFunction(`return ${text}`, VARIABLES, { filename: path, lineOffset: -1 });
+    const commonModule = {
+      get exports(): unknown {
+        return module.exports;
+      },
+      set exports(replacement: unknown) {
+        module.exports = replacement;
+      },
+    };
+    return (scope(exports, commonModule, require, path, dirname(path), links) as () => unknown).call(exports);
+  }
+
+  private async import(importer: ViewModule, specifier: string): Promise<Exporter> {
+    if (specifier === VIEWS_SPECIFIER) return { exports: VIEWS_PACKAGE };
+    const { path, isOwn } = this.targetOf(importer, specifier);
+    if (isOwn) return this.load(path, importer);
+    let exports: unknown;
+    try {
+      exports = createRequire(importer.path)(path);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException | null)?.code !== 'ERR_REQUIRE_ASYNC_MODULE') throw error;
+      return { exports: withProperty(await importByNode(path), '__esModule', true) };
+    }
+    // Node gives an ES module all the exports of a CommonJS module as the default, even if one of them has that name.
+    const isWhole = importer.isEsm && isMarkedEsm(exports) && !types.isModuleNamespaceObject(exports);
+    return { exports: isWhole ? withProperty(exports, 'default', exports) : exports };
+  }
+
+  private require(importer: ViewModule, specifier: string): unknown {
+    if (specifier === VIEWS_SPECIFIER) return VIEWS_PACKAGE;
+    const { path, isOwn } = this.targetOf(importer, specifier);
+    if (!isOwn) return createRequire(importer.path)(path) as unknown;
+    const module = this.moduleAt(path, importer);
+    if (module.state === 'new') this.runSync(module);
     return module.exports;
   }
 
-  private compile({ path, source }: ViewModule): { readonly code: string; readonly map: string } {
-    const { ModuleKind, ScriptTarget, flattenDiagnosticMessageText, transpileModule } = this.compiler;
-    const { outputText, sourceMapText, diagnostics } = transpileModule(source, {
-      // TypeScript would leave the imports of .mjs and .mts files as they are.
-      fileName: path.replace(/\.m([jt]s)$/, '.$1'),
-      reportDiagnostics: true,
-      compilerOptions: {
-        module: ModuleKind.CommonJS,
-        target: ScriptTarget.ES2022,
-        experimentalDecorators: true,
-        esModuleInterop: true,
-        sourceMap: true,
-      },
-    });
-    const [problem] = diagnostics ?? [];
-    if (problem !== undefined) {
-      const line = problem.file?.getLineAndCharacterOfPosition(problem.start ?? 0).line ?? 0;
-      throw defect(path, line + 1, flattenDiagnosticMessageText(problem.messageText, ' ').replace(/\.$/, ''));
-    }
-    return { code: outputText, map: sourceMapText! };
+  private targetOf({ path }: ViewModule, specifier: string): ImportTarget {
+    if (isBuiltin(specifier)) return { path: specifier, isOwn: false };
+    const target = this.code.resolve(specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier, path);
+    if (target !== null) return target;
+    throw Object.assign(new Error(`there is no module ${specifier}`), { code: 'MODULE_NOT_FOUND' });
   }
 }
 
-/** A hash of the sources of a module and of all that it imports. */
-export const editionOf = (module: ViewModule): string => {
+/** Returns a module and all that it imports, also through other modules. */
+export const reachedFrom = (module: ViewModule): Set<ViewModule> => {
   const reached = new Set([module]);
   for (const each of reached) for (const imported of each.imports) reached.add(imported);
-  const hash = createHash('sha256');
-  for (const { source } of reached) hash.update(`${source.length}:${source}`);
-  return hash.digest('hex').slice(0, 8);
+  return reached;
 };
 
-const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+/** The call is hidden from the bundler, which would turn it into a `require`. */
+const importByNode = (path: string): Promise<unknown> =>
+  new Function('url', 'return import(url)')(pathToFileURL(path).href) as Promise<unknown>;
 
-/** Resolves an import that has no extension, or that of the compiled file. Returns null if there is no such module. */
-const fileOf = (path: string): string | null => {
-  const compiledFrom = path.replace(/\.([cm]?)js$/, '.$1ts');
-  const candidates = [path, compiledFrom, `${path}.ts`, `${path}.js`, join(path, 'index.ts'), join(path, 'index.js')];
-  return candidates.find((candidate) => isModuleFile(candidate) && isFile(candidate)) ?? null;
+const isMarkedEsm = (exports: unknown): boolean => (exports as { __esModule?: unknown } | null)?.__esModule === true;
+
+/** Returns an object that inherits the exports, so that they stay live, and has one more. */
+const withProperty = (exports: unknown, name: string, value: unknown): object => {
+  const live = Object.keys(exports as object).map((key) => [
+    key,
+    { enumerable: true, get: () => Reflect.get(exports as object, key) as unknown },
+  ]);
+  return Object.create(exports as object, { ...Object.fromEntries(live), [name]: { value } }) as object;
 };
 
-const defect = (path: string, line: number | null, why: string, cause?: unknown): TidelineError => {
-  const place = line === null ? '' : `:${line}`;
-  return new TidelineError('bad-option', `${relative(process.cwd(), path)}${place}: ${why}`, { cause });
-};
+/** Serves code that calls or lists a CommonJS module's namespace, and code that reads its `default`. */
+const namespaceOf = (exports: unknown): unknown =>
+  isMarkedEsm(exports) || types.isModuleNamespaceObject(exports)
+    ? exports
+    : new Proxy(Object(exports) as object, {
+        get: (target, name) => (name === 'default' && !(name in target) ? exports : Reflect.get(target, name)),
+      });
+
+const failed = (module: ViewModule, error: unknown): TidelineError =>
+  (module.state =
+    error instanceof TidelineError ? error : defect(module.path, lineOf(error, module), String(error), error));
 
 /** The line of the file that the error comes from; null: none is known. */
-const lineOf = (error: unknown, path: string, map: string): number | null => {
+const lineOf = (error: unknown, { path, map }: ViewModule): number | null => {
   const [, place = ''] = (error as { readonly stack?: string } | null)?.stack?.split(`${path}:`) ?? [];
   const [line, column] = place.split(/[:)\n]/).map(Number);
-  if (!(line > 0 && column > 0)) return null;
+  if (map === null || !(line > 0 && column > 0)) return null;
   const entry = new SourceMap(JSON.parse(map) as ConstructorParameters<typeof SourceMap>[0]).findEntry(
     line - 1,
     column - 1,

@@ -9,6 +9,7 @@ import { printRows } from '../output.js';
 import { asWrite, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 import { rowOfStep, stepsFor, type PlannedStep } from '../topic-plan.js';
+import { warnOfViews } from './bundle.js';
 import { withSplitProgress } from './split.js';
 
 interface ApplyOptions {
@@ -71,7 +72,7 @@ It runs no migration, and does not notice changed code under the same version.`,
     )
     .action(async (path: string, { dryRun = false, yes = false }: ApplyOptions, command: Command) => {
       const { releaseInFiles } = await import('#view-files');
-      const release = await releaseInFiles(resolve(path));
+      const release = await releaseInFiles(resolve(path), { warn: warnOfViews });
       const declared = release.topics;
       await withClient(command, async ({ client, format }) => {
         const { topics } = await client.describe();

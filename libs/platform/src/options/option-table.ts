@@ -349,7 +349,7 @@ export const OPTION_TABLE = {
     DECLARING,
     kind.optionalPath,
     null,
-    'TypeScript or JavaScript file, or directory of such files, that exports topics, projections, derived views and streams',
+    'TypeScript or JavaScript file, or directory of such files, that exports topics, projections, derived views and streams; or the result of `tideline bundle`',
     { fallbackText: 'none' },
   ),
   watch: view(

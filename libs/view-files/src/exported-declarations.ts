@@ -1,0 +1,76 @@
+import { TidelineError, systemScheduler, type Scheduler } from '#kernel';
+import {
+  isDeclaredTopic,
+  isViewDeclaration,
+  topicsOf,
+  viewDefinitionOf,
+  type Declarations,
+  type DeclaredTopic,
+  type ViewDeclaration,
+  type ViewDefinition,
+} from '#views';
+import { defect, shown, type ViewCode } from './view-code.js';
+import { ViewModules, type ViewModule } from './view-modules.js';
+
+/** A top-level `await` that never ends would leave a node neither started nor refused. */
+export const LOAD_MS_MAX = 120_000;
+
+export interface Loading {
+  /** The file or folder of `--views`. */
+  readonly path: string;
+  readonly scheduler?: Scheduler;
+  warn(message: string): void;
+  /** Returns the edition of the views that a module exports. See ProjectionDefinition. */
+  editionOf?(module: ViewModule): string;
+}
+
+/** Runs the code's entries, and returns the views and topics that they export. @throws (rejects) TidelineError `bad-option` */
+export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<Declarations> =>
+  new Promise((resolve, reject) => {
+    const modules = new ViewModules(code);
+    const cancel = (loading.scheduler ?? systemScheduler).after(LOAD_MS_MAX, () => {
+      const why = `a top-level await has not ended within ${LOAD_MS_MAX / 1000} s`;
+      reject(defect(modules.unfinished ?? loading.path, null, why));
+    });
+    collect(code, modules, loading).finally(cancel).then(resolve, reject);
+  });
+
+const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): Promise<Declarations> => {
+  const views = new Map<ViewDeclaration, ViewDefinition>();
+  const topics = new Set<DeclaredTopic>();
+  const all = (): Declarations => ({ definitions: [...views.values()], topics: [...topics] });
+  for (const group of code.entries()) {
+    const earlier = all();
+    for (const path of group) {
+      const module = await modules.load(path);
+      const exported = [...new Set(Object.values(Object(module.exports) as object))];
+      const fresh = exported.filter(isViewDeclaration).filter((view) => !views.has(view));
+      const own: Declarations = {
+        definitions: fresh.map((view) => viewDefinitionOf(view, loading.editionOf?.(module))),
+        topics: exported.filter(isDeclaredTopic),
+      };
+      const repeated = repeatedIn(own, earlier);
+      if (repeated !== null) {
+        loading.warn(`${shown(path)} is left out, since the files in ${shown(loading.path)} declare ${repeated} too`);
+        continue;
+      }
+      fresh.forEach((view, n) => views.set(view, own.definitions[n]));
+      for (const declared of own.topics) topics.add(declared);
+    }
+  }
+  if (views.size > 0 || topics.size > 0) return all();
+  throw new TidelineError(
+    'bad-option',
+    `views ${loading.path}: no class marked with @View is exported, no derived view and no topic`,
+  );
+};
+
+/** Names what a file declares once more, as a copy or a draft in a subfolder does. Returns null if there is nothing. */
+const repeatedIn = (own: Declarations, earlier: Declarations): string | null => {
+  const view = own.definitions.find(({ name }) => earlier.definitions.some((other) => other.name === name));
+  if (view !== undefined) return `view ${view.name}`;
+  const known = topicsOf(earlier);
+  if (known.size === 0) return null;
+  const [name] = [...topicsOf(own)].find(([each, declared]) => (known.get(each) ?? declared) !== declared) ?? [];
+  return name === undefined ? null : `topic ${name}`;
+};
