@@ -4,6 +4,13 @@
 #   docker exec CONTAINER tideline cluster status
 # Options come as flags or as TIDELINE_* variables; see docs/operations.md.
 #
+# To add your views, run this in your application:
+#   npx tideline bundle src/views.ts
+# Then build an image of your own there:
+#   FROM tideline
+#   COPY views-bundle /app/views
+#   ENV TIDELINE_VIEWS=/app/views
+#
 # A node listens on 127.0.0.1 of its container, where no published port leads, until TIDELINE_BIND says otherwise. Then it wants users and TLS,
 # TIDELINE_TLS_ELSEWHERE behind a proxy that ends TLS, or TIDELINE_INSECURE where only trusted programs reach it.
 

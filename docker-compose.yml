@@ -1,7 +1,7 @@
 # The production shape on one machine: three log nodes, two materializers, one gateway, Postgres as catalog.
 #
 #   docker compose up --build        then: curl -X PUT 127.0.0.1:7400/v1/views/default/entries/hello -d world
-#   TOPICS=orders:4 VIEWS=/PATH/OF/A/FOLDER docker compose up --build      with your views
+#   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose up --build      with the result of `tideline bundle`
 #
 # The log nodes found the cluster together at their first start. Containers reach each other over the compose network, where nothing asks for credentials (TIDELINE_INSECURE);
 # only the gateway is published, and only to this machine. For Kafka clients on the Compose network, set KAFKA_ADVERTISED=gateway:7405.

@@ -1,7 +1,7 @@
 # Three standalone nodes on one machine. For a cluster of separate programs, see ../docker-compose.yml.
 #
 #   docker compose -f deploy/compose.yml up --build
-#   TOPICS=orders:4 VIEWS=/PATH/OF/A/FOLDER docker compose -f deploy/compose.yml up --build      with your views
+#   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose -f deploy/compose.yml up --build      with the result of `tideline bundle`
 #
 # Nothing asks for credentials, so ports are published only to this machine. The nodes advertise their names: Kafka and TypeScript clients
 # belong on the Compose network.

@@ -85,7 +85,9 @@ spec:
             - { name: TIDELINE_ADMIN_PASSWORD_FILE, value: /secrets/admin-password }
             - { name: TIDELINE_JOIN_SECRET_FILE, value: /secrets/join-secret }
             - { name: TIDELINE_TOPICS, value: default }
-            # Set it to /views once the ConfigMap tideline-views exists.
+            # Set it to /app/views if your image has a bundle there, as the Dockerfile describes.
+            # A bundle without packages can also be at /views: kubectl create configmap tideline-views --from-file=views-bundle
+            # After a change of that: kubectl rollout restart statefulset/tideline
             - { name: TIDELINE_VIEWS, value: '' }
             # For the command line in this container: in preStop, and with kubectl exec.
             - { name: TIDELINE_ADDRESS, value: '$(POD).$(DOMAIN):7401' }

@@ -2,15 +2,26 @@
  * Runs the containers of the files in deploy/ as processes, with the image's command and the files' variables. Only what a container
  * engine provides is replaced: host names become ports of the loopback address, and mounts become folders.
  */
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getOverTls } from 'node:https';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, join, resolve } from 'node:path';
-import { afterEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { parse, parseAllDocuments } from 'yaml';
 import { TidelineClient, type TidelineClientOptions } from '#client';
 import { loadOptions } from '#platform';
+import { Repository } from '../../libs/view-files/src/testing/repository.js';
 import { reservePorts } from '../support/free-ports.js';
 import { TestProcess } from '../support/test-process.js';
 
@@ -43,8 +54,9 @@ const CERTIFICATES = 'test/support/certificates';
 const ca = readFileSync(join(CERTIFICATES, 'authority.pem'));
 const PASSWORD = 'a password for this test';
 const VIEW = `import { Apply, View } from 'tideline/views';
+import { next } from '@app/shared';
 @View({ topic: 'default', name: 'writes', version: 1 })
-export class Writes { @Apply() any(count: number | null): number { return (count ?? 0) + 1; } }
+export class Writes { @Apply() any(count: number | null): number { return next(count); } }
 `;
 
 const dockerfile = readFileSync('Dockerfile', 'utf8');
@@ -57,6 +69,32 @@ const IMAGE_VARIABLES: Variables = Object.fromEntries(
 );
 
 const [, LINKED_PROGRAM, LINKED_NAME] = /ln -s \/app\/(\S+) \/usr\/local\/bin\/(\S+)/.exec(dockerfile)!;
+
+let application: Repository | undefined;
+afterAll(() => application?.remove());
+
+/** Follows the Dockerfile's instructions, in an application that leaves a timer running. */
+const bundleOfViews = (): string => {
+  if (application === undefined) {
+    application = new Repository({
+      'tsconfig.json': { compilerOptions: { paths: { '@app/shared': ['./libs/shared'] } } },
+      'src/views.ts': VIEW,
+      'libs/shared/index.ts': `import { number, nullish, parse } from 'valibot';
+export const next = (count: unknown) => parse(nullish(number(), 0), count) + 1;
+setInterval(() => undefined, 1000);`,
+      'node_modules/valibot': `-> ${resolve('node_modules/valibot')}`,
+    });
+    const words = /npx tideline (bundle .*)/.exec(dockerfile)![1].split(' ');
+    const said = execFileSync(process.execPath, [resolve(LINKED_PROGRAM), ...words], {
+      cwd: application.root,
+      encoding: 'utf8',
+      timeout: 120_000,
+    });
+    expect(said).toBe('views-bundle has no topics, 1 view and 1 package\n');
+    for (const name of ['src', 'libs', 'node_modules']) application.remove(name);
+  }
+  return application.path(/^# +COPY (\S+)/m.exec(dockerfile)![1]);
+};
 
 const cleanUps: (() => unknown)[] = [];
 afterEach(async () => {
@@ -95,7 +133,7 @@ class Engine {
   private mount({ mounts }: Pick<Container, 'mounts'>): (value: string) => string {
     const folderOf = (path: string): string => join(this.folder, 'volumes', mounts[path]);
     for (const path of Object.keys(mounts)) mkdirSync(folderOf(path), { recursive: true });
-    if ('/views' in mounts) writeFileSync(join(folderOf('/views'), 'writes.ts'), VIEW);
+    if ('/views' in mounts) cpSync(bundleOfViews(), folderOf('/views'), { recursive: true });
     if ('/secrets' in mounts) {
       // The manual's certificate is its own authority.
       writeFileSync(
