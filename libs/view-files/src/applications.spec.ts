@@ -291,6 +291,16 @@ class Order { @Column a: Status; @Column b: Cents; @Column c: Address; @Column d
     },
   ]),
   [
+    'the metadata of a type whose package is not installed',
+    Object,
+    {
+      ...config(METADATA),
+      'src/value.ts': `import { Json } from 'only-types';
+class Order { @Reflect.metadata('column', true) a: Json; }
+export const value = Reflect.getMetadata('design:type', Order.prototype, 'a');`,
+    },
+  ],
+  [
     'types and constants from a declaration file',
     5,
     {

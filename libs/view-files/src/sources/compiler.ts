@@ -50,11 +50,17 @@ export class Compiler {
       ...settings,
     };
     const transformers = moduleSyntax(ts, esModuleInterop === true);
-    let output = this.compileAlone(path, source, options, transformers);
+    let output = this.compileAlone(path, source, { ...options, emitDecoratorMetadata: false }, transformers);
+    const needed = this.specifiersOf(output);
     // Only types tell the metadata of an imported enum, and that a name comes from a declaration file.
-    const needsTypes = settings.emitDecoratorMetadata || !this.specifiersOf(output).every(hasCode);
-    if (needsTypes && isTypeScript(path))
-      output = this.compileWithTypes(path.replace(/\.mts$/, AS_COMMON), project, options, transformers) ?? output;
+    if ((settings.emitDecoratorMetadata || !needed.every(hasCode)) && isTypeScript(path)) {
+      output =
+        this.compileWithTypes(path.replace(/\.mts$/, AS_COMMON), project, options, transformers) ??
+        this.compileAlone(path, source, options, transformers);
+      // A production install lacks the packages of types, which the metadata then takes for classes.
+      for (const name of this.specifiersOf(output).filter((each) => !needed.includes(each) && !hasCode(each)))
+        output = { ...output, code: output.code.replaceAll(`await ${LINKS}.load("${name}")`, '{ exports: {} }') };
+    }
     return {
       code: output.code.replace(/^#!/, '//'),
       map: output.map,
@@ -76,11 +82,11 @@ export class Compiler {
     const file = ts.createSourceFile(path, source, ts.ScriptTarget.Latest);
     const ours = new Set(['View', 'Apply']);
     const decorators: string[] = [];
-    let hasFields = false;
+    let fields = 0;
     const visit = (node: typescript.Node): void => {
       if (ts.isImportSpecifier(node) && ours.has(node.propertyName?.text ?? '')) ours.add(node.name.text);
       if (ts.isDecorator(node)) decorators.push(node.expression.getText(file).split(/[(<]/)[0].split('.').at(-1)!);
-      hasFields ||= ts.isPropertyDeclaration(node);
+      if (ts.isPropertyDeclaration(node)) fields++;
       ts.forEachChild(node, visit);
     };
     visit(file);
@@ -88,7 +94,7 @@ export class Compiler {
     // @View and @Apply are experimental decorators, and read no metadata.
     const isExperimental = options.experimentalDecorators === true || others.length < decorators.length;
     return {
-      ...(hasFields && !options.useDefineForClassFields && { useDefineForClassFields: false }),
+      ...(fields > 0 && !options.useDefineForClassFields && { useDefineForClassFields: false }),
       ...(others.length > 0 && !isExperimental && { experimentalDecorators: false }),
       ...(others.length > 0 &&
         isExperimental &&
