@@ -1,10 +1,11 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
-import { openOrAwait, openCatalog, type Catalog } from '#catalog';
+import { openOrAwait, openCatalog, sqliteFileOf, type Catalog } from '#catalog';
 import type { LogPorts } from '#command-log';
 import { TidelineError } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
+import { createPath } from '#storage';
 import type { ViewFiles } from '#view-files';
 import {
   DeclaredTopics,
@@ -136,6 +137,7 @@ export class MaterializerModule {
           provide: CATALOG,
           useFactory: async () => {
             const report = (message: string): void => new Logger('Catalog').warn(message);
+            if (open === openCatalog) createCatalogFolder(parts.platform);
             const catalog = await openOrAwait({ url: options.catalogUrl, open, scheduler, report });
             stop.at('logs', () => catalog.close());
             return catalog;
@@ -187,3 +189,13 @@ export class MaterializerModule {
     };
   }
 }
+
+/** The driver would create the folder, which is often the data directory, without a sync. */
+const createCatalogFolder = ({ options, machine }: Platform): void => {
+  const file = sqliteFileOf(options.catalogUrl);
+  try {
+    if (file !== null) createPath(machine.fs, dirname(file));
+  } catch {
+    // Opening the catalog then fails, with its URL and the reason.
+  }
+};

@@ -64,3 +64,11 @@ test('a secret of less than 32 characters is refused', () => {
   writeFileSync(secretPathOf('a'), 'secret\n');
   expect(() => joinKeyOf(optionsOf('a'))).toThrow(/less than 32 characters/);
 });
+
+test.each(['lost+found', '.DS_Store', 'desktop.ini', 'tideline.yaml'])(
+  'a first node makes its secret beside %s',
+  (name) => {
+    mkdirSync(join(folder, 'a', name), { recursive: true });
+    expect(joinKeyOf(optionsOf('a', '--admin-password-file=password'))).toHaveLength(32);
+  },
+);

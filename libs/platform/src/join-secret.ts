@@ -1,12 +1,15 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join as inDirectory } from 'node:path';
 import { TidelineError } from '#kernel';
+import { createPath, namesIfFolder, nodeFileSystem } from '#storage';
 import { isLoopback } from './options/address.js';
 import type { TidelineOptions } from './options/options.js';
 
 const SECRET_BYTES = 32;
 const SECRET_CHARS_MIN = 32;
+/** A data directory with one of these names has been used. */
+const NODE_FILE = /^(node\.meta|catalog\.sqlite|snapshots|group-[\d-]+)$/;
 
 /**
  * Returns the pre-shared key by which nodes without certificates authenticate each other, made from the first line of a file. The first
@@ -17,7 +20,7 @@ export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
   const { joinSecretFile: file, insecure, bind, adminPasswordFile, dataDir, join } = options;
   if (insecure) return null;
   if (!existsSync(file)) {
-    const isFirst = join.length === 0 && (!existsSync(dataDir) || readdirSync(dataDir).length === 0);
+    const isFirst = join.length === 0 && !namesIfFolder(nodeFileSystem, dataDir)?.some((name) => NODE_FILE.test(name));
     if (isFirst && (!isLoopback(bind) || adminPasswordFile !== null)) makeJoinSecret(file);
     else if (isLoopback(bind) && file === inDirectory(dataDir, 'join-secret')) return null;
     else {
@@ -40,13 +43,18 @@ export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
 export const joinSecretOf = ({ joinSecretFile: file, peerCa, insecure }: TidelineOptions): string | null =>
   peerCa !== null || insecure || !existsSync(file) ? null : readSecret(file);
 
-/** Creates the secret file. A launcher calls this in advance for nodes that start at the same time. */
+/** Creates the secret file durably. A launcher calls this in advance for nodes that start at the same time. */
 export const makeJoinSecret = (file: string): void => {
-  // The folder gets the rights of a data directory, because it may be one.
-  mkdirSync(dirname(file), { recursive: true, mode: 0o750 });
-  writeFileSync(file, `${randomBytes(SECRET_BYTES).toString('hex')}\n`, { mode: 0o600, flag: 'wx' });
+  createPath(nodeFileSystem, dirname(file));
+  writeFileSync(file, Buffer.from(`${randomBytes(SECRET_BYTES).toString('hex')}\n`), {
+    mode: 0o600,
+    flag: 'wx',
+    flush: true,
+  });
+  nodeFileSystem.syncDirectorySync(dirname(file));
 };
 
+/** A byte-order mark counts as a part of the secret, because nodes of earlier releases make their key with it. */
 const readSecret = (file: string): string => {
   try {
     return readFileSync(file, 'utf8').split(/\r?\n/, 1)[0];

@@ -65,3 +65,9 @@ test('closing releases the lock and leaves all rows in the file, although a stat
   copied.close();
   expect(() => insert.run(2)).toThrow();
 });
+
+test.each(['fullfsync', 'checkpoint_fullfsync'])('every connection has %s, which macOS needs', (name) => {
+  const database = new SqliteDatabase(':memory:');
+  expect(database.pragma(name)).toEqual([{ [name]: 1 }]);
+  database.close();
+});

@@ -33,6 +33,8 @@ export class SqliteDatabase {
     if (fileMustExist && !existsSync(path)) throw sqliteError('CANTOPEN', 'unable to open database file');
     this.#database = withNamedErrors(() => new DatabaseSync(path));
     this.exec(`PRAGMA busy_timeout = ${timeout}`);
+    // Without these, a sync on macOS leaves the data in the drive's cache. The other systems ignore them.
+    this.exec('PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON');
   }
 
   exec(sql: string): void {

@@ -2,7 +2,6 @@ export {
   DIRECTORY_VERSION,
   META_FILE,
   UNFINISHED_FILE,
-  createPath,
   groupDirectoryName,
   openDataDirectory,
   parseGroupDirectoryName,
@@ -16,6 +15,7 @@ export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory } from './directory/di
 export { DiskReserve, isNoSpace, type DiskReserveOptions } from './disk/disk-reserve.js';
 export { whenShortOfFiles } from './disk/file-shortage.js';
 export type * from './disk/file-system.js';
+export * from './disk/folders.js';
 export { LargeFileReader, LargeFileWriter } from './disk/large-file.js';
 export { nodeFileSystem, unsyncedFileSystem } from './disk/node-file-system.js';
 export { OverlayFileSystem } from './disk/overlay-file-system.js';

@@ -14,6 +14,7 @@ import {
 } from '#backup';
 import { TidelineError } from '#kernel';
 import { openDataDirectory, type FileSystem } from '#storage';
+import { addStrayFiles } from '../../../libs/storage/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
 import { backUpNode, fs, offlineSite, type BackupOptions } from './test-backups.js';
 
@@ -314,6 +315,24 @@ describe('a salvage', () => {
       'is no data directory',
     );
   });
+});
+
+test('a backup, its check, a restore, a salvage and a node pass over stray files in every folder', async () => {
+  const [saved, dataDir] = [newPath(), newPath()];
+  for (const path of [saved, dataDir]) {
+    mkdirSync(path);
+    addStrayFiles(fs, path);
+  }
+  await node.client.set('default', 'among', 'strays');
+  await backUp(saved);
+  addStrayFiles(fs, saved);
+  await backUp(saved);
+  expect((await verifyBackup({ fs, root: saved })).problems).toEqual([]);
+  await restore(dataDir, { from: saved });
+  expect(readdirSync(dataDir)).toContain('.Spotlight-V100');
+  addStrayFiles(fs, dataDir);
+  await salvageDirectory({ ...siteAt(dataDir), confirm: async () => undefined });
+  expect(await valueOf(await startOn(dataDir), 'default', 'among')).toBe('strays');
 });
 
 test('a backup needs admin on the whole cluster, and holds the users', async () => {

@@ -5,7 +5,7 @@ import { MapView } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
-import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
+import { MemoryFileSystem, addStrayFiles } from '../../../../libs/storage/src/testing/index.js';
 import { BatchSource } from '../../../../libs/views/src/testing/index.js';
 import { SnapshotStore, type SnapshotStoreOptions } from './snapshot-store.js';
 import { ViewHost } from '../view-host.js';
@@ -427,5 +427,47 @@ describe('a host with snapshots', () => {
     await time.settle();
     expect(views.hosted.lagRecords).not.toBeNull();
     expect(String((await time.until(views.reader.get({ ...request, at }))).entry?.value)).toBe('1');
+  });
+});
+
+describe('on the disks of other systems', () => {
+  const withSnapshot = async () => {
+    const { time, fileSystem, catalog, reports } = await start();
+    const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time, report: (text) => reports.push(text) });
+    const write = (source = SOURCE) =>
+      time.until(store.write(source, overwritable(1000).view, { cancelled: () => false }));
+    return { time, fileSystem, catalog, reports, store, write, entry: (await write())! };
+  };
+
+  test('stray files are no snapshots, and go with their folder', async () => {
+    const { time, fileSystem, reports, store, write } = await withSnapshot();
+    const hidden = { ...SOURCE, view: '._hidden' };
+    await write(hidden);
+    addStrayFiles(fileSystem, '/other');
+    fileSystem.openSync('/other/notes.txt', { create: true }).closeSync();
+    await write();
+    expect(store.sources()).toEqual([hidden, SOURCE]);
+    await time.until(store.discardAll(SOURCE));
+    expect(store.sources()).toEqual([hidden]);
+    expect(reports).toEqual([]);
+  });
+
+  test('a snapshot is found in a data directory that comes from Windows', async () => {
+    const { catalog, store, entry } = await withSnapshot();
+    await catalog.remove(entry);
+    await catalog.add({ ...entry, path: `C:${entry.path.replaceAll('/', '\\')}` });
+    expect(await store.list(SOURCE)).toMatchObject([{ path: entry.path }]);
+  });
+
+  test('views that differ only by case share no folder where the disk ignores case', async () => {
+    const { time, fileSystem, reports, store, write, entry } = await withSnapshot();
+    await write({ ...SOURCE, view: 'Sessions' });
+    const exists = fileSystem.existsSync.bind(fileSystem);
+    fileSystem.existsSync = (path) => exists(path.toLowerCase());
+    const other = { ...SOURCE, view: 'SESSIONS' };
+    await expect(write(other)).rejects.toThrow('must differ by more than case');
+    await time.until(store.discardAll(other));
+    expect(reports).toEqual([]);
+    expect(exists(entry.path)).toBe(true);
   });
 });

@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path';
+import { dirname, join, win32 } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ALL_SLOTS, type SnapshotCatalog, type SnapshotEntry, type SnapshotSlot } from '#catalog';
 import {
@@ -13,7 +13,19 @@ import {
   type PartitionId,
   type Scheduler,
 } from '#kernel';
-import { LargeFileReader, LargeFileWriter, type DiskCallback, type DiskFile, type FileSystem } from '#storage';
+import {
+  LargeFileReader,
+  LargeFileWriter,
+  createDistinctPath,
+  isOtherCase,
+  isStrayName,
+  namesIfFolder,
+  namesWithoutStrays,
+  removeTree,
+  type DiskCallback,
+  type DiskFile,
+  type FileSystem,
+} from '#storage';
 import { decodeSnapshotTable, type MapView, type SnapshotInfo, type SnapshotWriter } from '#views';
 import type { SnapshotPace } from './snapshot-pace.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
@@ -22,6 +34,7 @@ import type { SnapshotBytes } from './snapshot-loader.js';
 const READ_BYTES = 1024 * 1024;
 /** A snapshot that is being fetched is kept this long after each piece, however many newer ones there are. */
 const KEPT_AFTER_READ_MS = 10 * 60_000;
+const OWN_FILE = /^\d+\.snap(\.tmp)?$/;
 
 /** The partition of a view whose state a snapshot holds. */
 export interface SnapshotSource {
@@ -127,7 +140,7 @@ export class SnapshotStore {
     this.cacheOffsets(folder, entries);
     return entries
       .filter((entry) => isOfFolder(entry, folder))
-      .map((entry) => ({ ...entry, path: join(folder, basename(entry.path)) }));
+      .map((entry) => ({ ...entry, path: join(folder, win32.basename(entry.path)) }));
   }
 
   /** Returns the log time before which all removed entries are in this host's archive, or null if unknown. Rejects if the catalog fails. */
@@ -229,7 +242,7 @@ export class SnapshotStore {
   ): Promise<SnapshotEntry | null> {
     const { fileSystem, catalog, clock } = this.options;
     const folder = this.folder(source);
-    this.makeFolder(folder);
+    if (this.newest(source) === null || !fileSystem.existsSync(folder)) createDistinctPath(fileSystem, folder);
     const { digest } = view;
     const frozen = view.freeze(version);
     const { offset, logTime } = frozen;
@@ -332,7 +345,7 @@ export class SnapshotStore {
     const names = new Set(entries.map(({ offset }) => fileName(offset)));
     for (const name of fileSystem.readdirSync(folder)) {
       const path = join(folder, name);
-      if (!names.has(name) && !this.isBeingRead(path)) await this.unlink(path);
+      if (OWN_FILE.test(name) && !names.has(name) && !this.isBeingRead(path)) await this.unlink(path);
     }
   }
 
@@ -349,9 +362,11 @@ export class SnapshotStore {
   sources(ofTopicId?: string): SnapshotSource[] {
     const { fileSystem, directory } = this.options;
     if (!fileSystem.existsSync(directory)) return [];
-    const topicIds = fileSystem.readdirSync(directory).filter((id) => id === (ofTopicId ?? id));
+    const topicIds = namesWithoutStrays(fileSystem, directory).filter((id) => id === (ofTopicId ?? id));
     return topicIds.flatMap((topicId) =>
-      fileSystem.readdirSync(join(directory, topicId)).flatMap((name) => {
+      (namesIfFolder(fileSystem, join(directory, topicId)) ?? []).flatMap((name) => {
+        // A view's name may begin with a dot, as the files of macOS do.
+        if (isStrayName(name) && namesIfFolder(fileSystem, join(directory, topicId, name)) === null) return [];
         const [, view, partition] = /^(.+)-(\d+)$/.exec(name) ?? [];
         return view === undefined ? [] : [{ topicId, view, partition: asPartitionId(Number(partition)) }];
       }),
@@ -384,8 +399,11 @@ export class SnapshotStore {
     try {
       for (const entry of await this.list(source)) await catalog.remove(entry);
       this.known.delete(folder);
-      if (!fileSystem.existsSync(folder)) return;
-      for (const name of fileSystem.readdirSync(folder)) await this.unlink(join(folder, name));
+      if (!fileSystem.existsSync(folder) || isOtherCase(fileSystem, folder)) return;
+      for (const name of fileSystem.readdirSync(folder)) {
+        if (OWN_FILE.test(name)) await this.unlink(join(folder, name));
+        else removeTree(fileSystem, join(folder, name));
+      }
       if (fileSystem.existsSync(folder)) fileSystem.rmdirSync(folder);
     } catch (error) {
       report(`old snapshots of ${nameOf(source)} are not taken away: ${toTidelineError(error).message}`);
@@ -404,19 +422,6 @@ export class SnapshotStore {
     }
     return folder;
   }
-
-  private makeFolder(path: string): void {
-    const { fileSystem } = this.options;
-    if (fileSystem.existsSync(path)) return;
-    this.makeFolder(dirname(path));
-    try {
-      fileSystem.mkdirSync(path);
-    } catch (error) {
-      // Another partition's store may have made the same parent meanwhile.
-      if (!fileSystem.existsSync(path)) throw error;
-    }
-    fileSystem.syncDirectorySync(dirname(path));
-  }
 }
 
 export const infoOf = (entry: SnapshotEntry): SnapshotInfo => {
@@ -427,11 +432,13 @@ export const infoOf = (entry: SnapshotEntry): SnapshotInfo => {
 };
 
 /**
- * Whether a snapshot belongs to the partition with this folder. The catalog has whole paths, and the data directory may have moved since.
- * So only the topic and partition folders are compared, which are unique to the cluster.
+ * Whether a snapshot belongs to the partition with this folder. The catalog has whole paths, and the data directory may have moved since,
+ * even from another system. So only the topic and partition folders are compared, which are unique to the cluster.
  */
 const isOfFolder = ({ path }: Pick<SnapshotEntry, 'path'>, folder: string): boolean =>
-  basename(dirname(path)) === basename(folder) && basename(dirname(dirname(path))) === basename(dirname(folder));
+  lastTwoNames(win32.dirname(path)) === lastTwoNames(folder);
+
+const lastTwoNames = (path: string): string => path.split(/[/\\]/).slice(-2).join('/');
 
 const nameOf = ({ view, partition }: SnapshotSource): string => `view ${view}, partition ${partition}`;
 

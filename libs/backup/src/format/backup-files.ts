@@ -118,16 +118,3 @@ export const checkFile = async (
   }
   if (checksum !== file.crc32) throw damagedBackup(`${folder.root}/${file.path}`, 'fails its checksum');
 };
-
-/** Removes a file, or a folder with all that it holds. */
-export const removeTree = (fs: FileSystem, path: string): void => {
-  let names: string[];
-  try {
-    names = fs.readdirSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') fs.unlinkSync(path);
-    return;
-  }
-  for (const name of names) removeTree(fs, `${path}/${name}`);
-  fs.rmdirSync(path);
-};

@@ -12,18 +12,17 @@ import {
   type PartitionId,
 } from '#kernel';
 import { LOG_TIME_LEAD_MS, configurationOf } from '#replica';
-import { UNFINISHED_FILE, createPath, openDataDirectory } from '#storage';
+import {
+  UNFINISHED_FILE,
+  createDistinctPath,
+  createPath,
+  namesWithoutStrays,
+  openDataDirectory,
+  removeTree,
+} from '#storage';
 import { batchFirstOffset, batchIsControl, batchLogTime } from '#wire';
 import { decodeArchived } from '../format/archive-file-v1.js';
-import {
-  checkFile,
-  itemsOf,
-  piecesOf,
-  readWhole,
-  removeTree,
-  writePieces,
-  type BackupFolder,
-} from '../format/backup-files.js';
+import { checkFile, itemsOf, piecesOf, readWhole, writePieces, type BackupFolder } from '../format/backup-files.js';
 import { NO_PROGRESS, forEachAtOnce, overlapping, withByteProgress, type StartProgress } from '../format/long-work.js';
 import {
   bytesOf,
@@ -45,7 +44,7 @@ const LOGS_AT_ONCE = 4;
 /** An upper bound of the difference between the log times of two partitions, even just after their leaders have changed. */
 const SKEW_MS_MAX = 2 * LOG_TIME_LEAD_MS;
 /** Names that a data directory may have and still count as empty. */
-const HARMLESS_NAMES = ['lock', 'lock.sqlite', 'join-secret', 'lost+found'];
+const HARMLESS_NAMES = ['lock', 'lock.sqlite', 'join-secret'];
 
 export interface RestoreOptions extends Site {
   /** The folder of the backup. */
@@ -122,7 +121,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRes
 };
 
 const namesIn = ({ fs, dataDir }: Site): string[] =>
-  fs.readdirSync(dataDir).filter((name) => !HARMLESS_NAMES.includes(name));
+  namesWithoutStrays(fs, dataDir).filter((name) => !HARMLESS_NAMES.includes(name));
 
 /** Locks the directory, which must be empty, or hold only what an interrupted restore has left. */
 const lockEmpty = (site: Site): { release(): void } => {
@@ -383,7 +382,7 @@ class Restore {
     const { view, offset, logTime, digest, createdAt, hasArchive, snapshotBytes: bytes } = file;
     const folder = `${topicFolderOf(options.dataDir, topicId)}/${view}-${partition}`;
     const path = `${folder}/${snapshotFileOf(offset)}`;
-    createPath(options.fs, folder);
+    createDistinctPath(options.fs, folder);
     await writePieces(options.fs, path, piecesOf(options, { ...file, bytes }));
     options.fs.syncDirectorySync(folder);
     await snapshots.add({

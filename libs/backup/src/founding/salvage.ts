@@ -23,8 +23,9 @@ import {
   parseGroupDirectoryName,
   readNodeMeta,
   type CopyFolder,
+  removeTree,
+  unlessInUse,
 } from '#storage';
-import { removeTree } from '../format/backup-files.js';
 import { foundCluster, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
 import { hostNameOf, snapshotFileOf, topicFolderOf } from './snapshot-folders.js';
 import { lastKeptOffset } from './split-logs.js';
@@ -260,7 +261,7 @@ class Salvage {
     createPath(fs, to);
     for (const file of fs.readdirSync(from)) fs.renameSync(`${from}/${file}`, `${to}/${file}`);
     for (const changed of [to, from]) fs.syncDirectorySync(changed);
-    fs.rmdirSync(from);
+    unlessInUse(() => fs.rmdirSync(from));
   }
 }
 

@@ -1,4 +1,5 @@
 import { TidelineError, VERSION, isTidelineError, type LogTime } from '#kernel';
+import { namesWithoutStrays } from '#storage';
 import { checkSize, type BackupFolder } from '../format/backup-files.js';
 import { PARTIAL_FOLDER, bytesOf, filesOf, listRunFolders, listRuns } from '../format/manifest-v1.js';
 import { readManifest, type Manifest } from '../format/manifest-v2.js';
@@ -67,7 +68,7 @@ const record = ({ source }: BackupOptions, time: LogTime): Promise<string | null
 
 const assertOnlyBackup = ({ fs, root }: BackupFolder): void => {
   if (!fs.existsSync(root) || listRunFolders(fs, root).length > 0) return;
-  const other = fs.readdirSync(root).find((name) => ![PARTIAL_FOLDER, 'lost+found'].includes(name) && name[0] !== '.');
+  const other = namesWithoutStrays(fs, root).find((name) => name !== PARTIAL_FOLDER);
   if (other !== undefined)
     throw new TidelineError('bad-option', `${root} has ${other} and no backup: name an empty or a new folder`);
 };

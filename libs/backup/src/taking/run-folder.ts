@@ -1,6 +1,6 @@
 import { TidelineError, isTidelineError, type GroupId } from '#kernel';
-import { createPath, writeWholeSync } from '#storage';
-import { removeTree, writePieces, type BackupFolder } from '../format/backup-files.js';
+import { createPath, removeTree, unlessInUse, writeWholeSync } from '#storage';
+import { writePieces, type BackupFolder } from '../format/backup-files.js';
 import {
   MANIFEST_FILE,
   PARTIAL_FOLDER,
@@ -57,7 +57,7 @@ export class RunFolder {
     const { name } = this;
     const named = new Set(manifest.logs.flatMap(filesOf).map(({ path }) => path));
     for (const file of fs.readdirSync(`${partial}/${name}/data`))
-      if (!named.has(`${name}/data/${file}`)) fs.unlinkSync(`${partial}/${name}/data/${file}`);
+      if (!named.has(`${name}/data/${file}`)) removeTree(fs, `${partial}/${name}/data/${file}`);
     fs.syncDirectorySync(`${partial}/${name}/data`);
     writeWholeSync(fs, `${partial}/${name}/${MANIFEST_FILE}`, encodeManifest(manifest));
     fs.renameSync(`${partial}/${name}`, `${this.backup.root}/${name}`);
@@ -66,8 +66,8 @@ export class RunFolder {
 
   close(): void {
     const { fs, root: partial } = this.staged;
-    removeTree(fs, `${partial}/${this.name}`);
+    unlessInUse(() => removeTree(fs, `${partial}/${this.name}`));
     this.lock.release();
-    removeTree(fs, partial);
+    unlessInUse(() => removeTree(fs, partial));
   }
 }

@@ -23,6 +23,7 @@ import {
   type Rng,
 } from '#kernel';
 import type { FileSystem } from '../disk/file-system.js';
+import { createPath, removeTree, unlessInUse } from '../disk/folders.js';
 import { writeWholeSync } from '../disk/whole-file.js';
 import { NEW_NODE } from '../log/lost-log.js';
 import { STATE_FILE } from '../log/state-file.js';
@@ -109,7 +110,7 @@ export interface DataDirectory {
   groupDirectory(group: GroupId, name?: NodeId): string;
   /** Copies that have a folder, by group. */
   copies(): CopyFolder[];
-  /** Deletes the folder of a closed copy. If the deletion is interrupted, a second call completes it. */
+  /** Deletes the folder of a closed copy. If the deletion is interrupted, or the folder is in use, a later call completes it. */
   removeCopy(copy: CopyFolder): void;
   /** Whether this copy has a log. */
   hasCopy(copy: CopyFolder): boolean;
@@ -246,9 +247,11 @@ const openLocked = (
         .filter((copy) => copy !== null),
     removeCopy({ group, name: copy }) {
       const folder = this.groupDirectory(group, copy);
-      for (const name of fs.readdirSync(folder)) fs.unlinkSync(`${folder}/${name}`);
-      fs.syncDirectorySync(folder);
-      fs.rmdirSync(folder);
+      unlessInUse(() => {
+        for (const name of fs.readdirSync(folder)) removeTree(fs, `${folder}/${name}`);
+        fs.syncDirectorySync(folder);
+        fs.rmdirSync(folder);
+      });
     },
     runs,
     close: () => {
@@ -260,21 +263,6 @@ const openLocked = (
 
 const atLevel = (meta: NodeMeta, level: number): NodeMeta =>
   level > meta.level ? { ...meta, level, version: Math.max(meta.version, LEVEL_VERSION) } : meta;
-
-/** Creates a folder and its missing parents, durably. */
-export const createPath = (fs: FileSystem, directory: string): void => {
-  if (directory === '' || fs.existsSync(directory)) return;
-  const slash = directory.lastIndexOf('/');
-  const parent = slash > 0 ? directory.slice(0, slash) : '';
-  if (parent !== '') createPath(fs, parent);
-  try {
-    fs.mkdirSync(directory);
-  } catch (error) {
-    // The catalog of the same process keeps its file here, too, and may have made the directory meanwhile.
-    if (!fs.existsSync(directory)) throw error;
-  }
-  if (parent !== '') fs.syncDirectorySync(parent);
-};
 
 const writeNodeMeta = (fs: FileSystem, directory: string, meta: NodeMeta): void => {
   const {

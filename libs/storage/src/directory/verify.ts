@@ -1,5 +1,6 @@
 import { NO_NODE, TidelineError, asOffset, type GroupId, type NodeId, type Offset } from '#kernel';
 import type { FileSystem } from '../disk/file-system.js';
+import { namesWithoutStrays } from '../disk/folders.js';
 import { OverlayFileSystem } from '../disk/overlay-file-system.js';
 import {
   CHECKPOINTS_KEPT,
@@ -171,7 +172,7 @@ class GroupVerifier {
     const { fs, directory, group } = this;
     const path = `${directory}/${STATE_FILE}`;
     if (!fs.existsSync(path)) {
-      const isNew = fs.readdirSync(directory).length === 0;
+      const isNew = namesWithoutStrays(fs, directory).length === 0;
       return isNew ? undefined : this.lostState('the hard state is missing: it is not known how this node voted');
     }
     const file = fs.openSync(path, { readOnly: true });
@@ -255,7 +256,7 @@ class GroupVerifier {
   /** Reports torn tails that were set aside, and files that recovery would remove. */
   private verifyLeftovers(): void {
     const tornAdvice = 'delete it when it is of no interest';
-    for (const name of this.fs.readdirSync(this.directory)) {
+    for (const name of namesWithoutStrays(this.fs, this.directory)) {
       const isLeftover = !this.overlay.existsSync(`${this.directory}/${name}`);
       if (name.endsWith('.torn')) {
         const what = 'the end of a write that a crash cut short, kept for inspection';

@@ -103,8 +103,8 @@ const writeOwnerFile = (path: string): void => {
   try {
     writeFileSync(path, `${process.pid}\n\n${hostname()}\n`, { mode: 0o640 });
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code !== 'EROFS' && code !== 'EACCES' && code !== 'ENOSPC') throw error;
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (!['EROFS', 'EACCES', 'EPERM', 'EBUSY', 'ENOSPC'].includes(code)) throw error;
   }
 };
 

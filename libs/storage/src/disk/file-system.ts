@@ -18,7 +18,7 @@ export interface DiskFile {
   read(length: number, position: number, done: (error: Error | null, bytes: Buffer) => void): void;
   /** Fills `memory`, or part of it at the end of the file. A file opened `direct` is read in whole blocks. */
   readInto(memory: Buffer, position: number, done: (error: Error | null, count: number) => void): void;
-  /** Makes earlier writes durable (fdatasync). */
+  /** Makes earlier writes durable (fdatasync). Windows refuses it for a file opened `readOnly`. */
   sync(done: DiskCallback): void;
   readSync(length: number, position: number): Buffer;
   writeSync(bytes: Uint8Array, position: number): void;
@@ -29,7 +29,7 @@ export interface DiskFile {
 }
 
 export interface OpenOptions {
-  /** Every write is durable when it returns (O_DSYNC). */
+  /** Every write is durable when it returns. */
   readonly synced?: boolean;
   readonly create?: boolean;
   /** With create: fail if it exists. */
@@ -52,7 +52,7 @@ export interface FileSystem {
   rmdirSync(path: string): void;
   /** Names, sorted. */
   readdirSync(path: string): string[];
-  /** Atomic; durable only after syncDirectorySync of the folder. */
+  /** Atomic; durable only after syncDirectorySync of the folder. Windows refuses it while `to` is open. */
   renameSync(from: string, to: string): void;
   unlinkSync(path: string): void;
   /** Removes a large file asynchronously, since freeing its blocks may take long. */

@@ -1,42 +1,22 @@
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fdatasync,
-  fdatasyncSync,
-  fstatSync,
-  fsyncSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  read,
-  readSync,
-  readdirSync,
-  renameSync,
-  rmdirSync,
-  statfsSync,
-  unlink,
-  unlinkSync,
-  write,
-  writeSync,
-  writev,
-} from 'node:fs';
 import { lockDirectorySync } from './directory-lock.js';
 import { withDescriptor } from './file-shortage.js';
 import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from './file-system.js';
 import { DIRECT_BLOCK_BYTES, StagingMemory, pageAlignedMemory } from './aligned-buffers.js';
+import { systemCalls, type SystemCalls } from './system-calls.js';
+import { windowsFileSystem } from './windows-file-system.js';
 
 /**
  * The real disk, through node:fs. Asynchronous calls run on libuv's pool, so UV_THREADPOOL_SIZE files are written at once. Syncing on the
- * event loop would save 5 % of a write's latency, but make everything else wait for the disk. A folder is synced through a read-only handle.
- * Windows has no such sync, so the durability of a rename is left to the system there.
+ * event loop would save 5 % of a write's latency, but make everything else wait for the disk.
  */
 class NodeFile implements DiskFile {
   constructor(
+    private readonly fs: SystemCalls['fs'],
     readonly path: string,
     private readonly fd: number,
     /** A short write resumes at a multiple of this. */
     private readonly blockBytes: number,
+    private readonly syncsAfterWrite: boolean,
   ) {}
 
   write(buffers: readonly Uint8Array[], position: number, done: DiskCallback): void {
@@ -44,37 +24,37 @@ class NodeFile implements DiskFile {
     for (const buffer of buffers) length += buffer.length;
     const written = (error: NodeJS.ErrnoException | null, count: number): void => {
       if (error) done(error);
-      else if (count === length) done(null);
-      else {
+      else if (count < length) {
         const whole = count - (count % this.blockBytes);
         if (whole === 0) done(nothingWritten(this.path));
         else this.write(after(buffers, whole), position + whole, done);
-      }
+      } else if (this.syncsAfterWrite) this.sync(done);
+      else done(null);
     };
-    if (buffers.length === 1) write(this.fd, buffers[0], 0, length, position, written);
-    else writev(this.fd, buffers, position, written);
+    if (buffers.length === 1) this.fs.write(this.fd, buffers[0], 0, length, position, written);
+    else this.fs.writev(this.fd, buffers, position, written);
   }
 
   read(length: number, position: number, done: (error: Error | null, bytes: Buffer) => void): void {
     const bytes = Buffer.allocUnsafe(length);
-    read(this.fd, bytes, 0, length, position, (error, count) => {
+    this.fs.read(this.fd, bytes, 0, length, position, (error, count) => {
       done(error, count === length ? bytes : bytes.subarray(0, Math.max(count, 0)));
     });
   }
 
   readInto(memory: Buffer, position: number, done: (error: Error | null, count: number) => void): void {
-    read(this.fd, memory, 0, memory.length, position, done);
+    this.fs.read(this.fd, memory, 0, memory.length, position, done);
   }
 
   sync(done: DiskCallback): void {
-    fdatasync(this.fd, done);
+    this.fs.fdatasync(this.fd, done);
   }
 
   readSync(length: number, position: number): Buffer {
     const bytes = Buffer.allocUnsafe(length);
     let filled = 0;
     while (filled < length) {
-      const count = readSync(this.fd, bytes, filled, length - filled, position + filled);
+      const count = this.fs.readSync(this.fd, bytes, filled, length - filled, position + filled);
       if (count === 0) break;
       filled += count;
     }
@@ -83,26 +63,27 @@ class NodeFile implements DiskFile {
 
   writeSync(bytes: Uint8Array, position: number): void {
     for (let done = 0; done < bytes.length;) {
-      const count = writeSync(this.fd, bytes, done, bytes.length - done, position + done);
+      const count = this.fs.writeSync(this.fd, bytes, done, bytes.length - done, position + done);
       if (count === 0) throw nothingWritten(this.path);
       done += count;
     }
+    if (this.syncsAfterWrite) this.syncSync();
   }
 
   syncSync(): void {
-    fdatasyncSync(this.fd);
+    this.fs.fdatasyncSync(this.fd);
   }
 
   truncateSync(length: number): void {
-    ftruncateSync(this.fd, length);
+    this.fs.ftruncateSync(this.fd, length);
   }
 
   sizeSync(): number {
-    return fstatSync(this.fd).size;
+    return this.fs.fstatSync(this.fd).size;
   }
 
   closeSync(): void {
-    closeSync(this.fd);
+    this.fs.closeSync(this.fd);
   }
 }
 
@@ -123,26 +104,29 @@ const after = (buffers: readonly Uint8Array[], count: number): Uint8Array[] => {
   return rest;
 };
 
-const flagsOf = ({ synced, create, exclusive, readOnly }: OpenOptions): number =>
-  (readOnly ? constants.O_RDONLY : constants.O_RDWR) |
-  (synced ? (constants.O_DSYNC ?? constants.O_SYNC ?? 0) : 0) |
-  (create ? constants.O_CREAT : 0) |
-  (create && exclusive ? constants.O_EXCL : 0);
-
-const openNodeFileSync = (path: string, options: OpenOptions): DiskFile => {
-  if (!options.direct) return new NodeFile(path, openSync(path, flagsOf(options), FILE_MODE), 1);
-  const flag = constants.O_DIRECT ?? 0;
-  if (flag === 0) throw Object.assign(new Error('no direct writes on this platform'), { code: 'EINVAL' });
-  return new NodeFile(path, openSync(path, flagsOf(options) | flag, FILE_MODE), DIRECT_BLOCK_BYTES);
+const openNodeFileSync = ({ fs, platform }: SystemCalls, path: string, options: OpenOptions): DiskFile => {
+  const { synced = false, create, exclusive, readOnly, direct } = options;
+  const { constants } = fs;
+  if (direct && !constants.O_DIRECT)
+    throw Object.assign(new Error('no direct writes on this platform'), { code: 'EINVAL' });
+  // Node has no O_DSYNC on Windows, and that of macOS leaves the data in the drive's cache. libuv's fdatasync flushes it on both.
+  const syncsAfterWrite = synced && platform !== 'linux';
+  const flags =
+    (readOnly ? constants.O_RDONLY : constants.O_RDWR) |
+    (synced && !syncsAfterWrite ? constants.O_DSYNC : 0) |
+    (create ? constants.O_CREAT : 0) |
+    (create && exclusive ? constants.O_EXCL : 0) |
+    (direct ? constants.O_DIRECT : 0);
+  return new NodeFile(fs, path, fs.openSync(path, flags, FILE_MODE), direct ? DIRECT_BLOCK_BYTES : 1, syncsAfterWrite);
 };
 
-/** Allocated on first use; null if direct I/O or aligned memory is not available. */
+/** Allocated on first use; null if aligned memory is not available. */
 let staging: StagingMemory | null | undefined;
 
 const processStaging = (): StagingMemory | null => {
   if (staging === undefined) {
     try {
-      staging = constants.O_DIRECT ? new StagingMemory(pageAlignedMemory) : null;
+      staging = new StagingMemory(pageAlignedMemory);
     } catch {
       staging = null;
     }
@@ -153,33 +137,41 @@ const processStaging = (): StagingMemory | null => {
 const FILE_MODE = 0o640;
 const DIRECTORY_MODE = 0o750;
 
-export const nodeFileSystem: FileSystem = {
-  openSync: (path, options) => withDescriptor(() => openNodeFileSync(path, options)),
-  existsSync,
-  mkdirSync: (path) => {
-    mkdirSync(path, { mode: DIRECTORY_MODE });
-  },
-  readdirSync: (path) => withDescriptor(() => readdirSync(path)).sort(),
-  renameSync,
-  rmdirSync,
-  unlinkSync,
-  unlink,
-  syncDirectorySync: (path) => {
-    if (process.platform === 'win32') return;
-    const fd = withDescriptor(() => openSync(path, constants.O_RDONLY));
-    try {
-      fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
-  },
-  roomSync: (path) => {
-    const { bavail, blocks, bsize } = statfsSync(path);
-    return { free: bavail * bsize, size: blocks * bsize };
-  },
-  lockSync: lockDirectorySync,
-  staging: processStaging,
+export const fileSystemOf = (system: SystemCalls): FileSystem => {
+  const { fs } = system;
+  const { O_DIRECT, O_RDONLY, O_RDWR } = fs.constants;
+  const isWindows = system.platform === 'win32';
+  const disk: FileSystem = {
+    openSync: (path, options) => withDescriptor(() => openNodeFileSync(system, path, options)),
+    existsSync: fs.existsSync,
+    mkdirSync: (path) => {
+      fs.mkdirSync(path, { mode: DIRECTORY_MODE });
+    },
+    readdirSync: (path) => withDescriptor(() => fs.readdirSync(path)).sort(),
+    renameSync: fs.renameSync,
+    rmdirSync: fs.rmdirSync,
+    unlinkSync: fs.unlinkSync,
+    unlink: fs.unlink,
+    syncDirectorySync: (path) => {
+      // Windows syncs only a writable handle, and the other systems open no folder for writing.
+      const fd = withDescriptor(() => fs.openSync(path, isWindows ? O_RDWR : O_RDONLY));
+      try {
+        fs.fsyncSync(fd);
+      } finally {
+        fs.closeSync(fd);
+      }
+    },
+    roomSync: (path) => {
+      const { bavail, blocks, bsize } = fs.statfsSync(path);
+      return { free: bavail * bsize, size: blocks * bsize };
+    },
+    lockSync: lockDirectorySync,
+    staging: O_DIRECT ? processStaging : () => null,
+  };
+  return isWindows ? windowsFileSystem(disk, system) : disk;
 };
+
+export const nodeFileSystem: FileSystem = fileSystemOf(systemCalls);
 
 /**
  * Wraps a file system so that it does not sync: `durability: os`. Writes survive a crash of the process, but a power failure may lose

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import type { FileSystem } from './file-system.js';
 
 /** Writes or replaces a small file atomically. The file is durable when this returns. */
@@ -10,5 +11,5 @@ export const writeWholeSync = (fs: FileSystem, path: string, bytes: Uint8Array):
     aside.closeSync();
   }
   fs.renameSync(`${path}.tmp`, path);
-  fs.syncDirectorySync(path.slice(0, path.lastIndexOf('/')));
+  fs.syncDirectorySync(dirname(path));
 };

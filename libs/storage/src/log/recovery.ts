@@ -2,6 +2,7 @@ import { otherVersion, asOffset, readU32, type GroupId, type LogTime, type Offse
 import { batchFirstOffset, batchLastOffset, batchLogTime } from '#wire';
 import { listCheckpointsSync } from './checkpoint-file.js';
 import type { DiskFile, FileSystem } from '../disk/file-system.js';
+import { createPath, namesWithoutStrays } from '../disk/folders.js';
 import { OffsetIndex, indexPath, timeIndexPath } from '../segment/offset-index.js';
 import { lostLog } from './lost-log.js';
 import type { RecoveryFinding } from './partition-log.js';
@@ -80,11 +81,9 @@ interface Candidate {
 export const recoverPartition = (place: RecoveryPlace, found: Found = { segments: [], findings: [] }): RecoveredLog => {
   const { fs, directory, group } = place;
   const isNew = !fs.existsSync(directory);
-  if (isNew) {
-    fs.mkdirSync(directory);
-    fs.syncDirectorySync(directory.slice(0, Math.max(directory.lastIndexOf('/'), 0)) || '/');
-  }
-  for (const name of fs.readdirSync(directory)) if (name.endsWith('.tmp')) fs.unlinkSync(`${directory}/${name}`);
+  if (isNew) createPath(fs, directory);
+  for (const name of namesWithoutStrays(fs, directory))
+    if (name.endsWith('.tmp')) fs.unlinkSync(`${directory}/${name}`);
   const { segments, findings } = found;
   const stateFile = openState(place);
   const { record } = stateFile;
@@ -426,7 +425,7 @@ const cutTornTail = (
   if (end > position) aside.writeSync(file.readSync(end - position, position), 0);
   aside.syncSync();
   aside.closeSync();
-  const kept = fs.readdirSync(directory).filter((name) => name.endsWith('.torn'));
+  const kept = namesWithoutStrays(fs, directory).filter((name) => name.endsWith('.torn'));
   for (const name of kept.slice(0, Math.max(0, kept.length - TORN_FILES_MAX))) fs.unlinkSync(`${directory}/${name}`);
   fs.syncDirectorySync(directory);
   file.truncateSync(position);

@@ -15,7 +15,6 @@ import type { SegmentedLog } from './segmented-log.js';
 
 export interface Repaired {
   readonly segments: Segment[];
-  readonly replaced: Segment | null;
   /** The parts of the range that are still to be repaired. */
   readonly remaining: readonly DamagedRange[];
   /** Ranges that the new file lacks: damage known besides the range, or met while the good batches were copied. */
@@ -108,6 +107,11 @@ export const rewriteDamaged = (log: SegmentedLog, range: DamagedRange, batches: 
   }
   aside.syncSync();
   aside.closeSync();
+  if (isWithin) {
+    // Windows replaces no open file. The caller has waited for all reads and writes.
+    log.appender.close(holder);
+    holder.retire();
+  }
   fs.renameSync(`${path}.tmp`, path);
   fs.syncDirectorySync(directory);
 
@@ -115,7 +119,6 @@ export const rewriteDamaged = (log: SegmentedLog, range: DamagedRange, batches: 
   repaired.splice(isWithin ? at : at + 1, 0, segment);
   return {
     segments: repaired,
-    replaced: isWithin ? holder : null,
     remaining: next < range.toOffset ? [{ fromOffset: next, toOffset: range.toOffset }] : [],
     missing,
   };

@@ -89,7 +89,7 @@ export class SegmentedLog implements PartitionLog {
   readonly segments: SegmentList;
   readonly damage: Damage;
   private readonly reader: LogReader;
-  private readonly appender: SegmentAppender;
+  readonly appender: SegmentAppender;
   private current: DurableState;
   private persisting: Persisting | null = null;
   /** True within a call of `persist`. */
@@ -493,7 +493,7 @@ export class SegmentedLog implements PartitionLog {
     };
     const begin = (): void => {
       this.rewriting = true;
-      this.appender.whenIdle(run);
+      this.appender.whenIdle(() => this.reader.whenIdle(run));
     };
     this.scheduler.defer(() => this.whenIdle(begin));
   }
@@ -506,10 +506,6 @@ export class SegmentedLog implements PartitionLog {
     }
     const rewritten = rewriteDamaged(this, range, batches);
     segments.epoch++;
-    if (rewritten.replaced) {
-      this.appender.close(rewritten.replaced);
-      rewritten.replaced.retire();
-    }
     segments.all = rewritten.segments;
     damage.replace(range, rewritten.remaining);
     // A file can suffer further damage between its scan and its repair.

@@ -139,6 +139,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   unlinkSync(path: string): void {
+    if (this.directories.has(path)) throw diskError('EISDIR', path);
     if (!this.files.delete(path)) throw diskError('ENOENT', path);
   }
 

@@ -504,6 +504,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   unlinkSync(path: string): void {
+    if (this.directories.has(path)) throw diskError('EISDIR', path);
     if (this.counts()) this.goDown();
     this.inode(path);
     this.change(path, (names) => names.delete(path));
