@@ -1,3 +1,4 @@
+import { execSync } from 'node:child_process';
 import { readFileSync, readdirSync } from 'node:fs';
 
 /** The process's file descriptors, which files and sockets share. */
@@ -7,16 +8,13 @@ export interface OpenFiles {
   count(): number;
 }
 
-interface DiagnosticReport {
-  readonly userLimits?: { readonly open_files?: { readonly soft: number | 'unlimited' } };
-}
-
-/** Node's diagnostic report works on every system, but takes tens of milliseconds. */
-const readLimit = (): number => {
+/** Node's diagnostic report has the limit too, but blocks for seconds while it looks up the name of each socket's address. */
+export const openFilesMaxOn = (platform: NodeJS.Platform): number => {
+  if (platform === 'win32') return Infinity;
   const soft =
-    process.platform === 'linux'
+    platform === 'linux'
       ? /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
-      : (process.report.getReport() as DiagnosticReport).userLimits?.open_files?.soft;
+      : execSync('ulimit -n', { encoding: 'latin1' });
   return Number(soft) || Infinity;
 };
 
@@ -25,7 +23,7 @@ let limit: number | undefined;
 export const systemOpenFiles: OpenFiles = {
   get max() {
     try {
-      return (limit ??= readLimit());
+      return (limit ??= openFilesMaxOn(process.platform));
     } catch {
       return (limit = Infinity);
     }
