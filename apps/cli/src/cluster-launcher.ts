@@ -126,7 +126,8 @@ export class LaunchedProcess implements LoggingProcess {
         stdio: ['ignore', sink, sink],
         env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREADPOOL_SIZE },
         // A terminal's Ctrl-C goes to the whole foreground group; this launcher stops its processes itself, once.
-        detached: true,
+        // Windows has no signal to send them, and ends them with the launcher only if they are not detached.
+        detached: process.platform !== 'win32',
       },
     );
     // The child has its own copy of the descriptor.

@@ -1,5 +1,7 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { stopSignalsOf } from '#kernel';
+import { curlCommand } from '#platform';
 import { ClusterLauncher } from './cluster-launcher.js';
 
 /** `npm run cluster`: three nodes on this machine, until Ctrl-C. */
@@ -86,8 +88,7 @@ const main = async (): Promise<number> => {
         resolve(0);
       });
     };
-    process.on('SIGINT', stop);
-    process.on('SIGTERM', stop);
+    for (const signal of stopSignalsOf(process)) process.on(signal, stop);
   });
   console.error(`starting ${launcher.processes.length} processes, data in ${dataDir} …`);
   try {
@@ -108,8 +109,8 @@ const main = async (): Promise<number> => {
       console.log(`${process_.name.padEnd(16)} pid ${String(process_.pid).padEnd(8)} ${serves}`);
     }
     const entry = `${launcher.gateways.at(-1)!.url}/v1/views/default/entries/greeting`;
-    const curl = options['admin-password-file'] === undefined ? 'curl' : 'curl -u admin';
-    console.log(`\nTry: ${curl} -X PUT ${entry} -d hello && ${curl} ${entry}`);
+    const curl = curlCommand(options['admin-password-file'] !== undefined);
+    console.log(`\nTry: ${curl} -X PUT ${entry} -d hello\n     ${curl} ${entry}`);
     console.log('Ctrl-C stops all.');
   }
   return stopped;

@@ -29,7 +29,9 @@ export const readPassword = async (question: string): Promise<string> => {
   const lines = createInterface({ input: stdin, output: unseen, terminal });
   try {
     for await (const line of lines) {
-      if (line !== '') return line;
+      // A file or a pipe of Windows may begin with a byte-order mark.
+      const password = line.replace(/^\ufeff/, '');
+      if (password !== '') return password;
       break;
     }
   } finally {

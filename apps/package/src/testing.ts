@@ -103,7 +103,7 @@ export const startTestNode = async ({
   let app: INestApplication | undefined;
   const stop = async (): Promise<void> => {
     await app?.close();
-    rmSync(directory, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   };
   try {
     const options = loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' });

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { existsSync } from 'node:fs';
-import { isLoopback, portsOf, runServer, type TidelineOptions } from '#platform';
+import { curlCommand, isLoopback, portsOf, runServer, type TidelineOptions } from '#platform';
 import { ViewFiles } from '#view-files';
 import { StandaloneModule, type StandaloneParts } from './standalone.module.js';
 
@@ -21,7 +21,7 @@ const isInContainer = (): boolean => ['/.dockerenv', '/run/.containerenv'].some(
 const banner = (options: TidelineOptions): string => {
   const { bind, dataDir, adminPasswordFile } = options;
   const http = `${options.tlsCert === null ? 'http' : 'https'}://${bind}:${options.httpPort}`;
-  const curl = adminPasswordFile === null ? 'curl' : 'curl -u admin';
+  const curl = curlCommand(adminPasswordFile !== null);
   const list = portsOf(options)
     .map(({ port, text }) => `  ${bind}:${port}  ${text}`)
     .join('\n');

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { unescape } from 'node:querystring';
-import { TidelineError } from '#kernel';
+import { TidelineError, textOfFile } from '#kernel';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
 import type { RegistryAccess } from './schemas/schema-registry.js';
 import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
@@ -21,7 +21,7 @@ export class ClientProperties {
   /** @throws TidelineError `bad-option` */
   constructor(private readonly file: string) {
     try {
-      this.values = parseProperties(readFileSync(file, 'utf8'));
+      this.values = parseProperties(textOfFile(readFileSync(file)));
     } catch (cause) {
       throw new TidelineError('bad-option', `kafka-config cannot be read: ${(cause as Error).message}`, { cause });
     }
@@ -105,7 +105,7 @@ export class ClientProperties {
     if (path === '') return '';
     let text: string;
     try {
-      text = readFileSync(path, 'latin1');
+      text = textOfFile(readFileSync(path));
     } catch (error) {
       throw this.reject(name, `cannot be read: ${(error as Error).message}`);
     }

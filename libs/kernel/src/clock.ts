@@ -35,8 +35,8 @@ export const waitAtMost = (scheduler: Scheduler, ms: number, work: Promise<unkno
 export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  // The machine's uptime includes suspensions; hrtime does not.
-  suspendedMs: () => uptime() * 1000 - Number(process.hrtime.bigint()) / 1e6,
+  // The machine's uptime includes suspensions; hrtime does not. On macOS both do, and the uptime has only whole seconds.
+  suspendedMs: () => (process.platform === 'darwin' ? 0 : uptime() * 1000 - Number(process.hrtime.bigint()) / 1e6),
 };
 
 export const systemScheduler: Scheduler = {

@@ -10,6 +10,7 @@ export * from './duration.js';
 export * from './errors.js';
 export * from './event-loop-turn.js';
 export * from './exact-json.js';
+export * from './file-text.js';
 export * from './glob.js';
 export * from './hidden-keys.js';
 export * from './json-value.js';

@@ -18,7 +18,7 @@ export {
   type OptionName,
   type OptionSpec,
 } from './options/option-table.js';
-export { optionsHelp, optionsMarkdown } from './options/options-help.js';
+export { curlCommand, optionsHelp, optionsMarkdown } from './options/options-help.js';
 export {
   envOf,
   flagOf,

@@ -47,6 +47,14 @@ describe('signals', () => {
     expect(tasks.size).toBe(0);
   });
 
+  test.each(['SIGBREAK', 'SIGHUP'])('%s stops a node on Windows', async (signal) => {
+    const process = Object.assign(new FakeProcess(), { platform: 'win32' });
+    closeOnSignal({ close: async () => undefined }, { timeoutMs: 5000, process: process.port });
+    expect(process.emit(signal, signal)).toBe(true);
+    await process.exited;
+    expect(process.exits).toEqual([0]);
+  });
+
   test('the second ends the process at once', () => {
     const process = new FakeProcess();
     closeOnSignal(hanging, { timeoutMs: 5000, process: process.port, scheduler: manualScheduler().scheduler });

@@ -2,10 +2,11 @@
  * Ends the process: on a signal, when it cannot start, or when it cannot safely continue. Exit codes:
  * 0 stopped as asked, or removed from its cluster · 1 failed · 2 options · 128 + n ended at once by the second signal n.
  */
-import { isTidelineError, systemScheduler, type Scheduler } from '#kernel';
+import { isTidelineError, stopSignalsOf, systemScheduler, type Scheduler, type StopSignal } from '#kernel';
 
 /** The part of `process` that is needed here; tests pass their own. */
 export interface ProcessPort {
+  readonly platform?: string;
   on(event: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
   off(event: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
   on(event: 'uncaughtException' | 'unhandledRejection', listener: (error: unknown) => void): unknown;
@@ -14,7 +15,7 @@ export interface ProcessPort {
   readonly stderr: { write(text: string): unknown };
 }
 
-const SIGNALS: Readonly<Record<'SIGINT' | 'SIGTERM', number>> = { SIGINT: 2, SIGTERM: 15 };
+const SIGNALS: Readonly<Record<StopSignal, number>> = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15, SIGBREAK: 21 };
 
 export interface ShutdownOptions {
   readonly timeoutMs: number;
@@ -24,7 +25,7 @@ export interface ShutdownOptions {
 }
 
 /**
- * Stops the app on SIGINT or SIGTERM: close, exit 0. After `timeoutMs` the process ends with 1, on a second
+ * Stops the app on a stop signal: close, exit 0. After `timeoutMs` the process ends with 1, on a second
  * signal at once. Returns a function that stops listening.
  */
 export function closeOnSignal(app: { close(): Promise<unknown> }, options: ShutdownOptions): () => void {
@@ -36,7 +37,7 @@ export function closeOnSignal(app: { close(): Promise<unknown> }, options: Shutd
   const onSignal = (signal: NodeJS.Signals): void => {
     if (stopping) {
       say(`${signal} again: ending now`);
-      port.exit(128 + SIGNALS[signal as keyof typeof SIGNALS]);
+      port.exit(128 + SIGNALS[signal as StopSignal]);
       return;
     }
     stopping = true;
@@ -57,9 +58,9 @@ export function closeOnSignal(app: { close(): Promise<unknown> }, options: Shutd
       },
     );
   };
-  for (const signal of Object.keys(SIGNALS) as NodeJS.Signals[]) port.on(signal, onSignal);
+  for (const signal of stopSignalsOf(port)) port.on(signal, onSignal);
   return () => {
-    for (const signal of Object.keys(SIGNALS) as NodeJS.Signals[]) port.off(signal, onSignal);
+    for (const signal of stopSignalsOf(port)) port.off(signal, onSignal);
   };
 }
 
@@ -127,7 +128,8 @@ function systemError(error: unknown): string | undefined {
     case 'EACCES':
     case 'EPERM':
     case 'EROFS':
-      if (address !== undefined) return `no permission to listen on ${address}:${port ?? '?'}; choose ports above 1023`;
+      if (address !== undefined)
+        return `no permission to listen on ${address}:${port ?? '?'}; choose ports above 1023 that the system has not reserved, with --base-port`;
       return path === undefined ? undefined : `no permission to use ${path}; choose another folder with --data-dir`;
     case 'ERR_DLOPEN_FAILED':
       return `a native module does not fit this Node (${process.version}); run npm rebuild\n  ${explain(error).split('\n', 1)[0]}`;

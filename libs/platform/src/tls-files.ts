@@ -1,6 +1,6 @@
 import { readFileSync, unwatchFile, watchFile } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { TidelineError } from '#kernel';
+import { TidelineError, textOfFile } from '#kernel';
 
 const POLL_INTERVAL_MS = 1000;
 
@@ -12,6 +12,8 @@ interface Files {
 }
 
 type Contents = Pick<SecureContextOptions, 'cert' | 'key' | 'ca'>;
+
+const readPem = (file: string): Buffer => Buffer.from(textOfFile(readFileSync(file)));
 
 /**
  * A certificate, its key and the nodes' authority, read from files and reloaded when one of them changes. Servers use the new ones for new
@@ -62,9 +64,9 @@ export class TlsFiles {
     const { cert, key, ca } = this.files;
     try {
       const contents = {
-        cert: readFileSync(cert),
-        key: readFileSync(key),
-        ...(ca !== null && { ca: readFileSync(ca) }),
+        cert: readPem(cert),
+        key: readPem(key),
+        ...(ca !== null && { ca: readPem(ca) }),
       };
       createSecureContext(contents);
       return contents;

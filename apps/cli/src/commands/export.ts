@@ -151,7 +151,10 @@ const writeWholeFile = async (file: string, write: (out: FileHandle) => Promise<
     await write(out);
     await out.sync();
     await out.close();
-    await rename(temporary, file);
+    // The server's file system waits for a busy file, but takes long to load.
+    await rename(temporary, file).catch(async () =>
+      (await import('#storage')).nodeFileSystem.renameSync(temporary, file),
+    );
   } catch (error) {
     await out.close().catch(() => undefined);
     await rm(temporary, { force: true });

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
-import { TidelineError, isTidelineError } from '#kernel';
+import { TidelineError, isTidelineError, textOfFile } from '#kernel';
 import { isLoopback, PLATFORM, type Platform } from '#platform';
 import { UserAdministration } from './user-administration.js';
 
@@ -10,7 +10,7 @@ const RETRY_MS = 500;
 const passwordIn = (file: string): string => {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = textOfFile(readFileSync(file));
   } catch (cause) {
     throw new TidelineError('bad-option', `admin-password-file ${file} cannot be read`, { cause });
   }

@@ -3,6 +3,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { isStrayName } from '#storage';
 import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
 import { probeSchema } from '#platform';
@@ -33,7 +34,8 @@ interface File {
 }
 
 const readFiles = (folder: string): ReadonlyMap<string, File> => {
-  const names = ['index.html', ...readdirSync(`${folder}assets`).map((name) => `assets/${name}`)];
+  const assets = readdirSync(`${folder}assets`).filter((name) => !isStrayName(name));
+  const names = ['index.html', ...assets.map((name) => `assets/${name}`)];
   return new Map(
     names.map((name) => {
       const bytes = readFileSync(folder + name);

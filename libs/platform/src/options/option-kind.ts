@@ -107,14 +107,29 @@ const PATH_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^["'`]|["'`]$/, 'has quotes around it, which are no part of a path: leave them out'],
   [/^\s|\s$/, 'has a space at its end: remove it'],
   [/^~/, 'begins with ~, which only a shell replaces, and not here: write the whole path'],
-  [/^\$/, 'begins with a variable, which only a shell replaces, and not here: write the whole path'],
+  [/^\$|^%\w+%/, 'begins with a variable, which only a shell replaces, and not here: write the whole path'],
   [/^[a-z][a-z0-9+.-]+:\/\//i, 'is a URL: write a path'],
 ];
 
+/** Node takes these names as they are, and SQLite as Windows does. So the logs would be in one folder, and their lock in another. */
+const WINDOWS_PATH_MISTAKES: typeof PATH_MISTAKES = [
+  [/[^./\\][. ]+([/\\]|$)/, 'has a name that ends in a dot or a space, which Windows drops: remove it'],
+  [
+    /(^|[/\\])(con|prn|aux|nul|com[1-9]|lpt[1-9])([/\\]|$)/i,
+    'has a name that Windows keeps for a device: choose another',
+  ],
+];
+
+/** Says in words what is wrong with a path on a system, or returns null. */
+export const pathMistake = (text: string, platform: NodeJS.Platform): string | null =>
+  [...PATH_MISTAKES, ...(platform === 'win32' ? WINDOWS_PATH_MISTAKES : [])].find(([pattern]) =>
+    pattern.test(text),
+  )?.[1] ?? null;
+
 const absolutePath = (text: string, cwd: string): string | Rejection => {
   if (text === '') return REJECTED;
-  const mistake = PATH_MISTAKES.find(([pattern]) => pattern.test(text));
-  return mistake === undefined ? resolve(cwd, text) : new Rejection(mistake[1]);
+  const mistake = pathMistake(text, process.platform);
+  return mistake === null ? resolve(cwd, text) : new Rejection(mistake);
 };
 
 export const path: OptionKind<string> = {

@@ -64,3 +64,7 @@ export function optionsMarkdown(): string {
   }
   return `${lines.join('\n')}\n`;
 }
+
+/** The start of a request that a user can try. In Windows PowerShell, plain `curl` is another command. */
+export const curlCommand = (hasUsers: boolean): string =>
+  `${process.platform === 'win32' ? 'curl.exe' : 'curl'}${hasUsers ? ' -u admin' : ''}`;

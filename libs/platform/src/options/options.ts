@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
 import { hostname as systemHostname, networkInterfaces } from 'node:os';
 import { basename } from 'node:path';
 import { parseDocument } from 'yaml';
-import { TidelineError, VIEW_DEFAULTS } from '#kernel';
+import { TidelineError, VIEW_DEFAULTS, textOfFile } from '#kernel';
 import { nearestName } from './nearest-name.js';
 import { checkTogether } from './option-checks.js';
 import * as kind from './option-kind.js';
@@ -283,12 +283,7 @@ function readConfigFile(
   return { given, path };
 }
 
-/** Reads UTF-8, or the UTF-16 with a byte-order mark that Windows PowerShell writes. */
-function readText(path: string): string {
-  const bytes = readFileSync(path);
-  const mark = bytes.toString('hex', 0, 2);
-  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes);
-}
+const readText = (path: string): string => textOfFile(readFileSync(path));
 
 /** Parses YAML with the failsafe schema, which leaves every scalar as text, so that the kinds read it as they read flags. */
 function readYaml(text: string): unknown {
