@@ -49,7 +49,11 @@ export class Caller {
         return await this.sendTo(machine, request);
       } catch (error) {
         if (!(error instanceof TidelineError) || !(error.retriable || error.outcome === 'unknown')) throw error;
-        if (!isTidelineError(error, 'rebalancing') && !isTidelineError(error, 'transaction-open')) this.machine = null;
+        const { machines } = this.world;
+        // Random choices would sometimes miss the coordinator in all attempts.
+        if (error.code === 'not-leader') this.machine = machines[(machines.indexOf(machine) + 1) % machines.length];
+        else if (!isTidelineError(error, 'rebalancing') && !isTidelineError(error, 'transaction-open'))
+          this.machine = null;
         if (attempt === ATTEMPTS_MAX) throw error;
       }
       await this.sleep(RETRY_MS_MAX);
