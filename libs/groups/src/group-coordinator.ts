@@ -9,7 +9,7 @@ import {
   type Synced,
 } from './consumer-group.js';
 import type { GroupRecord } from './group-record.js';
-import type { CommittedOffset, GroupStore } from './group-store.js';
+import type { CommittedOffset, GroupChange, GroupStore } from './group-store.js';
 
 /** Tells whether this node is the group coordinator. */
 export interface Leadership {
@@ -119,7 +119,8 @@ export class GroupCoordinator {
   commitStarts(group: string, { generation }: MemberAt, commits: readonly CommittedOffset[]): Promise<void> {
     return this.withGroup(group, async (live) => {
       const { state, record } = live.machine;
-      if (state === 'assigning' && record.generation === generation) await this.storeNext(live, { record, commits });
+      if (state === 'assigning' && record.generation === generation)
+        await this.storeNext(live, { record, commits, areStarts: true });
     });
   }
 
@@ -212,10 +213,7 @@ export class GroupCoordinator {
   }
 
   /** Stores changes in sequence, each conditional on the version that the previous one produced. */
-  private storeNext(
-    live: LiveGroup,
-    change: { readonly record: GroupRecord; readonly commits?: readonly CommittedOffset[] },
-  ): Promise<void> {
+  private storeNext(live: LiveGroup, change: GroupChange & { readonly record: GroupRecord }): Promise<void> {
     const stored = live.stored.then(async () => {
       live.version = await this.parts.store.change(live.name, live.version, change);
     });

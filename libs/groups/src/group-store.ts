@@ -29,6 +29,8 @@ export interface StoredGroup {
 export interface GroupChange {
   readonly record?: GroupRecord;
   readonly commits?: readonly CommittedOffset[];
+  /** True if the commits only say where the group begins. Any others overtake the offsets that open transactions have sent. */
+  readonly areStarts?: boolean;
   readonly forgotten?: readonly PartitionOfTopic[];
 }
 

@@ -64,4 +64,5 @@ export const KafkaError = {
   producerFenced: 90,
   unknownTopicId: 100,
   transactionalIdNotFound: 105,
+  transactionAbortable: 120,
 } as const;

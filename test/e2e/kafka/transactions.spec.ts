@@ -93,6 +93,14 @@ describe.each([1, 2] as const)('under protocol %i', (protocol) => {
     );
   });
 
+  test('a member of a group that does not exist is refused, and its transaction can still end', async () => {
+    const { topic, producer } = await start(`stranger-${protocol}`, { protocol });
+    if (protocol === 1) await producer.addGroup(topic.name);
+    const member = { memberId: 'gone', generationId: 1 };
+    expect(await producer.sendOffset(topic.name, topic.name, 1, member)).toBe(KafkaError.illegalGeneration);
+    expect(await producer.end('commit')).toBe(none);
+  });
+
   test('a fenced producer gets the number that each request has for that', async () => {
     const { topic, producer } = await start(`fenced-${protocol}`, { protocol });
     const { name } = topic;
@@ -166,8 +174,9 @@ test("a fenced producer's newer connection does not close its successor's", asyn
 test('markers, and batches that belong to no transaction of their producer, are refused', async () => {
   const { topic, producer } = await start('outside');
   const { name } = topic;
-  expect(await producer.send(name, 'not added')).toMatchObject({ errorCode: KafkaError.invalidTxnState });
+  expect(await producer.send(name, 'not added')).toMatchObject({ errorCode: KafkaError.transactionAbortable });
   await producer.add(name);
+  expect(await producer.sendOffset(name, name, 1)).toBe(KafkaError.transactionAbortable);
   const own = {
     producerId: producer.producerId,
     producerEpoch: producer.epoch,

@@ -35,6 +35,7 @@ import {
   withGoodClocks,
   setClocks,
 } from './stage.js';
+import { TRANSACTION_ORDER } from './transaction-order.js';
 import { TRANSACTION_STALLS } from './transaction-stalls.js';
 import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_RESTORES, TRANSACTION_STEPS } from './transactions.js';
 
@@ -57,6 +58,7 @@ export const SCENARIOS = {
   'stream-faults': STREAMS_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
   'transaction-stalls': TRANSACTION_STALLS,
+  'transaction-order': TRANSACTION_ORDER,
   'transaction-restores': TRANSACTION_RESTORES,
   'transaction-faults': TRANSACTIONS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,

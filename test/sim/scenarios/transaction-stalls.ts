@@ -17,7 +17,7 @@ const STALL_MS = 3000;
 
 const groupsLog = ({ world }: Transactions): GroupId => until(world, GROUPS_TOPIC, 'known', () => true).partitions[0];
 
-const coordinatorOf = (run: Transactions): Machine => {
+export const coordinatorOf = (run: Transactions): Machine => {
   const leader = (): Machine | null => run.world.leader(groupsLog(run));
   run.within(
     WAIT_MS,
@@ -28,7 +28,7 @@ const coordinatorOf = (run: Transactions): Machine => {
   return leader()!;
 };
 
-const restart = (machines: readonly Machine[]): void => {
+export const restart = (machines: readonly Machine[]): void => {
   for (const machine of machines) machine.crash();
   for (const machine of machines) machine.start();
 };

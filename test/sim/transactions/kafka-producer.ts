@@ -117,7 +117,8 @@ export class KafkaProducer {
   async sendOffsets(offsets: Pick<OffsetsRequest, 'group' | 'member' | 'offsets'>): Promise<void> {
     const { at, raisesEpoch: addsGroup, caller } = this;
     await this.step();
-    if (!addsGroup) await caller.retried(({ transactions }) => transactions.producers.addGroup(at));
+    if (!addsGroup)
+      await caller.retried(({ transactions }) => transactions.producers.addGroup({ ...at, group: offsets.group }));
     await this.step();
     await caller.retried(({ transactions }) => transactions.producers.commitOffsets({ ...at, ...offsets, addsGroup }));
   }

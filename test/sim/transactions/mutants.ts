@@ -7,6 +7,8 @@ export const TRANSACTION_MUTANTS = {
   'offsets-before-decision': [
     { file: `${COORDINATOR}/pending-offsets.js`, find: 'commits: []', replace: 'commits: after.commits' },
   ],
+  /** A commit stores its offsets, whatever has been committed since they were sent. */
+  'late-commit-counts': [{ file: `${COORDINATOR}/pending-offsets.js`, find: 'order >= claim', replace: 'true' }],
   /** A new coordinator takes a decided transaction for ended, and sends no markers. */
   'successor-forgets-decision': [
     {
@@ -52,8 +54,8 @@ export const TRANSACTION_MUTANTS = {
   'pending-without-generation': [
     {
       file: `${COORDINATOR}/producer-coordinator.js`,
-      find: 'table.store(id, next, conditions)',
-      replace: 'table.store(id, next)',
+      find: '.catch(refuse)',
+      replace: '.then(() => [], refuse)',
     },
   ],
   'end-without-open': [
@@ -87,5 +89,6 @@ export const TRANSACTION_SCENARIO_OF: Readonly<Record<string, string>> = {
       RANDOM.includes(name) ? 'transaction-steps' : 'transaction-stalls',
     ]),
   ),
+  'late-commit-counts': 'transaction-order',
   'restore-passes-decision': 'transaction-restores',
 };

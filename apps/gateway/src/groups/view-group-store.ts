@@ -15,6 +15,7 @@ import type { Consistency } from '#view-reads';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import type { SystemServices } from '../service/gateway-services.js';
+import { claimsKey, endOfClaims } from './offset-claims.js';
 
 /** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;
@@ -59,6 +60,7 @@ export const expiryOfOffsets = (group: string): EntryCommand =>
  *
  *     g/GROUP   the record (libs/groups/src/group-record.ts)
  *     o/GROUP   a hash: `TOPIC ID/PARTITION` → {"offset":12,"metadata":""}, and `^TOPIC ID/PARTITION` → the same for its floor. The higher counts
+ *     s/GROUP   which offsets of open transactions still count (offset-claims.ts)
  */
 export class ViewGroupStore implements GroupStore {
   constructor(private readonly system: SystemServices) {}
@@ -74,7 +76,8 @@ export class ViewGroupStore implements GroupStore {
   async change(group: string, version: Offset, change: GroupChange): Promise<Offset> {
     await this.system.groups.open();
     const commands = commandsOf(group, change);
-    const { record, commits = [] } = change;
+    const { record, commits = [], forgotten = [], areStarts } = change;
+    if (!areStarts) commands.push(...endOfClaims(group, [...commits, ...forgotten]));
     if (record?.members.length === 0 && commits.length > 0)
       commands.push(command(offsetsKey(group), 'hdel', ...commits.map(floorName)));
     const { firstOffset } = await this.transact(group, version, commands);
@@ -100,6 +103,7 @@ export class ViewGroupStore implements GroupStore {
     await this.transact(group, version, [
       { key: recordKey(group), value: null },
       { key: offsetsKey(group), value: null },
+      { key: Buffer.from(claimsKey(group)), value: null },
     ]);
   }
 

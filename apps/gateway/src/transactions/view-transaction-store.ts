@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   GROUPS_TOPIC,
   LEVEL_OF,
@@ -19,6 +20,7 @@ import {
 import { LINEARIZABLE, type Consistency } from '#view-reads';
 import type { KeyCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
+import { claimsOf, countingOffsets } from '../groups/offset-claims.js';
 import { EMPTY_GROUP_TTL_MS, commandsOf, expiryOfOffsets } from '../groups/view-group-store.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { SystemServices } from '../service/gateway-services.js';
@@ -27,10 +29,9 @@ import type { EntryCommand } from '../service/records/commands.js';
 /** Commits renew an empty group's record only this often, since a new version of it fails the joins that are under way. */
 const RENEW_EVERY_MS = 60_000;
 
-/** The commands that commit a group's offsets while its record has this version. */
+/** Commands for a group's offsets, which are right while its entries have these versions. */
 interface GroupPlan {
-  readonly key: string;
-  readonly version: Offset;
+  readonly conditions: NonNullable<StoreWrite['conditions']>;
   readonly commands: readonly EntryCommand[];
 }
 
@@ -61,22 +62,17 @@ export class ViewTransactionStore implements TransactionStore {
     return entries.map(({ key, value, offset }) => ({ key: key.toString(), value, version: offset }));
   }
 
-  /** Whether offsets expire depends on their group's record. A stale read of it suffices, because the write is conditional on it. */
-  async write({
-    conditions = [],
-    puts = [],
-    deletes = [],
-    commits = [],
-    isUrgent = false,
-  }: StoreWrite): Promise<Offset> {
+  /** What is written of offsets depends on their group's entries. Stale reads of these suffice, because the write is conditional on them. */
+  async write(write: StoreWrite): Promise<Offset> {
+    const { conditions = [], puts = [], deletes = [], isUrgent = false } = write;
     const changes = [
       ...puts.map(({ key, ...put }) => ({ ...put, key: Buffer.from(key) })),
       ...deletes.map((key) => ({ key: Buffer.from(key), value: null })),
     ];
     let usesReserve = false;
-    for (let plans = await this.plan(commits, { kind: 'stale' }); ;) {
+    for (let plans = await this.plan(write, { kind: 'stale' }); ;) {
       const transaction = {
-        conditions: [...conditions, ...plans].map(conditionOf),
+        conditions: [...conditions, ...conditionsOf(plans)].map(conditionOf),
         commands: [...changes, ...plans.flatMap(({ commands }) => commands)],
       };
       try {
@@ -89,16 +85,20 @@ export class ViewTransactionStore implements TransactionStore {
         }
         if (!isTidelineError(error, 'condition-failed')) throw error;
         const tried = plans;
-        plans = await this.plan(commits, LINEARIZABLE);
-        if (plans.every(({ version }, i) => version === tried[i].version)) throw error;
+        plans = await this.plan(write, LINEARIZABLE);
+        if (isDeepStrictEqual(conditionsOf(plans), conditionsOf(tried))) throw error;
       }
     }
   }
 
-  private async plan(commits: readonly GroupCommits[], consistency: Consistency): Promise<GroupPlan[]> {
+  private async plan({ sent = [], commits = [] }: StoreWrite, consistency: Consistency): Promise<GroupPlan[]> {
     try {
-      const wanted = commits.filter(({ offsets }) => offsets.length > 0);
-      return await Promise.all(wanted.map((each) => this.planOf(each, consistency)));
+      return await Promise.all([
+        ...sent
+          .filter(hasOffsets)
+          .map(async (each) => ({ conditions: [], commands: await claimsOf(this.system, each) })),
+        ...commits.filter(hasOffsets).map((each) => this.planOf(each, consistency)),
+      ]);
     } catch (thrown) {
       // A read that has timed out leaves no doubt about the write.
       const { code, message, details } = toTidelineError(thrown);
@@ -106,7 +106,18 @@ export class ViewTransactionStore implements TransactionStore {
     }
   }
 
-  private async planOf({ group, offsets: commits }: GroupCommits, consistency: Consistency): Promise<GroupPlan> {
+  private async planOf(sent: GroupCommits, consistency: Consistency): Promise<GroupPlan> {
+    const { offsets, ...claims } = await countingOffsets(this.system, sent, consistency);
+    if (offsets.length === 0) return claims;
+    const { commands, ...record } = await this.commitOf({ ...sent, offsets }, consistency);
+    return { conditions: [...claims.conditions, record], commands: [...commands, ...claims.commands] };
+  }
+
+  /** Whether offsets expire depends on their group's record, whose key and version are returned with the commands. */
+  private async commitOf(
+    { group, offsets: commits }: GroupCommits,
+    consistency: Consistency,
+  ): Promise<{ key: string; version: Offset; commands: EntryCommand[] }> {
     const key = groupKey(group);
     const { entry, time } = await this.system.reads.get(SYSTEM_USER, GROUPS_TOPIC, Buffer.from(key), consistency);
     if (entry === null) return { key, version: NO_OFFSET, commands: commandsOf(group, { record: NO_GROUP, commits }) };
@@ -119,6 +130,9 @@ export class ViewTransactionStore implements TransactionStore {
     return { key, version, commands };
   }
 }
+
+const hasOffsets = ({ offsets }: GroupCommits): boolean => offsets.length > 0;
+const conditionsOf = (plans: readonly GroupPlan[]): GroupPlan['conditions'] => plans.flatMap((plan) => plan.conditions);
 
 const conditionOf = ({ key, version }: { readonly key: string; readonly version: Offset }): KeyCondition => ({
   key: Buffer.from(key),

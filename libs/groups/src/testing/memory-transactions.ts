@@ -8,6 +8,7 @@ import {
   type OpenTransaction,
   type TransactionMarker,
 } from '#kernel';
+import { stillCounts } from '../transactions/pending-offsets.js';
 import {
   placeName,
   type GroupCommits,
@@ -27,6 +28,8 @@ export class MemoryTransactionStore implements TransactionStore {
   /** The error with which the next write rejects after it has taken effect. */
   lostAnswer: TidelineError | null = null;
   private readonly entries = new Map<string, StoredEntry & { readonly expiresAtMs: number }>();
+  /** The claims, by partition and group. */
+  private readonly claims = new Map<string, number>();
   private lastOffset = 0;
 
   constructor(private readonly clock: Clock) {}
@@ -43,7 +46,7 @@ export class MemoryTransactionStore implements TransactionStore {
 
   async write(write: StoreWrite): Promise<Offset> {
     await this.beforeWrite(write);
-    const { conditions = [], puts = [], deletes = [], commits = [] } = write;
+    const { conditions = [], puts = [], deletes = [], sent = [], commits = [] } = write;
     if (conditions.some(({ key, version }) => (this.entryOf(key)?.version ?? NO_OFFSET) !== version))
       throw new TidelineError('condition-failed', 'an entry has been changed');
     const first = asOffset(this.lastOffset + 1);
@@ -55,11 +58,28 @@ export class MemoryTransactionStore implements TransactionStore {
         expiresAtMs: this.clock.wallMs() + ttlMs,
       });
     for (const key of deletes) this.entries.delete(key);
-    this.commits.push(...commits);
+    for (const { group, offsets } of sent)
+      for (const each of offsets) {
+        const name = `${placeName(each)}/${group}`;
+        if (!this.claims.has(name)) this.claims.set(name, each.order!);
+      }
+    for (const each of commits) this.commit(each);
     const { lostAnswer } = this;
     this.lostAnswer = null;
     if (lostAnswer !== null) throw lostAnswer;
     return first;
+  }
+
+  private commit({ group, offsets: sent }: GroupCommits): void {
+    const offsets = sent.flatMap((each) => {
+      const { order, overtakes, ...offset } = each;
+      const name = `${placeName(each)}/${group}`;
+      if (!stillCounts(each, this.claims.get(name))) return [];
+      if (order === undefined) this.claims.delete(name);
+      else if (overtakes) this.claims.set(name, order);
+      return offset;
+    });
+    if (offsets.length > 0) this.commits.push({ group, offsets });
   }
 
   private entryOf(key: string): StoredEntry | null {

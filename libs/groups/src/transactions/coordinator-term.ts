@@ -14,6 +14,8 @@ export const notCoordinator = (): TidelineError =>
  * term rewrites. So whatever a term has not heard of by its beginning is either stored or will never be.
  */
 export class CoordinatorTerm {
+  /** The highest offset that a write of this term has resolved with. */
+  lastOffset: number;
   private hasEnded = false;
   /** The pauses in progress, each as the function that ends it early. */
   private readonly pauses = new Set<() => void>();
@@ -22,7 +24,9 @@ export class CoordinatorTerm {
     private readonly ports: TransactionPorts,
     /** The offset of this term's entry `c`. */
     readonly version: Offset,
-  ) {}
+  ) {
+    this.lastOffset = version;
+  }
 
   /** A term that a successor has replaced learns of it only from its next `write` or `confirm`. */
   get isOver(): boolean {
@@ -50,7 +54,9 @@ export class CoordinatorTerm {
     this.assertLasts();
     try {
       const fence = { key: TERM_KEY, version: this.version };
-      return await this.ports.store.write({ ...changes, conditions: [fence, ...conditions] });
+      const offset = await this.ports.store.write({ ...changes, conditions: [fence, ...conditions] });
+      this.lastOffset = Math.max(this.lastOffset, offset);
+      return offset;
     } catch (thrown) {
       const error = toTidelineError(thrown);
       if (error.outcome === 'unknown') this.resign();

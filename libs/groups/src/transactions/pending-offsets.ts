@@ -3,7 +3,31 @@ import type { MemberAt } from '../consumer-group.js';
 import { NO_GROUP, decodeGroup, groupKey } from '../group-record.js';
 import type { PartitionOfTopic } from '../group-store.js';
 import type { ProducerTransaction } from './producer-record.js';
-import type { StoreWrite, TransactionStore } from './transaction-ports.js';
+import {
+  placeName,
+  type GroupCommits,
+  type SentOffset,
+  type StoreWrite,
+  type TransactionStore,
+} from './transaction-ports.js';
+
+/*
+ * Of a group's offsets in a partition, the one that was sent last counts, whenever its transaction commits. The partition's *claim* is the
+ * lowest order that an offset must have to count:
+ *
+ *     a transaction sends an offset           its order becomes the claim, unless there is one
+ *     it commits while another has sent one   its order becomes the claim, if it counts
+ *     any other commit, a reset, a deletion   the claim ends, so no offset that has been sent counts
+ */
+export const stillCounts = ({ order }: SentOffset, claim = Infinity): boolean => order === undefined || order >= claim;
+
+/** Marks the offsets in whose partitions one of the `open` transactions has an offset, too. */
+export const withOvertaking = (own: GroupCommits, open: readonly GroupCommits[]): GroupCommits => {
+  const others = open.filter((each) => each.group === own.group && each !== own);
+  const contested = new Set(others.flatMap(({ offsets }) => offsets.map(placeName)));
+  const overtakes = (each: SentOffset): boolean => each.order !== undefined && contested.has(placeName(each));
+  return { ...own, offsets: own.offsets.map((each) => (overtakes(each) ? { ...each, overtakes: true } : each)) };
+};
 
 /** A group's name may have slashes, so its length comes first. */
 const prefixOf = (group: string): string => `p/${group.length}/${group}/`;
@@ -47,7 +71,8 @@ export const memberCondition = async (
   const key = groupKey(group);
   const [entry] = await store.read([key]);
   const { members, generation: present } = entry === null ? NO_GROUP : decodeGroup(entry.value);
-  if (memberId !== '') {
+  // Kafka blames the generation if there is no such group.
+  if (memberId !== '' && (entry !== null || generation < 0)) {
     if (instanceId !== null && members.some((each) => each.instanceId === instanceId && each.id !== memberId))
       throw new TidelineError('fenced-member', `another member has taken the place of instance ${instanceId}`);
     if (!members.some(({ id }) => id === memberId))

@@ -168,7 +168,7 @@ describe('offsets', () => {
 
   test.each([true, false])('are pending until the decision, and stored only by a commit (%s)', async (commits) => {
     const producer = await bench.opened();
-    await bench.producers.commitOffsets({ ...producer, ...OFFSETS, member: null });
+    await bench.producers.commitOffsets({ ...producer, ...OFFSETS, member: null, addsGroup: true });
     bench.takeOver();
     expect(await bench.producers.pendingOffsets('billing')).toEqual([{ topicId: 'input-1', partition: 3 }]);
     expect(await bench.producers.pendingOffsets('bill')).toEqual([]);
@@ -176,6 +176,27 @@ describe('offsets', () => {
     await end(producer, commits);
     expect(await bench.producers.pendingOffsets('billing')).toEqual([]);
     expect(bench.store.commits).toEqual(commits ? [OFFSETS] : []);
+  });
+
+  test('need their group to be added under the first protocol, which a new coordinator takes for granted', async () => {
+    const request = { ...(await bench.opened()), ...OFFSETS, member: null };
+    await refused(bench.producers.commitOffsets(request), 'no-transaction');
+    await bench.producers.addGroup(request);
+    bench.takeOver();
+    await bench.producers.commitOffsets(request);
+  });
+
+  test('that are sent at once for one partition count in the order of their arrival', async () => {
+    const producers = [await bench.opened('first'), await bench.opened('second')];
+    await Promise.all(
+      producers.map((producer, offset) => {
+        const offsets = [{ ...OFFSETS.offsets[0], offset }];
+        return bench.producers.commitOffsets({ ...producer, ...OFFSETS, offsets, member: null, addsGroup: true });
+      }),
+    );
+    bench.takeOver();
+    for (const producer of producers.toReversed()) await end(producer, true);
+    expect(bench.store.commits).toMatchObject([{ offsets: [{ offset: 1 }] }]);
   });
 
   test('need an open transaction under the first protocol', async () => {
@@ -191,7 +212,7 @@ describe('offsets', () => {
     ['fenced-member', { memberId: 'bob' }],
   ])('are refused with %s', async (code, difference) => {
     await storeGroup(4);
-    const request = { ...(await bench.opened()), ...OFFSETS };
+    const request = { ...(await bench.opened()), ...OFFSETS, addsGroup: true };
     await refused(bench.producers.commitOffsets({ ...request, member: { ...member, ...difference } }), code);
     await bench.producers.commitOffsets({ ...request, member });
   });
@@ -203,7 +224,10 @@ describe('offsets', () => {
       bench.store.beforeWrite = () => undefined;
       await storeGroup(5);
     };
-    await refused(bench.producers.commitOffsets({ ...producer, ...OFFSETS, member }), 'stale-generation');
+    await refused(
+      bench.producers.commitOffsets({ ...producer, ...OFFSETS, member, addsGroup: true }),
+      'stale-generation',
+    );
     expect(await bench.producers.pendingOffsets('billing')).toEqual([]);
   });
 });
@@ -230,7 +254,7 @@ describe('coordinators', () => {
     const [first, deposed] = [await bench.opened(), bench.producers];
     bench.takeOver();
     const second = await bench.init();
-    await refused(deposed.addGroup(second), 'not-leader');
+    await refused(deposed.addGroup({ ...second, group: 'billing' }), 'not-leader');
     await refused(deposed.end({ ...first, commits: true }), 'not-leader');
     expect(bench.marked).toEqual(ABORTED);
   });

@@ -87,31 +87,40 @@ export class ProducerCoordinator implements TermParticipant {
     await begun;
   }
 
-  /** Opens a transaction if none is open, so that `commitOffsets` may follow for any group. */
-  async addGroup(request: ProducerAt): Promise<void> {
+  /** Opens a transaction if none is open, so that `commitOffsets` may follow for the group. */
+  async addGroup(request: ProducerAt & { readonly group: string }): Promise<void> {
     const table = await this.usedTable();
     await table.inTurn(request.transactionalId, async (found) => {
       const record = await this.checked(table, () => steps.ownedBy(found, request, table.context));
       await table.store(request.transactionalId, steps.opened(record, table.context));
+      table.addGroup(request.transactionalId, request.group);
     });
   }
 
   /**
-   * Adds offsets that the transaction's commit is going to store.
+   * Adds offsets that the transaction's commit is going to store, unless later ones have been committed by then.
    * @throws (rejects) `no-transaction` · `stale-generation` · `unknown-member` · `fenced-member`
    */
   async commitOffsets(request: OffsetsRequest): Promise<void> {
     const { transactionalId: id, group, member, addsGroup = false } = request;
     const table = await this.usedTable();
     await table.inTurn(id, async (found) => {
-      const next = await this.checked(table, () => {
+      const open = await this.checked(table, () => {
         const record = steps.ownedBy(found, request, table.context);
-        return steps.withOffsets(addsGroup ? steps.opened(record, table.context) : record, request);
+        if (addsGroup || table.hasGroup(id, group)) return steps.opened(record, table.context);
+        throw new TidelineError('no-transaction', 'the producer has not added the group to a transaction');
       });
+      // As in Kafka, the transaction is open even if the member is refused.
+      const refuse = async (error: unknown): Promise<never> => {
+        await table.store(id, open);
+        throw error;
+      };
       for (;;) {
-        const conditions = member === null ? [] : await memberCondition(table.term, group, member);
+        const conditions = member === null ? [] : await memberCondition(table.term, group, member).catch(refuse);
         try {
-          return await table.store(id, next, conditions);
+          return await table.sends.inOrder(request, async (numbered) => {
+            await table.store(id, steps.withOffsets(open, numbered), { conditions, sent: [numbered] });
+          });
         } catch (error) {
           // The group has changed since the check, perhaps only in its assignments.
           if (!isTidelineError(error, 'condition-failed')) throw error;

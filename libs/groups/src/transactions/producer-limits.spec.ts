@@ -21,7 +21,7 @@ test('a transaction that would be too large stays as it was, and can commit', as
   const { producers } = bench;
   const producer = await bench.opened();
   const commit = (group: string, given: ReturnType<typeof offsets>) =>
-    producers.commitOffsets({ ...producer, group, offsets: given, member: null });
+    producers.commitOffsets({ ...producer, group, offsets: given, member: null, addsGroup: true });
   const tooLarge = (call: Promise<unknown>, limit: string) =>
     refused(call, 'request-too-large', `a transaction has at most ${limit}`);
   await commit('billing', offsets(2));
@@ -59,6 +59,7 @@ test('open transactions share a size, which a refused write and an ended transac
       group: 'billing',
       offsets: offsets(1, 'x'.repeat(3000)),
       member: null,
+      addsGroup: true,
     });
   bench.store.beforeWrite = () => Promise.reject(new TidelineError('no-leader', 'no leader'));
   await refused(commit(bob), 'no-leader', 'no leader');
@@ -76,12 +77,20 @@ test('ids are limited, and an id that is idle expires with all that was stored f
   expect(given.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected']);
   await refused(bench.init('c'), 'no-room', 'a cluster has at most 2 transactional ids');
   const open = await bench.producers.describe('a');
-  await bench.producers.commitOffsets({ ...open, group: 'billing', offsets: offsets(1), member: null });
+  await bench.producers.commitOffsets({
+    ...open,
+    group: 'billing',
+    offsets: offsets(1),
+    member: null,
+    addsGroup: true,
+  });
   await bench.time.advance(3200);
   expect(await bench.producers.list()).toMatchObject([{ transactionalId: 'a', state: 'open' }]);
   expect((await bench.init('c')).epoch).toBe(0);
   await bench.time.advance(TIMEOUT_MS + 2000);
   expect(await bench.producers.list()).toEqual([]);
   expect(await bench.store.list('')).toMatchObject([{ key: 'c' }]);
-  await expect(bench.producers.addGroup(open)).rejects.toMatchObject({ code: 'unknown-transaction' });
+  await expect(bench.producers.addGroup({ ...open, group: 'billing' })).rejects.toMatchObject({
+    code: 'unknown-transaction',
+  });
 });

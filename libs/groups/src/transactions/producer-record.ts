@@ -35,7 +35,7 @@ export interface ProducerTransaction extends ProducerEpoch {
  *     {"producerId":2251799813685260,"epoch":3,"previous":null,"timeoutMs":60000,"clusterId":"…","usedAtMs":1790000000000,
  *      "transaction":{"state":"open","producerId":2251799813685260,"epoch":3,"number":57,"decision":null,"startedAtMs":1790000000000,
  *                     "partitions":[{"topic":"orders","topicId":"…","partition":0}],
- *                     "commits":[{"group":"billing","offsets":[{"topicId":"…","partition":0,"offset":12,"metadata":""}]}]}}
+ *                     "commits":[{"group":"billing","offsets":[{"topicId":"…","partition":0,"offset":12,"metadata":"","order":57}]}]}}
  *
  * The producer id, the number and the decision may be OF_THIS_WRITE.
  */

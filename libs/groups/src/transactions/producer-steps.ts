@@ -81,10 +81,9 @@ export const withPartitions = (record: ProducerRecord, places: readonly Transact
   return { ...record, transaction: { ...transaction, partitions: [...all.values()] } };
 };
 
-/** A partition's offset replaces the one that the transaction has had for it. @throws TidelineError `no-transaction` */
+/** A partition's offset replaces the one that the transaction has had for it. The record must have an open transaction. */
 export const withOffsets = (record: ProducerRecord, { group, offsets }: GroupCommits): ProducerRecord => {
-  const { transaction } = record;
-  if (transaction?.state !== 'open') throw noTransaction('the producer has not added the group to a transaction');
+  const transaction = record.transaction!;
   if (offsets.length === 0) return record;
   const earlier = transaction.commits.find((each) => each.group === group)?.offsets ?? [];
   const merged = new Map([...earlier, ...offsets].map((offset) => [placeName(offset), offset]));

@@ -1,6 +1,6 @@
 import { TidelineError, type OpenTransaction } from '#kernel';
 import type { CoordinatorTerm } from './coordinator-term.js';
-import { offsetChanges } from './pending-offsets.js';
+import { offsetChanges, withOvertaking } from './pending-offsets.js';
 import { checkCount, checkSize, OpenTransactionRoom, type ProducerLimits } from './producer-limits.js';
 import {
   PRODUCER_PREFIX,
@@ -14,7 +14,14 @@ import {
   type ProducerRecord,
 } from './producer-record.js';
 import { aborted, type StepContext } from './producer-steps.js';
-import { placeName, type StoreWrite, type TransactionPlace, type TransactionPorts } from './transaction-ports.js';
+import { SendOrder } from './send-order.js';
+import {
+  placeName,
+  type GroupCommits,
+  type StoreWrite,
+  type TransactionPlace,
+  type TransactionPorts,
+} from './transaction-ports.js';
 
 export interface ProducerTableParts extends Pick<TransactionPorts, 'time'> {
   readonly limits: ProducerLimits;
@@ -27,6 +34,8 @@ interface Running {
   dueAtMs: number;
   /** The begin markers that this term has sent, by partition. */
   readonly begins: Map<string, Promise<void>>;
+  /** The groups that the producer has added during this term. */
+  readonly groups: Set<string>;
   /** Resolves when all partitions have the end marker; null while the transaction is open. */
   ending: Promise<void> | null;
 }
@@ -41,6 +50,7 @@ const END_STORED_AFTER_MS = 1_000;
 
 /** The transactional ids during one term. It stores their steps, sends the markers that follow from them, and keeps their deadlines. */
 export class ProducerTable {
+  readonly sends: SendOrder;
   /** The entries are in the order of their last use. */
   private readonly records = new Map<string, ProducerRecord>();
   private readonly running = new Map<string, Running>();
@@ -54,6 +64,7 @@ export class ProducerTable {
     readonly term: CoordinatorTerm,
     private readonly parts: ProducerTableParts,
   ) {
+    this.sends = new SendOrder(term);
     this.room = new OpenTransactionRoom(parts.limits);
   }
 
@@ -102,7 +113,11 @@ export class ProducerTable {
   }
 
   /** Stores the id's next record unless it is the present one. @throws (rejects) as `CoordinatorTerm.write` · the refusals of limits */
-  async store(id: string, next: ProducerRecord, conditions: StoreWrite['conditions'] = []): Promise<ProducerRecord> {
+  async store(
+    id: string,
+    next: ProducerRecord,
+    more: Pick<StoreWrite, 'conditions' | 'sent'> = {},
+  ): Promise<ProducerRecord> {
     const { limits } = this.parts;
     const before = this.records.get(id);
     if (next === before) return next;
@@ -118,10 +133,11 @@ export class ProducerTable {
     }
     const giveBack = isOpen ? this.room.take(id, value.length) : null;
     const { puts, ...changes } = offsetChanges(id, before?.transaction ?? null, transaction);
+    const commits = changes.commits.map((own) => withOvertaking(own, this.openOffsets()));
     const put = { key: PRODUCER_PREFIX + id, value, ...(!isUnderWay(transaction) && { ttlMs: limits.idleMsMax }) };
     const isUrgent = isEnding(transaction) && transaction!.partitions.length > 0;
     try {
-      const offset = await this.term.write({ ...changes, conditions, puts: [put, ...puts], isUrgent });
+      const offset = await this.term.write({ ...changes, ...more, commits, puts: [put, ...puts], isUrgent });
       return this.adopt(id, storedAt(record, offset));
     } catch (error) {
       giveBack?.();
@@ -129,6 +145,21 @@ export class ProducerTable {
     } finally {
       this.arriving.delete(id);
     }
+  }
+
+  /** Notes a group of the id's open transaction. @throws TidelineError `request-too-large` */
+  addGroup(id: string, group: string): void {
+    const { groups } = this.running.get(id)!;
+    if (groups.has(group)) return;
+    checkCount(groups.size + 1, this.parts.limits.groupsMax, 'request-too-large', ['a transaction', 'groups']);
+    groups.add(group);
+  }
+
+  /** Whether the id has an open transaction with the group. Groups are not stored, so a transaction of an earlier term may have any. */
+  hasGroup(id: string, group: string): boolean {
+    const transaction = this.records.get(id)?.transaction;
+    if (transaction?.state !== 'open') return false;
+    return transaction.number < this.term.version || this.running.get(id)!.groups.has(group);
   }
 
   /** Sends the begin markers that the partitions of the id's open transaction lack, and resolves when they have them. */
@@ -143,6 +174,10 @@ export class ProducerTable {
   /** Resolves when the id's last decision has reached all its partitions. @throws (rejects) `transaction-open` · `not-leader` */
   async untilEnded(id: string): Promise<void> {
     if (isEnding(this.records.get(id)?.transaction ?? null)) await this.briefly(this.running.get(id)!.ending!, id);
+  }
+
+  private openOffsets(): GroupCommits[] {
+    return [...this.running.keys()].flatMap((id) => this.records.get(id)!.transaction!.commits);
   }
 
   private briefly(markers: Promise<unknown>, transactionalId: string): Promise<unknown> {
@@ -165,7 +200,8 @@ export class ProducerTable {
       this.running.delete(id);
       return record;
     }
-    if (!isSame) this.running.set(id, { dueAtMs: this.deadlineOf(record), begins: new Map(), ending: null });
+    if (!isSame)
+      this.running.set(id, { dueAtMs: this.deadlineOf(record), begins: new Map(), groups: new Set(), ending: null });
     if (isEnding(transaction)) this.end(id, record);
     return record;
   }

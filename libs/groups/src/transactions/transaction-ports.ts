@@ -13,9 +13,17 @@ export interface StoredEntry {
   readonly version: Offset;
 }
 
+/** An offset of a transaction; see pending-offsets.ts. */
+export interface SentOffset extends CommittedOffset {
+  /** Higher for an offset of the partition that was sent later. Without it, as in a round or from 0.4.0, it is sent with its commit. */
+  readonly order?: number;
+  /** Set at the commit if another open transaction has an offset of the partition. */
+  readonly overtakes?: boolean;
+}
+
 export interface GroupCommits {
   readonly group: string;
-  readonly offsets: readonly CommittedOffset[];
+  readonly offsets: readonly SentOffset[];
 }
 
 /** Changes of the groups topic that take effect together or not at all. */
@@ -24,7 +32,9 @@ export interface StoreWrite {
   readonly conditions?: readonly { readonly key: string; readonly version: Offset }[];
   readonly puts?: readonly { readonly key: string; readonly value: Buffer; readonly ttlMs?: number }[];
   readonly deletes?: readonly string[];
-  /** Offsets to commit, whatever the groups' generations. A group that does not exist is created without members. */
+  /** Offsets that a transaction sends. Their partitions get a claim unless they have one. */
+  readonly sent?: readonly GroupCommits[];
+  /** Offsets to commit if they still count, whatever the groups' generations. A group that does not exist is created without members. */
   readonly commits?: readonly GroupCommits[];
   /** True if markers wait for this write. Full disks take it, since no log is trimmed beyond an open transaction. */
   readonly isUrgent?: boolean;
@@ -36,6 +46,7 @@ export interface StoreWrite {
  *     c                   the coordinator's term (coordinator-term.ts)
  *     t/ID                a transactional id (producer-record.ts)
  *     p/LENGTH/GROUP/ID   the partitions in which the id's open transaction has offsets of the group (pending-offsets.ts)
+ *     s/GROUP             the claims of the group's partitions (pending-offsets.ts)
  *     r/TERM/NUMBER       a round that has committed, until its partitions have their markers (the gateway's round-decisions.ts)
  *     k/KEY               the answer to a request of a round, by its idempotency key
  */

@@ -26,6 +26,8 @@ interface PartitionAnswer {
 /** The `acks` value with which a client expects no answer. */
 const NO_ACKS = 0;
 const VALID_ACKS = [-1, NO_ACKS, 1];
+/** From this version on, Produce has an error number after which the producer can abort and go on. */
+const ABORTABLE_SINCE = 11;
 
 export const produceHandler = handler({
   api: produce,
@@ -90,7 +92,7 @@ const produceErrorNumberOf = (error: unknown, { version }: KafkaCall): number =>
   if (number === KafkaError.invalidRequest) return KafkaError.invalidRecord;
   // The first batch, which adds the partition, has failed. The producer sends it again, and then this one.
   if (number === KafkaError.invalidTxnState && version >= ADDS_PARTITIONS_SINCE) return KafkaError.outOfOrderSequence;
-  return number;
+  return number === KafkaError.invalidTxnState && version >= ABORTABLE_SINCE ? KafkaError.transactionAbortable : number;
 };
 
 interface BegunAppends {

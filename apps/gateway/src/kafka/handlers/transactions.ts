@@ -10,6 +10,8 @@ import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 const SECOND_PROTOCOL_SINCE = 5;
 /** From this version on, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn have an error number for a fenced producer. */
 const FENCED_SINCE = 2;
+/** From this version on, TxnOffsetCommit has an error number after which the producer can abort and go on. */
+const ABORTABLE_SINCE = 4;
 
 /** The error numbers that do not tell a client the reason. */
 const UNEXPLAINED: ReadonlySet<number> = new Set([
@@ -95,7 +97,7 @@ const addOffsetsHandler = handler({
     errorCode: await inTurn(producer, 'steps', call, async () => {
       const { groups, transactions } = call.server.services;
       groups.allow(call.client.user, groupId);
-      await transactions.producers.addGroup(producer);
+      await transactions.producers.addGroup({ ...producer, group: groupId });
     }),
   }),
 });
@@ -114,6 +116,8 @@ const commitOffsetsHandler = handler({
         groups.allow(call.client.user, group);
         await transactions.producers.commitOffsets({ ...producer, group, offsets, member, addsGroup });
       });
+      if (number === KafkaError.invalidTxnState && call.version >= ABORTABLE_SINCE)
+        return KafkaError.transactionAbortable;
       return OF_OFFSETS.get(number) ?? number;
     };
     return { topics: await commitTopics(topics, call, commit) };
