@@ -1,4 +1,6 @@
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, writeFileSync } from 'node:fs';
+// On Windows, `cpSync` of Node 22 garbles paths that are not ASCII.
+import { cp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { TidelineError, toTidelineError } from '#kernel';
@@ -57,17 +59,14 @@ export const bundleViews = async (order: BundleOrder): Promise<BundleReport> => 
   const trial = realpathSync(mkdtempSync(join(tmpdir(), 'tideline-bundle-')));
   const folder = join(trial, 'views');
   try {
-    const packages = writeBundle(sources, order, folder);
+    const packages = await writeBundle(sources, order, folder);
     await tryBundle(folder, declared);
-    rmSync(out, { recursive: true, force: true, maxRetries: 5 });
-    cpSync(folder, out, { recursive: true });
+    await rm(out, { recursive: true, force: true, maxRetries: 5 });
+    await cp(folder, out, { recursive: true });
     return { ...declared, packages: packages.names, nativePackages: [...packages.native] };
   } finally {
-    try {
-      rmSync(trial, { recursive: true, force: true });
-    } catch {
-      // Windows deletes no addon that is loaded.
-    }
+    // Windows deletes no addon that is loaded.
+    await rm(trial, { recursive: true, force: true }).catch(() => undefined);
   }
 };
 
@@ -78,7 +77,11 @@ const namesOf = (declarations: Declarations): Names => ({
   views: declarations.definitions.map(({ id }) => id),
 });
 
-const writeBundle = (sources: ViewSources, { views, include }: BundleOrder, folder: string): PackageCopies => {
+const writeBundle = async (
+  sources: ViewSources,
+  { views, include }: BundleOrder,
+  folder: string,
+): Promise<PackageCopies> => {
   const entries = sources.entries();
   const own = new Set(entries.flat());
   const copied = new Set(include.map((path) => resolve(path)));
@@ -110,9 +113,9 @@ const writeBundle = (sources: ViewSources, { views, include }: BundleOrder, fold
     manifest.modules[portablePath(root, importer)] = { code, map, isEsm, imports };
   }
   mkdirSync(folder);
-  packages.write();
+  await packages.write();
   for (const path of copied)
-    cpSync(path, copyOf(path), { recursive: true, dereference: true, filter: (each) => !isBundle(each) });
+    await cp(path, copyOf(path), { recursive: true, dereference: true, filter: (each) => !isBundle(each) });
   writeFileSync(join(folder, MANIFEST), `${JSON.stringify(manifest, null, 1)}\n`);
   return packages;
 };

@@ -1,4 +1,5 @@
-import { cpSync, existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { foldersFrom, isWithin, nearest } from '../folders.js';
 import { defect, isInstalled } from '../view-code.js';
@@ -38,7 +39,7 @@ export class PackageCopies {
     return join(copy ?? this.place(nameOf(original), original, dependent), relative(original, file));
   }
 
-  write(): void {
+  async write(): Promise<void> {
     // The loop also meets the packages that it adds, each after all the dependencies of its parent have their places.
     for (const [copy, original] of this.originals) {
       const { dependencies, optionalDependencies, peerDependencies } = manifestOf(original);
@@ -48,7 +49,7 @@ export class PackageCopies {
         const isForTypes = name.startsWith('@types/') || (name === 'typescript' && !dependencies?.[name]);
         if (installed !== undefined && !isForTypes) this.place(name, realpathSync(installed), copy);
       }
-      cpSync(original, copy, { recursive: true, dereference: true, filter: (path) => this.takes(path, original) });
+      await cp(original, copy, { recursive: true, dereference: true, filter: (path) => this.takes(path, original) });
     }
   }
 
