@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync, existsS
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { removeFolder, sourcesIn } from './folders.mjs';
-import { bundleConsoleSpecs, forJest, isSpec } from './specs.mjs';
+import { bundleConsoleSpecs, forJest, isSpec, specifier } from './specs.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const ifNeeded = process.argv.includes('--if-needed');
@@ -58,7 +58,7 @@ if (work.length > 0) {
       ...config,
       swcrc: false,
       filename: source,
-      sourceFileName: source,
+      sourceFileName: specifier(file, source),
     });
     const name = file.split(sep).pop();
     if (map) writeFileSync(`${file}.map`, map);

@@ -6,7 +6,7 @@ const root = join(import.meta.dirname, '..', '..', '..');
 export const isSpec = (path) => path.endsWith('.spec.ts');
 
 /** Returns the specifier by which `file` imports `path`. */
-const specifier = (file, path) => relative(dirname(file), path).replaceAll(sep, '/');
+export const specifier = (file, path) => relative(dirname(file), path).replaceAll(sep, '/');
 
 /** Adapts the code that was compiled from `source` to `file`. Its lines stay where the source map has them. */
 export const forJest = (code, source, file) => {
