@@ -25,11 +25,13 @@ const ADDON = { name: '@photostructure/sqlite', version: '1.2.1' };
  * in one process do not see each other's locks.
  */
 const SOURCES = [
+  // The addon keeps a closed database's files open until the next garbage collection, and Windows cannot move or remove them meanwhile.
+  ...(process.platform === 'win32' ? ['node:sqlite'] : []),
   // Bundles have the addon beside them, for the platform that they were made on. It uses Node-API, so every version of Node loads it.
   './sqlite.node',
   // The installed package has the addons of all platforms.
   ADDON.name,
-  // It is the last choice, because it prints a warning and its SQLite differs between versions of Node.
+  // Elsewhere it is the last choice, because it prints a warning and its SQLite differs between versions of Node.
   'node:sqlite',
 ];
 
