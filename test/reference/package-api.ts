@@ -1,4 +1,4 @@
-import { relative } from 'node:path';
+import { relative, sep } from 'node:path';
 import ts from 'typescript';
 import { INTERNAL_MEMBERS } from './api-outline.js';
 import { commentOf } from './doc-comments.js';
@@ -59,7 +59,7 @@ export class PackageApi {
     const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile) as { config: { compilerOptions: object } };
     const options = { ...ts.convertCompilerOptionsFromJson(config.compilerOptions, process.cwd()).options, types: [] };
     const host = ts.createCompilerHost(options);
-    host.fileExists = (path) => READ.test(relative('.', path)) && ts.sys.fileExists(path);
+    host.fileExists = (path) => READ.test(relative('.', path).replaceAll(sep, '/')) && ts.sys.fileExists(path);
     host.jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
     this.program = ts.createProgram(entryFiles, options, host);
     this.checker = this.program.getTypeChecker();

@@ -30,7 +30,8 @@ export const clockAt = (time: string): string =>
 
 const copyFiles = (from: string, to: string, convert: (name: string, bytes: Buffer) => [string, Buffer]): void => {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
-    if (!entry.isFile()) continue;
+    // A file manager leaves hidden files in the folders that it shows.
+    if (!entry.isFile() || entry.name.startsWith('.')) continue;
     const source = join(entry.parentPath, entry.name);
     const [name, bytes] = convert(relative(from, source), readFileSync(source));
     mkdirSync(dirname(join(to, name)), { recursive: true });

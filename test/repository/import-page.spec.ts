@@ -5,8 +5,11 @@ import { expect, test } from '@jest/globals';
 import { PageReader, blocksOf } from '../packages/page-steps.js';
 import { TIDELINE } from '../support/command-line.js';
 import { startNodeProcess } from '../support/test-process.js';
+import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
 
-test('the commands of docs/import.md print what the page says', async () => {
+const withShell = runsOn(POSIX, 'the page on import') ? test : test.skip;
+
+withShell('the commands of docs/import.md print what the page says', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tideline-import-page-'));
   const node = await startNodeProcess([resolve(TIDELINE), 'start', '--data-dir', 'data'], { cwd: folder });
   try {
@@ -15,7 +18,7 @@ test('the commands of docs/import.md print what the page says', async () => {
     expect(commands.map(({ language }) => language)).toEqual(['console', 'console']);
     reader.save(file);
     // The checkout's command stands in for that of an installed package.
-    const tideline = `TIDELINE_ADDRESS=127.0.0.1:${node.basePort + 1} node ${resolve(TIDELINE)}`;
+    const tideline = `TIDELINE_ADDRESS=127.0.0.1:${node.basePort + 1} node "${resolve(TIDELINE)}"`;
     for (const block of commands)
       await reader.type({ ...block, code: block.code.replaceAll('npx tideline', tideline) });
   } finally {

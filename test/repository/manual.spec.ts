@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 const read = (file: string): string => readFileSync(file, 'utf8');
 const filesIn = (folder: string): string[] =>
   readdirSync(folder, { withFileTypes: true })
-    .filter(({ name }) => !/^(node_modules|dist|data|\.git)$/.test(name))
+    .filter(({ name }) => !/^(node_modules|dist|data|\.git|\._.*)$/.test(name))
     .flatMap((each) => (each.isDirectory() ? filesIn(join(folder, each.name)) : join(folder, each.name)));
 const files = filesIn('.');
 const withoutCode = (text: string): string => text.replaceAll(/^```.*?^```/gms, '');
@@ -69,9 +69,9 @@ test('every page that a message, a comment or a manifest names exists, with its 
 });
 
 test('the index lists every page', () => {
-  const listed = linksOf(read('docs/README.md'));
-  const pages = readdirSync('docs', { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
-  expect(pages.filter((page) => !listed.includes(page))).toEqual(['README.md']);
+  const listed = linksOf(read('docs/README.md')).map((link) => join('docs', link));
+  const pages = filesIn('docs').filter((name) => name.endsWith('.md'));
+  expect(pages.filter((page) => !listed.includes(page))).toEqual([join('docs', 'README.md')]);
 });
 
 test.each([

@@ -1,5 +1,6 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { sep } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { buildProgram } from '../../apps/cli/src/main.js';
 import { OPTION_NAMES } from '#platform';
@@ -12,7 +13,9 @@ const NAMES = /'tideline cli'|`tideline view \$\{name\}`/;
 
 /** The lines of code in which the product's messages and the console's texts are. */
 const LINES = ['apps', 'libs']
-  .flatMap((folder) => readdirSync(ROOT + folder, { recursive: true }).map((file) => `${folder}/${String(file)}`))
+  .flatMap((folder) =>
+    readdirSync(ROOT + folder, { recursive: true }).map((file) => `${folder}/${String(file).replaceAll(sep, '/')}`),
+  )
   .filter((file) => /\/src\/.*(?<!\.spec)\.tsx?$/.test(file) && !OF_THE_REPOSITORY.test(file))
   .flatMap((file) =>
     readFileSync(ROOT + file, 'utf8')

@@ -7,6 +7,7 @@ import { PageReader, blocksOf, stepsOf, type Block } from '../packages/page-step
 import { TIDELINE } from '../support/command-line.js';
 import { startEmptyNode } from '../support/empty-node.js';
 import type { NodeProcess } from '../support/test-process.js';
+import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
 
 let node: NodeProcess;
 beforeAll(async () => {
@@ -53,7 +54,9 @@ const eventsOf = async (url: string, last: string): Promise<string[]> => {
   });
 };
 
-(spawnSync('curl', ['--version']).status === 0 ? describe : describe.skip)('with curl', () => {
+const hasCurl = runsOn(POSIX, 'curl in a shell') && spawnSync('curl', ['--version']).status === 0;
+
+(hasCurl ? describe : describe.skip)('with curl', () => {
   test('the commands of the page on data types print what it shows', () => typeAll('docs/data-types.md'));
 
   test('the commands of the page on REST print what it shows, and its tail and watch get the accepted writes', async () => {

@@ -19,7 +19,7 @@ beforeAll(() => {
   tree = mkdtempSync(join(tmpdir(), 'tideline-rules-'));
   for (const file of ['.dependency-cruiser.cjs', '.oxlintrc.json', 'tsconfig.json', 'package.json'])
     cpSync(join(root, file), join(tree, file));
-  symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'));
+  symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'), 'junction');
   for (const folder of ['apps', 'libs', 'test']) mkdirSync(join(tree, folder));
 });
 

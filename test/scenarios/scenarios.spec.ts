@@ -10,7 +10,7 @@ import { play } from './scenario.js';
 const folder = dirname(fileURLToPath(import.meta.url));
 const rewrite = process.env.REWRITE === '1';
 
-for (const file of readdirSync(folder).filter((name) => name.endsWith('.txt'))) {
+for (const file of readdirSync(folder).filter((name) => /^\w.*\.txt$/.test(name))) {
   test(`scenario: ${file.replace(/\.txt$/, '').replaceAll('-', ' ')}`, () => {
     const path = join(folder, file);
     const expected = readFileSync(path, 'utf8');

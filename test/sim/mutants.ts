@@ -742,7 +742,7 @@ export const copyWithMutant = (mutant: readonly Replacement[], root: string): st
     filter: (path) => !/(\.map|\.spec\.js|[\\/]dist[\\/]image)$/.test(path),
   });
   cpSync(join(root, 'package.json'), join(folder, 'package.json'));
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'), 'junction');
   for (const [file, text] of changed) writeFileSync(join(folder, 'dist', file), text);
   return folder;
 };

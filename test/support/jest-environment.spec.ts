@@ -32,7 +32,7 @@ const SPECS = {
       if (isShared) throw new Error('node:timers is fake too');
     });`,
   source: `
-    import { untilTrue } from '${import.meta.resolve('./until-true.js')}';
+    import { untilTrue } from "${import.meta.resolve('./until-true.js')}";
     test('fails in compiled code', () => untilTrue('nothing', async () => false, -1));`,
   // Jest runs the shortest file last.
   last: `test('waits', () => new Promise((r) => setTimeout(r, 40)));`,
@@ -40,7 +40,7 @@ const SPECS = {
 const IMPORTS = `
   import { channel } from 'node:diagnostics_channel';
   import { createServer } from 'node:net';
-  import { jest, test } from '${import.meta.resolve('#jest-globals')}';`;
+  import { jest, test } from "${import.meta.resolve('#jest-globals')}";`;
 
 let printed: string;
 let results: { name: string; status: string; message: string }[];
@@ -52,7 +52,7 @@ const failedWith = (pattern: RegExp): Record<string, unknown> => ({
 });
 
 beforeAll(() => {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'tideline-environment-')));
+  const folder = realpathSync.native(mkdtempSync(join(tmpdir(), 'tideline-environment-')));
   for (const [name, code] of Object.entries(SPECS)) writeFileSync(join(folder, `${name}.test.mjs`), IMPORTS + code);
   const config = {
     rootDir: folder,

@@ -21,6 +21,9 @@ const write = (name: string, text: string): string => {
 const accessOf = (...lines: readonly string[]) =>
   new ClientProperties(write('client.properties', lines.join('\n'))).access([]);
 
+/** In a properties file, a backslash begins an escape. */
+const escaped = (path: string): string => path.replaceAll('\\', '\\\\');
+
 test('a Java client properties file yields the brokers and the SASL login', () => {
   const access = accessOf(
     '# a comment',
@@ -44,7 +47,11 @@ test('a Java client properties file yields the brokers and the SASL login', () =
 
 test('a PEM truststore is read, and for other formats the error says how to convert them', () => {
   const pem = '-----BEGIN CERTIFICATE-----\n…\n-----END CERTIFICATE-----\n';
-  const lines = (file: string) => ['bootstrap.servers=a:1', 'security.protocol=SSL', `ssl.truststore.location=${file}`];
+  const lines = (file: string) => [
+    'bootstrap.servers=a:1',
+    'security.protocol=SSL',
+    `ssl.truststore.location=${escaped(file)}`,
+  ];
   expect(accessOf(...lines(write('ca.pem', pem))).tls).toMatchObject({ ca: expect.stringContaining('BEGIN') });
   expect(() => accessOf(...lines(write('trust.jks', '\xfe\xed')))).toThrow(/keytool -exportcert .*trust\.jks/);
 });
@@ -68,7 +75,7 @@ test('the log connects over TLS, and refuses a certificate signed by an untruste
   broker.create('orders', 2);
   const open = (authority: string): KafkaCommandLog => {
     const { host, port } = broker.address;
-    const store = `ssl.truststore.location=${file(authority)}`;
+    const store = `ssl.truststore.location=${escaped(file(authority))}`;
     const access = accessOf(`bootstrap.servers=${host}:${port}`, 'security.protocol=SSL', store);
     return new KafkaCommandLog({
       access,

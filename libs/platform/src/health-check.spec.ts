@@ -33,11 +33,13 @@ const check = (env: Record<string, string>): Promise<[code: number, output: stri
   });
 
 test('the health check uses the address and port in the configuration file', async () => {
-  const port = await listen(createServer(live), '127.0.0.2');
+  // macOS has no 127.0.0.2.
+  const host = process.platform === 'darwin' ? 'localhost' : '127.0.0.2';
+  const port = await listen(createServer(live), host);
   const directory = await mkdtemp(join(tmpdir(), 'tideline-health-'));
   const file = join(directory, 'tideline.yaml');
-  await writeFile(file, `httpPort: ${port}\nbind: 127.0.0.2\n`);
-  expect(await check({ TIDELINE_CONFIG: file })).toEqual([0, `127.0.0.2:${port} is live`]);
+  await writeFile(file, `httpPort: ${port}\nbind: ${host}\n`);
+  expect(await check({ TIDELINE_CONFIG: file })).toEqual([0, `${host}:${port} is live`]);
   await rm(directory, { recursive: true });
 });
 

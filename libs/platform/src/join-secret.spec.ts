@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { joinKeyOf } from './join-secret.js';
 import { loadOptions, type TidelineOptions } from './options/options.js';
+import { POSIX, runsOn } from '../../kernel/src/testing/index.js';
 
 let folder: string;
 beforeEach(() => {
@@ -27,13 +28,17 @@ test('on loopback without users, and in a trusted network, nodes need no secret'
   expect(existsSync(join(folder, 'a'))).toBe(false);
 });
 
+const hasModes = runsOn(POSIX, "the check of the join secret's file mode");
+
 test.each([[ON_NETWORK], [['--admin-password-file=password']]])(
   'the first node generates its own secret with %s',
   (argv) => {
     const key = joinKeyOf(optionsOf('a', ...argv));
     expect(key).toHaveLength(32);
-    expect(statSync(secretPathOf('a')).mode & 0o777).toBe(0o600);
-    expect(statSync(join(folder, 'a')).mode & 0o007).toBe(0);
+    if (hasModes) {
+      expect(statSync(secretPathOf('a')).mode & 0o777).toBe(0o600);
+      expect(statSync(join(folder, 'a')).mode & 0o007).toBe(0);
+    }
     expect(joinKeyOf(optionsOf('a'))).toEqual(key);
     expect(joinKeyOf(optionsOf('b', ...argv))).not.toEqual(key);
   },

@@ -1,5 +1,4 @@
 import { deepStrictEqual } from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, test } from '@jest/globals';
 import fc from 'fast-check';
 import { BUILT_IN_TYPES } from '#views';
@@ -7,9 +6,9 @@ import type { Result } from '#wire';
 import { TypedEntry } from '../../../libs/views/src/testing/index.js';
 import { RespClient, type Reply } from '../../support/resp-client.js';
 import { startRealRedis, type RealRedis } from '../redis/support/real-redis.js';
+import { hasProgram } from '../redis/support/redis-program.js';
 
-const hasRedisServer = spawnSync('redis-server', ['--version']).status === 0;
-if (!hasRedisServer) process.stderr.write('redis-server is not installed: data types are not compared with it\n');
+const hasRedisServer = hasProgram('redis-server');
 
 let server: RealRedis | undefined;
 let redis: RespClient;

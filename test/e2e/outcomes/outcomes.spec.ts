@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterEach, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
 import { LEVEL_OF } from '#kernel';
@@ -179,7 +180,9 @@ test('in a split cluster, the gateway gets the outcomes from a materializer', as
     for (const node of nodes) expect(await projected(node, 'seen')).toEqual(seen);
     expect(await cli(nodes[2], 'cluster', 'status')).not.toContain('projection fresh');
 
-    const released = (await import(join(RELEASE!, 'dist/libs/client/src/index.js'))) as typeof import('#client');
+    const released = (await import(
+      pathToFileURL(join(RELEASE!, 'dist/libs/client/src/index.js')).href
+    )) as typeof import('#client');
     const old = await released.TidelineClient.connect({ addresses: [nodes[0].nativeAddress] });
     cleanups.push(() => old.close());
     const { offset } = await client.set(TOPIC, END, 'end');

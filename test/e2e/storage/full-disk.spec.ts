@@ -7,6 +7,7 @@ import { ClusterLauncher, type LaunchedProcess } from '../../../apps/cli/src/clu
 import { SmallDisk } from '../../chaos/small-disk.js';
 import { reservePorts } from '../../support/free-ports.js';
 import { RunningStopwatch } from '../../support/running-stopwatch.js';
+import { runsOn } from '../../../libs/kernel/src/testing/index.js';
 
 const MIB = 1024 * 1024;
 const DISK_BYTES = 512 * MIB;
@@ -24,9 +25,10 @@ const json = (method: string, body: object): RequestInit => ({
 
 const hasReserve = ({ path }: SmallDisk): boolean => existsSync(join(path, 'reserve'));
 
+const mayMount = runsOn(['linux'], 'a full disk') && process.getuid?.() === 0;
+
 /** Defines a suite in which each of the first `full` nodes has its data on its own tmpfs, which is then filled. */
 const describeFullDisk = (name: string, { nodes, full }: { readonly nodes: number; readonly full: number }): void => {
-  const mayMount = process.platform === 'linux' && process.getuid?.() === 0;
   (mayMount ? describe : describe.skip)(name, () => {
     const directory = mkdtempSync(join(tmpdir(), 'tideline-full-disk-'));
     const disks: SmallDisk[] = [];

@@ -14,6 +14,7 @@ import { startRealCluster } from '../../support/real-cluster.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { KafkajsProducers } from './kafkajs-producers.js';
+import { POSIX, runsOn } from '../../../libs/kernel/src/testing/index.js';
 
 jest.setTimeout(60_000);
 
@@ -59,7 +60,8 @@ describe('one node', () => {
     expect(await (await fetch(`${node.url}/metrics`)).text()).not.toMatch(/^tideline_transactions/m);
   });
 
-  test('names a transaction that holds reads, with a command that a shell runs as printed', async () => {
+  const inBash = runsOn(POSIX, 'a printed command in bash') ? test : test.skip;
+  inBash('names a transaction that holds reads, with a command that a shell runs as printed', async () => {
     const id = "-it's $(echo) \u001b[31m\u202e\n..";
     const holder = await producers.open(id, 'open', ['orders', 'mails']);
     const harmless = await producers.open('harmless', 'open', ['default']);

@@ -52,7 +52,7 @@ export const totals = fold(payments, {
 export const writeViews = (folder: string, version: 1 | 2): string => {
   const [path, zod] = [join(folder, 'views.ts'), join(folder, 'node_modules/zod')];
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
-  if (!existsSync(zod)) symlinkSync(resolve('node_modules/zod'), zod);
+  if (!existsSync(zod)) symlinkSync(resolve('node_modules/zod'), zod, 'junction');
   writeFileSync(path, `${TOPICS_AND_STREAMS}\n${TOTALS[version]}`);
   return path;
 };

@@ -7,6 +7,7 @@ import fc from 'fast-check';
 import type { AnyApi } from '../api.js';
 import { KafkaReader, KafkaWriter } from '../message-bytes.js';
 import * as messages from './index.js';
+import { POSIX, runsOn } from '../../../kernel/src/testing/index.js';
 
 /** Kafka's own description of a message, as its client library for Java has it. */
 interface Schema {
@@ -81,7 +82,7 @@ const apis = Object.entries(messages).filter(
 describe.each(apis)('%s', (name, api) => {
   const kinds = ['request', 'response'] as const;
 
-  (jar ? test : test.skip)('matches the fields of Kafka’s own schema in each version', () => {
+  (jar && runsOn(POSIX, 'unzip') ? test : test.skip)('matches the fields of Kafka’s own schema in each version', () => {
     const kafkaName = name[0].toUpperCase() + name.slice(1);
     for (const kind of kinds) {
       const file = `common/message/${kafkaName}${kind === 'request' ? 'Request' : 'Response'}.json`;

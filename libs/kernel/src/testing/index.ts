@@ -2,3 +2,4 @@ export { TimerHeap, type Timer } from './timer-heap.js';
 export { VirtualTime } from './virtual-time.js';
 export { cleanups } from './cleanups.js';
 export { isCollected } from './is-collected.js';
+export { POSIX, runsOn } from './systems.js';

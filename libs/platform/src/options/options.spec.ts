@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { VIEW_DEFAULTS, isTidelineError } from '#kernel';
@@ -51,7 +52,7 @@ describe('defaults', () => {
     const options = load();
     expect(options).toMatchObject({
       app: 'standalone',
-      dataDir: '/srv/data',
+      dataDir: resolve('/srv/data'),
       bind: '127.0.0.1',
       advertiseHost: '127.0.0.1',
       basePort: 7400,
@@ -69,7 +70,7 @@ describe('defaults', () => {
       durability: 'sync',
       electionTimeoutMs: 1000,
       heartbeatMs: 100,
-      catalogUrl: 'sqlite:/srv/data/catalog.sqlite',
+      catalogUrl: `sqlite:${resolve('/srv/data/catalog.sqlite')}`,
       segmentBytes: 64 * 1024 * 1024,
       shutdownTimeoutMs: 5000,
       insecure: false,
@@ -107,7 +108,7 @@ describe('spellings and precedence', () => {
     const env = { TIDELINE_BASE_PORT: '7700', TIDELINE_REGION: 'env' };
     const options = load({ argv: ['--base-port', '7800'], env, yaml });
     expect(options).toMatchObject({ basePort: 7800, region: 'env', zone: 'file', durability: 'sync' });
-    expect(options.configFile).toBe('/srv/tideline.yaml');
+    expect(options.configFile).toBe(resolve('/srv/tideline.yaml'));
   });
 
   test('options mean the same as a flag, an environment variable and a YAML key', () => {
@@ -177,10 +178,10 @@ describe('spellings and precedence', () => {
     };
     expect(load({ argv: ['--config', 'conf/a.yaml'], readFile }).region).toBe('north');
     expect(load({ env: { TIDELINE_CONFIG: '/etc/t.yaml' }, readFile }).region).toBe('north');
-    expect(read).toEqual(['/srv/conf/a.yaml', '/etc/t.yaml']);
+    expect(read).toEqual([resolve('/srv/conf/a.yaml'), resolve('/etc/t.yaml')]);
     expect(onlyProblem({ argv: ['--config=gone.yaml'] })).toMatchObject({
       option: '--config',
-      value: '/srv/gone.yaml',
+      value: resolve('/srv/gone.yaml'),
     });
   });
 
@@ -191,9 +192,9 @@ describe('spellings and precedence', () => {
 
   test('a value may begin with a dash, and have equals signs, whatever its kind', () => {
     const argv = ['--region', '-eu', '--data-dir', '-data=1', '--topics', '-a:2', '--jwt-claim=--x=y'];
-    expect(load({ argv })).toMatchObject({ region: '-eu', dataDir: '/srv/-data=1', jwtClaim: '--x=y' });
+    expect(load({ argv })).toMatchObject({ region: '-eu', dataDir: resolve('/srv/-data=1'), jwtClaim: '--x=y' });
     expect(load({ argv }).topics[1]).toMatchObject({ name: '-a', partitions: 2 });
-    expect(load({ argv: ['--config', '-t.yaml'], yaml: 'region: north' }).configFile).toBe('/srv/-t.yaml');
+    expect(load({ argv: ['--config', '-t.yaml'], yaml: 'region: north' }).configFile).toBe(resolve('/srv/-t.yaml'));
     expect(onlyProblem({ argv: ['--base-port', '-1'] })).toMatchObject({ option: '--base-port', value: '-1' });
     expect(onlyProblem({ argv: ['--frobnicate', '-1'] }).option).toBe('--frobnicate');
   });
@@ -330,8 +331,8 @@ describe('option errors', () => {
   test('a path is checked wherever it is given', () => {
     expect(onlyProblem({ env: { TIDELINE_DATA_DIR: '"/srv/tideline"' } }).message).toContain('quotes');
     expect(onlyProblem({ yaml: 'dataDir: ~/tideline\n' }).message).toContain('write the whole path');
-    expect(load({ yaml: 'dataDir: "/srv/my tideline"\n' }).dataDir).toBe('/srv/my tideline');
-    expect(load({ argv: ['--data-dir=./~/"x"/'], cwd: '/app' }).dataDir).toBe('/app/~/"x"');
+    expect(load({ yaml: 'dataDir: "/srv/my tideline"\n' }).dataDir).toBe(resolve('/srv/my tideline'));
+    expect(load({ argv: ['--data-dir=./~/"x"/'], cwd: '/app' }).dataDir).toBe(resolve('/app/~/"x"'));
   });
 
   test('gateway and materializer require --join', () => {

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { pathToFileURL } from 'node:url';
 import { crc32 } from 'node:zlib';
+import { basename } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { THIS_PROGRAM, SeededRng, asGroupId, asNodeId, copyName, writeU32 } from '#kernel';
 import { DIRECTORY_VERSION, openDataDirectory, readNodeMeta, type DataDirectory } from './data-directory.js';
@@ -206,7 +207,7 @@ describe('the lock of a folder on the real disk', () => {
 
   test('refuses a second holder, even in the same process, and names the first', () => {
     const lock = nodeFileSystem.lockSync(directory);
-    expect(() => nodeFileSystem.lockSync(`${directory}/../${directory.split('/').at(-1)}`)).toThrow(
+    expect(() => nodeFileSystem.lockSync(`${directory}/../${basename(directory)}`)).toThrow(
       expect.objectContaining({ code: 'directory-locked', message: expect.stringContaining(`process ${process.pid}`) }),
     );
     lock.release();

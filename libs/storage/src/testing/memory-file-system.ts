@@ -1,5 +1,6 @@
 import { TidelineError, systemScheduler, type Room, type Scheduler } from '#kernel';
 import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from '../disk/file-system.js';
+import { takeWindowsPaths } from './windows-paths.js';
 
 /** An error as node:fs throws it. */
 export const diskError = (code: string, what: string): NodeJS.ErrnoException =>
@@ -163,6 +164,8 @@ export class MemoryFileSystem implements FileSystem {
     return { release: () => this.locks.delete(path) };
   }
 }
+
+takeWindowsPaths(MemoryFileSystem.prototype);
 
 export const folderOf = (path: string): string => {
   const slash = path.lastIndexOf('/');

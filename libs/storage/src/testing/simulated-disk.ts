@@ -3,6 +3,7 @@ import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from '../disk/fi
 import { DIRECT_BLOCK_BYTES, StagingMemory } from '../disk/aligned-buffers.js';
 import { diskError, folderOf } from './memory-file-system.js';
 import { Inode, PAGE, ZERO_PAGE, type Write } from './simulated-inode.js';
+import { takeWindowsPaths } from './windows-paths.js';
 
 /**
  * A disk with a page cache, for simulation. Every file has two images: what programs see, and what survives a crash. A write changes the
@@ -549,6 +550,8 @@ export class SimulatedDisk implements FileSystem {
     return { release: () => this.locks.delete(path) };
   }
 }
+
+takeWindowsPaths(SimulatedDisk.prototype);
 
 const isWholeBlocks = ({ pieces, position }: Write): boolean =>
   position % DIRECT_BLOCK_BYTES === 0 &&

@@ -1,7 +1,10 @@
 import { execFile, execFileSync } from 'node:child_process';
+import { POSIX, runsOn } from '../../../../libs/kernel/src/testing/index.js';
 
 /** Whether a program of Debian's redis-tools or redis-server is installed. Logs one line if it is missing. */
 export const hasProgram = (name: string): boolean => {
+  // The ports of Redis to Windows have no Unix sockets.
+  if (!runsOn(POSIX, name)) return false;
   try {
     execFileSync(name, ['--version'], { stdio: 'ignore' });
     return true;
