@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
 
 const SPECS = {
@@ -51,9 +51,9 @@ const failedWith = (pattern: RegExp): Record<string, unknown> => ({
   message: expect.stringMatching(pattern),
 });
 
-beforeAll(() => {
+const runJest = (node: string, specs: Record<string, string>) => {
   const folder = realpathSync.native(mkdtempSync(join(tmpdir(), 'tideline-environment-')));
-  for (const [name, code] of Object.entries(SPECS)) writeFileSync(join(folder, `${name}.test.mjs`), IMPORTS + code);
+  for (const [name, code] of Object.entries(specs)) writeFileSync(join(folder, `${name}.test.mjs`), IMPORTS + code);
   const config = {
     rootDir: folder,
     cacheDirectory: join(folder, 'cache'),
@@ -62,14 +62,22 @@ beforeAll(() => {
     transform: {},
   };
   const jest = ['node_modules/jest/bin/jest.js', '-i', '--json', '--forceExit', '--config', JSON.stringify(config)];
-  const { stdout, stderr } = spawnSync(process.execPath, jest, {
+  const { stdout, stderr } = spawnSync(node, jest, {
     encoding: 'utf8',
     env: { ...process.env, FORCE_COLOR: '0' },
   });
   rmSync(folder, { recursive: true });
-  printed = stderr;
-  results = (JSON.parse(stdout) as { testResults: typeof results }).testResults;
+  return { printed: stderr, results: (JSON.parse(stdout) as { testResults: typeof results }).testResults };
+};
+
+beforeAll(() => {
+  ({ printed, results } = runJest(process.execPath, SPECS));
 });
+
+for (const folder of process.env['TIDELINE_TEST_NODES']?.split(delimiter) ?? [])
+  test(`a spec runs on the Node in ${folder}`, () => {
+    expect(runJest(join(folder, 'node'), { last: SPECS.last }).results).toMatchObject([{ status: 'passed' }]);
+  });
 
 test('a failed test prints the last lines of its processes, and a passed one does not', () => {
   expect(printed).toMatch(/the log of second, when "fails" failed:\nsecond said so/);
