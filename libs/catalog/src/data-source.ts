@@ -49,7 +49,15 @@ export function dataSourceOptions(url: string): DataSourceOptions {
       database: sqlitePathOf(url),
       timeout: SQLITE_BUSY_TIMEOUT_MS,
       enableWAL: true,
-      prepareDatabase: prepareSqlite,
+      prepareDatabase: (database: SqliteDatabase) => {
+        try {
+          prepareSqlite(database);
+        } catch (error) {
+          // TypeORM would leave the file open, and Windows then lets nobody replace it.
+          database.close();
+          throw error;
+        }
+      },
     };
   }
   if (!/^postgres(ql)?:\/\//.test(url)) {
