@@ -1,4 +1,4 @@
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { TidelineError, asOffset, asPartitionId } from '#kernel';
 import { MapView } from '#views';
@@ -192,7 +192,7 @@ describe('a host with snapshots', () => {
     }
     const entries = await listed();
     expect(entries).toHaveLength(2);
-    const folder = entries[0].path.slice(0, entries[0].path.lastIndexOf('/'));
+    const folder = dirname(entries[0].path);
     const names = entries.map(({ path }) => path.slice(folder.length + 1));
     expect(fileSystem.readdirSync(folder)).toEqual(names.toSorted());
   });
@@ -292,7 +292,7 @@ describe('a host with snapshots', () => {
     await time.advance(INTERVAL_MS);
     const entries = await listed();
     expect(entries).toHaveLength(1);
-    const folder = entries[0].path.slice(0, entries[0].path.lastIndexOf('/'));
+    const folder = dirname(entries[0].path);
     expect(fileSystem.readdirSync(folder)).toEqual([entries[0].path.slice(folder.length + 1)]);
   });
 
@@ -307,7 +307,7 @@ describe('a host with snapshots', () => {
       const entry = await time.until(store.write(SOURCE, view, { cancelled: () => left-- === 0 }));
       const names = fileSystem.readdirSync(`/other/c1-7/${VIEW}-0`);
       if (entry !== null) {
-        expect(names).toEqual([entry.path.slice(entry.path.lastIndexOf('/') + 1)]);
+        expect(names).toEqual([basename(entry.path)]);
         break;
       }
       expect(names).toEqual([]);
@@ -351,7 +351,7 @@ describe('a host with snapshots', () => {
     const { time, fileSystem, catalog } = await start();
     const before = storeOf({ fileSystem, catalog, clock: time, scheduler: time, directory: '/before' });
     const written = (await time.until(before.write(SOURCE, overwritable(1000).view, { cancelled: () => false })))!;
-    const path = written.path.replace('/before/', '/after/');
+    const path = written.path.replace('before', 'after');
     for (const folder of ['/after', dirname(dirname(path)), dirname(path)]) fileSystem.mkdirSync(folder);
     fileSystem.renameSync(written.path, path);
 
@@ -367,7 +367,7 @@ describe('a host with snapshots', () => {
     const first = await twoSnapshots(world);
     first.close();
     const [newest] = await listed();
-    const path = newest.path.replace(/-\d+\/(\d+\.snap)$/, '-999/$1');
+    const path = newest.path.replace(/-\d+([/\\]\d+\.snap)$/, '-999$1');
     for (const entry of await listed()) await catalog.remove(entry);
     await catalog.add({ ...newest, path });
     await host();

@@ -24,7 +24,7 @@ const load = (sources: Partial<OptionSources> & { yaml?: string } = {}): Tidelin
     app: 'standalone',
     argv: [],
     env: {},
-    cwd: '/srv',
+    cwd: resolve('/srv'),
     hostname: 'box',
     address: '10.0.0.9',
     readFile: sources.yaml === undefined ? missing : () => sources.yaml as string,
@@ -332,7 +332,7 @@ describe('option errors', () => {
     expect(onlyProblem({ env: { TIDELINE_DATA_DIR: '"/srv/tideline"' } }).message).toContain('quotes');
     expect(onlyProblem({ yaml: 'dataDir: ~/tideline\n' }).message).toContain('write the whole path');
     expect(load({ yaml: 'dataDir: "/srv/my tideline"\n' }).dataDir).toBe(resolve('/srv/my tideline'));
-    expect(load({ argv: ['--data-dir=./~/"x"/'], cwd: '/app' }).dataDir).toBe(resolve('/app/~/"x"'));
+    expect(load({ argv: ['--data-dir=./~/"x"/'], cwd: resolve('/app') }).dataDir).toBe(resolve('/app/~/"x"'));
   });
 
   test('gateway and materializer require --join', () => {
