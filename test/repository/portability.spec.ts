@@ -87,6 +87,11 @@ test.each([
   ['opens a path of Linux', /Sync\(\s*['`]\/(proc|dev|tmp)\//, "readFileSync('/proc/stat')"],
   ['sends a signal that Windows lacks', /kill\((-|.*'SIG(STOP|CONT|HUP|USR))/, "child.kill('SIGSTOP')"],
   ['makes a link that takes a privilege on Windows', /\bsymlink(Sync)?\((?![^;]*'junction')/, 'symlinkSync(a, b);'],
+  [
+    'copies a folder in the way that garbles paths on Windows',
+    /cpSync\(.*recursive: true \}/,
+    'cpSync(a, b, { recursive: true })',
+  ],
   ['expects file modes', /\.mode & 0o|\bchmod(Sync)?\(/, 'stat.mode & 0o777'],
   ['listens at an address that macOS lacks', /listen\(.*'127\.0\.0\.[2-9]/, "listen(0, '127.0.0.2')"],
   [

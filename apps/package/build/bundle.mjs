@@ -1,11 +1,11 @@
 // Settings and steps that the packages and the image have in common.
-import { copyFileSync, cpSync, readFileSync } from 'node:fs';
+import { copyFileSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rollup } from 'rollup';
 import { dts } from 'rollup-plugin-dts';
-import { sourcesIn } from './folders.mjs';
+import { copy, sourcesIn } from './folders.mjs';
 
 /** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
 const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs'];
@@ -105,13 +105,13 @@ const copyProtos = (folder) => {
   const protos = join(root, 'apps/gateway/src/grpc');
   for (const proto of sourcesIn(protos).filter((file) => file.endsWith('.proto')))
     copyFileSync(proto, join(folder, basename(proto)));
-  cpSync(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'), { recursive: true });
+  copy(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'));
 };
 
 /** Copies what the server has beside its code. Returns files of other packages that these copies contain. */
 export const copyServerFiles = (folder) => {
   copyProtos(folder);
-  cpSync(join(root, 'dist/console'), join(folder, 'console'), { recursive: true });
+  copy(join(root, 'dist/console'), join(folder, 'console'));
   const driver = join(root, 'node_modules/@photostructure/sqlite/package.json');
   const requireOfDriver = createRequire(driver);
   copyFileSync(requireOfDriver('node-gyp-build').path(dirname(driver)), join(folder, 'sqlite.node'));

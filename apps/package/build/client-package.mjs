@@ -1,12 +1,12 @@
 // `npm run pack [-- FOLDER]`: makes the two packages, `tideline` and the client alone, `@tideline/client`, as files that npm installs.
 import { execSync } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { AS_FUNCTION_OF_REQUIRE, BUNDLE, RXJS, bundleTypes, importsOf, packageFiles } from './bundle.mjs';
 import { writeClientEntryPoints, writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
-import { removeFolder } from './folders.mjs';
+import { copy, removeFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -26,8 +26,7 @@ const ownManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 if (process.env.npm_lifecycle_event !== 'pack') await import('./package.mjs');
 const programFolder = join(root, 'dist/program-package');
 await removeFolder(programFolder);
-for (const file of [...ownManifest.files, 'README.md', 'LICENSE'])
-  cpSync(join(root, file), join(programFolder, file), { recursive: true });
+for (const file of [...ownManifest.files, 'README.md', 'LICENSE']) copy(join(root, file), join(programFolder, file));
 const programManifest = { ...ownManifest };
 // Only this repository uses these fields, and npm would prompt users about the package's scripts.
 for (const own of ['scripts', 'allowScripts', 'devDependencies', 'overrides', 'imports']) delete programManifest[own];

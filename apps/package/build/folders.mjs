@@ -1,6 +1,6 @@
 // The build's work with folders, which gives the same results on Linux, macOS and Windows.
-import { readdirSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Lists the files in a folder and below it. Hidden ones, such as macOS's `._main.ts` and an editor's `.#main.ts`, are not sources. */
@@ -8,6 +8,15 @@ export const sourcesIn = (folder) =>
   readdirSync(folder, { withFileTypes: true })
     .filter(({ name }) => !name.startsWith('.'))
     .flatMap((entry) => (entry.isDirectory() ? sourcesIn(join(folder, entry.name)) : [join(folder, entry.name)]));
+
+/** Copies a file or a folder. On Windows, `cpSync` of Node 22 garbles paths that are not ASCII, such as that of a user named José. */
+export const copy = (from, to) => {
+  for (const file of statSync(from).isDirectory() ? sourcesIn(from) : [from]) {
+    const target = join(to, relative(from, file));
+    mkdirSync(dirname(target), { recursive: true });
+    copyFileSync(file, target);
+  }
+};
 
 const BUSY = ['EPERM', 'EBUSY', 'EACCES', 'ENOTEMPTY'];
 const TRIES_MAX = 100;

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
@@ -17,6 +17,7 @@ import { openDataDirectory, type FileSystem } from '#storage';
 import { addStrayFiles } from '../../../libs/storage/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
 import { backUpNode, fs, offlineSite, type BackupOptions } from './test-backups.js';
+import { copyFolder } from '../../support/copy-folder.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-backup-'));
 const root = join(folder, 'backup');
@@ -61,7 +62,7 @@ const hashesIn = (path: string): Record<string, string> =>
 
 const copyOfBackup = (): string => {
   const copy = newPath();
-  cpSync(root, copy, { recursive: true });
+  copyFolder(root, copy);
   return copy;
 };
 

@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
@@ -8,6 +8,7 @@ import { batchIsFence, batchLogTime, forEachBatch } from '#wire';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest, keysOf } from '../repartition/split-node.js';
 import { backUpNode, offlineSite } from './test-backups.js';
+import { copyFolder } from '../../support/copy-folder.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-backup-'));
 const [live, root, during, diskBefore, diskAfter] = ['live', 'backup', 'during', 'before', 'after'].map((name) =>
@@ -67,7 +68,7 @@ beforeAll(async () => {
   await write(node, 'before');
   [, entriesBefore] = await stateOf(node);
   ({ time: timeBefore } = await backUpNode(node, root));
-  cpSync(live, diskBefore, { recursive: true });
+  copyFolder(live, diskBefore);
   // The topic is split after this backup has read the metadata for its snapshots, and before it reads them for its cut.
   let splitting: Promise<void> | undefined;
   const change = (source: BackupSource): BackupSource => ({
@@ -81,7 +82,7 @@ beforeAll(async () => {
   await Promise.all(KEYS.slice(0, 6).map((key) => node.client.set('orders', key, 'after')));
   [, entriesAfter] = await stateOf(node);
   await backUpNode(node, root);
-  cpSync(live, diskAfter, { recursive: true });
+  copyFolder(live, diskAfter);
 }, 120_000);
 
 afterEach(async () => {
@@ -126,10 +127,10 @@ describe('a topic that was split', () => {
     'is salvaged from a disk that %s',
     async (_name, older, count) => {
       const dataDir = newPath();
-      cpSync(diskAfter, dataDir, { recursive: true });
+      copyFolder(diskAfter, dataDir);
       for (const log of older) {
         rmSync(join(dataDir, log), { recursive: true });
-        if (log !== CHILD) cpSync(join(diskBefore, log), join(dataDir, log), { recursive: true });
+        if (log !== CHILD) copyFolder(join(diskBefore, log), join(dataDir, log));
       }
       await salvageDirectory({ ...offlineSite(dataDir), confirm: async () => undefined });
       const salvaged = await startOn(dataDir);

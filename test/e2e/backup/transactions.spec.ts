@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, jest, test } from '@jest/globals';
@@ -10,6 +10,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { KafkajsProducers } from '../transactions/kafkajs-producers.js';
 import { backUpNode, offlineSite } from './test-backups.js';
+import { copyFolder } from '../../support/copy-folder.js';
 
 jest.setTimeout(60_000);
 
@@ -209,7 +210,7 @@ test('no transaction stays open after a salvage, also of a disk that lacks the g
   await started.pop()!.stop();
   for (const hasGroups of [true, false]) {
     const disk = newPath();
-    cpSync(live, disk, { recursive: true });
+    copyFolder(live, disk);
     const groups = readdirSync(disk).find(
       (name) => name.startsWith('group-') && isGroupsLog(Number(name.slice(6)) as GroupId),
     );

@@ -147,7 +147,7 @@ export const failFiles = (machines: readonly Machine[], text: string): (() => vo
   for (const { disk } of machines) {
     const open = disk.openSync.bind(disk);
     disk.openSync = (path, options) => {
-      if (isFailing && path.includes(text)) throw Object.assign(new Error(path), { code: 'EIO' });
+      if (isFailing && path.replaceAll('\\', '/').includes(text)) throw Object.assign(new Error(path), { code: 'EIO' });
       return open(path, options);
     };
   }

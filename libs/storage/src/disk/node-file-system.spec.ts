@@ -14,6 +14,7 @@ import type { DiskCallback, FileSystem } from './file-system.js';
 import { createPath } from './folders.js';
 import { fileSystemOf, unsyncedFileSystem } from './node-file-system.js';
 import { writeWholeSync } from './whole-file.js';
+import { POSIX, runsOn } from '../../../kernel/src/testing/index.js';
 
 const BYTES = Buffer.from('bytes');
 const group = asGroupId(1);
@@ -77,7 +78,8 @@ describe.each([
     expect(() => fs.syncDirectorySync(folder)).toThrow('EIO');
   });
 
-  test('the name of a deleted file is free while the file is still read', () => {
+  const withRealNames = platform === 'win32' || runsOn(POSIX, `a deletion as on ${platform}`) ? test : test.skip;
+  withRealNames('the name of a deleted file is free while the file is still read', () => {
     writeWholeSync(fs, path, BYTES);
     const old = fs.openSync(path, { readOnly: true });
     fs.unlinkSync(path);
