@@ -1,13 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Inject, Injectable, Logger, Module, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common';
-import {
-  ApplicationConfig,
-  DiscoveryModule,
-  DiscoveryService,
-  ExternalContextCreator,
-  ModuleRef,
-  ModulesContainer,
-} from '@nestjs/core';
+import { Inject, Injectable, Logger } from '@nestjs/common';
+import { ApplicationConfig, DiscoveryService, ExternalContextCreator, ModuleRef } from '@nestjs/core';
 import type { EventTopic } from '#views';
 import type { ConsumeOptions } from '../group-consumer.js';
 import { TidelineError, isTidelineError } from '../index.js';
@@ -38,7 +31,7 @@ const consume = (
 
 /** Runs a consumer for each OnRecord of the application. */
 @Injectable()
-export class RecordConsumers implements OnApplicationBootstrap, OnModuleDestroy {
+export class RecordConsumers {
   readonly sources: RecordSource[] = [];
   private readonly logger = new Logger('TidelineModule');
   private readonly stopping = new AbortController();
@@ -51,8 +44,12 @@ export class RecordConsumers implements OnApplicationBootstrap, OnModuleDestroy 
     @Inject(ModuleRef) private readonly module: ModuleRef,
   ) {}
 
+  get isStopping(): boolean {
+    return this.stopping.signal.aborted;
+  }
+
   /** Starts no consumer unless all can work. @throws (rejects) TidelineError `bad-option` */
-  async onApplicationBootstrap(): Promise<void> {
+  async start(): Promise<void> {
     const { creator, logger } = this;
     const methods = findRecordMethods(this.discovery);
     const consumers = this.sources.flatMap(({ client, inheritAppConfig }) => {
@@ -65,7 +62,7 @@ export class RecordConsumers implements OnApplicationBootstrap, OnModuleDestroy 
   }
 
   /** Waits for the running handlers. */
-  async onModuleDestroy(): Promise<void> {
+  async stop(): Promise<void> {
     this.stopping.abort();
     await Promise.all(this.running);
   }
@@ -110,14 +107,3 @@ const checkOptions = async (client: TidelineClient, { name, subscription }: Reco
       throw new TidelineError('bad-option', `${name}: ${cause.message}`, { cause });
   }
 };
-
-/**
- * Nest starts modules by their distance from the root module, the farthest first, and destroys them in the opposite order. This module
- * puts itself in front of the root, so that consumers run only while all providers of the application are usable.
- */
-@Module({ imports: [DiscoveryModule], providers: [RecordConsumers], exports: [RecordConsumers] })
-export class RecordConsumersModule {
-  constructor(@Inject(ModulesContainer) modules: ModulesContainer) {
-    for (const module of modules.values()) if (module.metatype === RecordConsumersModule) module.distance = -1;
-  }
-}

@@ -13,7 +13,7 @@ import {
   type ExternalContextCreator,
   type NestContainer,
 } from '@nestjs/core';
-// Nest 11 has these files, but not `@nestjs/core/internal`.
+// Nest 10 and 11 have these files, but not `@nestjs/core/internal`.
 import { ExternalExceptionFilterContext } from '@nestjs/core/exceptions/external-exception-filter-context.js';
 import { GuardsConsumer, GuardsContextCreator } from '@nestjs/core/guards/index.js';
 import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
@@ -180,7 +180,9 @@ export class RecordPipeline {
       ? host
       : await this.injector.loadPerContext(host, module, siblings, contextId, wrapper);
     const enhancers = [...(wrapper.getEnhancersMetadata() ?? []), ...this.scopedGlobals];
-    await this.injector.loadEnhancersPerContext(wrapper, contextId, wrapper, enhancers);
+    // Nest 10 and 11 load only the enhancers that the first argument lists, and would skip a global guard that was not loaded.
+    const owner = { getEnhancersMetadata: () => enhancers } as InstanceWrapper;
+    await this.injector.loadEnhancersPerContext(owner, contextId, wrapper);
     return this.bind(instance, contextId);
   }
 

@@ -1,14 +1,8 @@
-import {
-  Inject,
-  Module,
-  type DynamicModule,
-  type FactoryProvider,
-  type ModuleMetadata,
-  type OnApplicationShutdown,
-} from '@nestjs/common';
+import { Inject, Module, type DynamicModule, type FactoryProvider, type ModuleMetadata } from '@nestjs/common';
 import type { TidelineClientOptions } from '../client-options.js';
 import { TidelineClient } from '../tideline-client.js';
-import { RecordConsumers, RecordConsumersModule } from './record-consumers.js';
+import { TidelineLastModule } from './outermost-modules.js';
+import { RecordConsumers } from './record-consumers.js';
 
 const CLIENT_OPTIONS = Symbol('TidelineClientOptions');
 const INHERIT_APP_CONFIG = Symbol('inheritAppConfig');
@@ -40,9 +34,9 @@ const clientProvider: FactoryProvider<TidelineClient> = {
  *     constructor(private readonly tideline: TidelineClient) {}
  */
 @Module({})
-export class TidelineModule implements OnApplicationShutdown {
+export class TidelineModule {
   constructor(
-    @Inject(TidelineClient) private readonly client: TidelineClient,
+    @Inject(TidelineClient) client: TidelineClient,
     @Inject(RecordConsumers) consumers: RecordConsumers,
     @Inject(INHERIT_APP_CONFIG) inheritAppConfig: boolean,
   ) {
@@ -60,7 +54,7 @@ export class TidelineModule implements OnApplicationShutdown {
     return {
       module: TidelineModule,
       global: isGlobal,
-      imports: [RecordConsumersModule, ...imports],
+      imports: [TidelineLastModule, ...imports],
       providers: [
         { provide: CLIENT_OPTIONS, useFactory, inject },
         { provide: INHERIT_APP_CONFIG, useValue: inheritAppConfig },
@@ -68,9 +62,5 @@ export class TidelineModule implements OnApplicationShutdown {
       ],
       exports: [TidelineClient],
     };
-  }
-
-  onApplicationShutdown(): Promise<void> {
-    return this.client.close();
   }
 }
