@@ -4,6 +4,7 @@ import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { StandaloneModule as Standalone, type StandaloneParts } from '#apps/standalone';
 import { TidelineError } from '#kernel';
 import { httpEdgeOf, loadOptions, openPlatform, listen } from '#platform';
+import { withHookOrder } from './hook-order.js';
 
 export { InjectView, ViewHandle } from '#apps/materializer';
 
@@ -40,7 +41,7 @@ export class StandaloneModule {
     const platform = openPlatform(options);
     const { adapter, filter } = httpEdgeOf(platform);
     return {
-      module: Standalone.forRoot(platform, parts),
+      module: withHookOrder(Standalone.forRoot(platform, parts), platform.module),
       adapter,
       logger: platform.logger,
       listen: (app) => listen(platform, app.useGlobalFilters(filter)),

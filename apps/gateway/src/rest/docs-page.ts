@@ -1,9 +1,9 @@
-import swagger from '@fastify/swagger';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { probeSchema } from '#platform';
 import type { DeclaredTopic, DeclaredTopics } from '#views';
 import { components, ref } from '../json/answer-schemas.js';
 import { registerConsole } from './console-files.js';
+import { swagger } from './fastify-plugins.js';
 import { useRouteSchemas } from './route-schema.js';
 import { checkText, componentOf, schemasOf } from './topic-schemas.js';
 

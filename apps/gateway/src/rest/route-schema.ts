@@ -33,7 +33,9 @@ const NO_PARAMETERS = parameters({});
 /** Validates the scope's queries and JSON bodies with the routes' schemas. All other schemas serve only the OpenAPI document. */
 export const useRouteSchemas = (scope: FastifyInstance): RestServer => {
   scope.setValidatorCompiler<TObject>(({ schema, httpPart, contentType }) => {
-    if (httpPart !== 'querystring' && (httpPart !== 'body' || contentType !== undefined)) return () => true;
+    // Fastify 4 does not ask for each media type of a body, but gives them all as `content`.
+    const isByMediaType = contentType !== undefined || 'content' in schema;
+    if (httpPart !== 'querystring' && (httpPart !== 'body' || isByMediaType)) return () => true;
     const check = requestCheck(schema);
     return (given) => ({ value: check(given) });
   });

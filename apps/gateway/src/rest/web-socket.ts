@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import webSocketPlugin, { type WebSocket } from '@fastify/websocket';
+import type { WebSocket } from '@fastify/websocket';
 import { afterRunningTime, toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 import { recordToJson } from '#wire';
@@ -12,6 +12,7 @@ import type { Given } from '../json/request-schema.js';
 import { tailOf, type tailParameters } from '../json/requests.js';
 import { allowReading } from '../service/records/record-filter.js';
 import type { TailRequest } from '../service/streams/tail-stream.js';
+import { webSocketPlugin } from './fastify-plugins.js';
 
 type TailQuery = Given<typeof tailParameters>;
 

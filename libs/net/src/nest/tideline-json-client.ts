@@ -9,7 +9,8 @@ export class TidelineJsonClient extends ClientTCP {
       callback(packet);
     });
     return () => {
-      forget();
+      // Nest 10 returns nothing if it could not send the packet.
+      forget?.();
       if (over) return;
       over = true;
       // Nest has put the id into the packet it was given.

@@ -43,6 +43,15 @@ interface Packet {
   readonly isDisposed?: unknown;
 }
 
+/** A pattern that is nested too deep to be written gets a text that no handler has. */
+const patternText = (pattern: unknown): string => {
+  try {
+    return typeof pattern === 'string' ? pattern : JSON.stringify(pattern);
+  } catch {
+    return 'a pattern that is nested so deep';
+  }
+};
+
 /** Responses under way on one socket, by the caller's id. */
 type Calls = Map<string, ResponseStream>;
 
@@ -54,6 +63,8 @@ type Calls = Map<string, ResponseStream>;
  *  - producers wait while the reader is slow (response-stream.ts), instead of 128 MB being kept for it
  *  - messages, sockets and calls have limits; garbage ends its socket and nothing else
  *  - a response that cannot be written ends in an error instead of never
+ *
+ * An embedded node has its application's Nest, so this class uses only those members of ServerTCP that Nest 10 has too.
  */
 export class TidelineJsonTcpServer extends ServerTCP {
   private readonly settings: typeof DEFAULTS;
@@ -67,6 +78,8 @@ export class TidelineJsonTcpServer extends ServerTCP {
   constructor(options: TidelineJsonTcpOptions) {
     const { host, port, tls = null, watch, ...limits } = options;
     super({ host, port, ...(tls && { tlsOptions: { ...tls.options } }) });
+    // Nest 10 takes port 0 for a missing option.
+    Object.assign(this, { port });
     const forget = tls?.onChange(() => (this.server as TlsServer).setSecureContext(tls.options));
     if (forget) this.server.once('close', forget);
     this.settings = { ...DEFAULTS, ...limits };
@@ -81,6 +94,10 @@ export class TidelineJsonTcpServer extends ServerTCP {
     let count = 0;
     for (const calls of this.calls.values()) count += calls.size;
     return count;
+  }
+
+  override unwrap<Server>(): Server {
+    return this.server as Server;
   }
 
   override listen(callback: (error?: unknown, ...rest: unknown[]) => void): void {
@@ -164,7 +181,7 @@ export class TidelineJsonTcpServer extends ServerTCP {
     }
     const packet = (await this.deserializer.deserialize(raw)) as Packet & { data: unknown };
     if (this.calls.get(connection) !== calls) return; // The connection has closed meanwhile.
-    const pattern = this.getPatternAsString(packet.pattern);
+    const pattern = patternText(packet.pattern);
     if (packet.id === undefined) {
       const context = new TcpContext([connection, pattern, packet.metadata]);
       // Nest types an event's pattern as any and reads nothing else of the packet than its data.
@@ -202,20 +219,10 @@ export class TidelineJsonTcpServer extends ServerTCP {
     const handler = this.getHandlerByPattern(pattern);
     if (!handler) return connection.sendText(end(new TidelineError('not-found', `nothing handles ${pattern}`)));
 
-    const ended: (() => void)[] = [];
-    const response: ResponseStream = new ResponseStream(sink, () => {
-      calls.delete(id);
-      for (const tell of ended) tell();
-    });
+    const response = new ResponseStream(sink, () => calls.delete(id));
     calls.set(id, response);
     const context = new TcpContext([connection, pattern, packet.metadata]);
-    this.runWithProcessingHooks(context, async (runEndHook) => {
-      ended.push(runEndHook);
-      try {
-        response.run(await handler(packet.data, context));
-      } catch (error) {
-        response.fail(error);
-      }
-    });
+    const respond = async (): Promise<void> => response.run(await handler(packet.data, context));
+    respond().catch((error: unknown) => response.fail(error));
   }
 }

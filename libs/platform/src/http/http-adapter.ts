@@ -2,7 +2,7 @@
  * The HTTP server all apps use: Fastify with a limit on everything (its own timeouts default to none), JSON read
  * by parseJson, and problem details for errors that occur before a route of Nest is reached.
  */
-import { STATUS_CODES, type ServerResponse } from 'node:http';
+import { STATUS_CODES, maxHeaderSize, type ServerResponse } from 'node:http';
 import { BlockList, isIP, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
@@ -76,6 +76,14 @@ export interface HttpEdge {
 /** These routes are served while the node drains, and at the limit of connections. */
 const PROBES = /^\/(livez|readyz|metrics)(\?|$)/;
 
+/** An embedding application may have a Fastify before 5.5, which reads the router's options only at the top level. Later ones warn of that. */
+const adapterWith = (options: Record<string, unknown> & { readonly routerOptions: object }): FastifyAdapter => {
+  const adapter = new FastifyAdapter(options);
+  if (!/^(4|5\.[0-4])\./.test(adapter.getInstance().version)) return adapter;
+  // This router would answer a long key with 404, so the limit is left to the routes.
+  return new FastifyAdapter({ ...options, ...options.routerOptions, maxParamLength: maxHeaderSize });
+};
+
 /** Creates the adapter and the filter that goes with it: the filter knows the adapter's routes. */
 export function createHttpEdge(
   options: HttpOptions,
@@ -85,7 +93,7 @@ export function createHttpEdge(
   const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS };
   const routes = new RouteMethods();
   const filter = new ProblemFilter(routes);
-  const adapter = new FastifyAdapter({
+  const adapter = adapterWith({
     ...(tls === null
       ? { http: timeouts }
       : { https: { ...tls.options, ...timeouts, handshakeTimeout: headersTimeoutMs } }),
@@ -100,8 +108,14 @@ export function createHttpEdge(
     return503OnClosing: false,
     // No route has Nest's middleware, and its hook would cost every request.
     skipMiddie: true,
+    // Fastify 4 would take a schema without a type, such as that of a body by its media types, for a list of properties.
+    jsonShorthand: false,
     schemaController: { compilersFactory: NO_COMPILERS },
-    routerOptions: { maxParamLength: options.keyBytesMax * URL_CHARS_PER_BYTE, ignoreTrailingSlash: true },
+    routerOptions: {
+      maxParamLength: options.keyBytesMax * URL_CHARS_PER_BYTE,
+      ignoreTrailingSlash: true,
+      useSemicolonDelimiter: false,
+    },
     frameworkErrors: (error: unknown, request: unknown, reply: unknown) =>
       filter.answer(error, request as FastifyRequest, reply as FastifyReply),
     clientErrorHandler: answerUnreadableRequest,
