@@ -51,7 +51,7 @@ export const CLIENT_PAGE: PageOutline = {
     { title: 'tideline/testing', first: names('startTestNode TestNode'), restOf: 'testing' },
     { title: 'Other options, results and values', first: [], restOf: 'index' },
   ],
-  end: `## Internal exports\n\nTideline's own programs use these, and applications need none of them: ${[...INTERNAL].sort().map(code).join(', ')}.`,
+  end: `## Internal exports\n\nTideline's own programs use these, and applications need none of them: ${[...INTERNAL].sort().map(code).join(', ')}. Every type that a signature leads to is exported too, so that a compiler can name it. Those without an entry in the reference are internal.`,
 };
 
 export const VIEWS_PAGE: PageOutline = {

@@ -9,7 +9,6 @@ interface Entry extends Described {
   readonly name: string;
   readonly page: PageOutline;
   readonly section: SectionOutline;
-  readonly isExported: boolean;
 }
 
 /** What both `tideline` and `tideline/views` export is described on the first of these pages. */
@@ -32,12 +31,11 @@ export class ApiPages {
   constructor() {
     for (const page of PAGES)
       for (const rest of page.sections.filter(({ restOf }) => restOf))
-        for (const [name, symbol] of this.api.exportsOf(fileOf(rest)))
-          this.add(symbol, { name, page, section: rest, isExported: true });
+        for (const [name, symbol] of this.api.exportsOf(fileOf(rest))) this.add(symbol, { name, page, section: rest });
     // The loop also visits the entries that it adds.
     for (const { page, ...entry } of this.entries.values())
       for (const symbol of mentionsOf(entry).filter(({ name }) => !UNEXPLAINED.has(name)))
-        this.add(symbol, { name: symbol.name, page, section: page.sections.at(-1)!, isExported: false });
+        this.add(symbol, { name: symbol.name, page, section: page.sections.at(-1)! });
   }
 
   /** The names of the functions and methods that lack a doc comment. */
@@ -133,11 +131,10 @@ export class ApiPages {
   }
 
   private entryOf(entry: Entry): string {
-    const { name, comment, calls, fields, methods, isExported } = entry;
+    const { name, comment, calls, fields, methods } = entry;
     return blocks(
       `### ${this.headingOf(entry)}`,
       this.comment(comment, entry),
-      isExported ? '' : '*Not exported by this name.*',
       ...calls.map((call) => this.callOf(call, entry)),
       this.indexOf(entry),
       fields.map((field) => this.fieldOf(field, entry)).join('\n'),

@@ -3,8 +3,6 @@ import { copyFileSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { rollup } from 'rollup';
-import { dts } from 'rollup-plugin-dts';
 import { copy, sourcesIn } from './folders.mjs';
 
 /** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
@@ -117,32 +115,4 @@ export const copyServerFiles = (folder) => {
   copyFileSync(requireOfDriver('node-gyp-build').path(dirname(driver)), join(folder, 'sqlite.node'));
   const consoleInputs = JSON.parse(readFileSync(join(root, 'dist/console-inputs.json'), 'utf8'));
   return [...consoleInputs, driver, requireOfDriver.resolve('node-addon-api')];
-};
-
-/** Lets the types compile where an optional peer dependency is not installed, also without `skipLibCheck`. */
-const optionalPeers = {
-  name: 'optional-peers',
-  generateBundle: (_options, files) => {
-    for (const file of Object.values(files))
-      file.code = file.code.replaceAll(/^import .*'@nestjs\/.*$/gm, '// @ts-ignore\n$&');
-  },
-};
-
-/** Bundles the types of the entry points in apps/package into a few files. */
-export const bundleTypes = async (names, folder) => {
-  const types = await rollup({
-    input: Object.fromEntries(names.map((name) => [name, join(root, `apps/package/src/${name}.ts`)])),
-    external: [/^node:/, /^@nestjs\//, 'rxjs'],
-    plugins: [dts({ tsconfig: join(root, 'tsconfig.json') }), optionalPeers],
-    // The warning about types that no entry point exports is dropped, because users never name them.
-    onwarn: ({ message }) => {
-      if (!message.includes('private shared type exports')) process.stderr.write(`${message}\n`);
-    },
-  });
-  await types.write({
-    dir: folder,
-    format: 'es',
-    entryFileNames: '[name].d.cts',
-    chunkFileNames: 'types-[hash].d.cts',
-  });
 };

@@ -4,10 +4,11 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { AS_FUNCTION_OF_REQUIRE, BUNDLE, RXJS, bundleTypes, importsOf, packageFiles } from './bundle.mjs';
+import { AS_FUNCTION_OF_REQUIRE, BUNDLE, RXJS, importsOf, packageFiles } from './bundle.mjs';
 import { writeClientEntryPoints, writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
 import { copy, removeFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
+import { bundleTypes } from './public-types.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const out = join(root, 'dist/client-package');
@@ -35,6 +36,17 @@ npmPack(programFolder);
 
 await removeFolder(out);
 mkdirSync(out, { recursive: true });
+/** The libraries' indexes lead to these modules too. They only declare things, so esbuild may drop those that the client does not use. */
+const withoutServerParts = {
+  name: 'without-server-parts',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\.\.?\// }, ({ path, resolveDir }) => {
+      const file = join(resolveDir, path);
+      return /libs.(views.src.(derived|streams)|wire.src.messages)\b/.test(file)
+        ? { path: file, sideEffects: false }
+        : undefined;
+    }),
+};
 const EXTENSIONS = { esm: '.js', cjs: '.cjs' };
 const bundle = (names, format, more = {}) =>
   build({
@@ -48,7 +60,10 @@ const bundle = (names, format, more = {}) =>
     // `createRequire` takes a path as well as a URL.
     define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {},
     external: [...BUNDLE.external, '@nestjs/*', ...RXJS],
-    plugins: [packageFiles(names.includes('index') ? {} : { '#client': `./index${EXTENSIONS[format]}` })],
+    plugins: [
+      withoutServerParts,
+      packageFiles(names.includes('index') ? {} : { '#client': `./index${EXTENSIONS[format]}` }),
+    ],
     ...more,
   });
 const results = await Promise.all([
@@ -84,7 +99,10 @@ const manifest = {
   exports: { '.': entryPoint('index'), './nest': entryPoint('nest'), './package.json': './package.json' },
   engines,
   dependencies: { rxjs: dependencies.rxjs },
-  peerDependencies: { ...Object.fromEntries(NEST.map((name) => [name, '^12.0.0'])), rxjs: dependencies.rxjs },
+  peerDependencies: {
+    ...Object.fromEntries(NEST.map((name) => [name, '^10.0.0 || ^11.0.0 || ^12.0.0'])),
+    rxjs: dependencies.rxjs,
+  },
   peerDependenciesMeta: Object.fromEntries(NEST.map((name) => [name, { optional: true }])),
 };
 writeFileSync(join(out, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);

@@ -8,7 +8,6 @@ import {
   BUNDLE,
   LIBRARIES_OF_COMMANDS,
   RXJS,
-  bundleTypes,
   copyServerFiles,
   importsOf,
   packageFiles,
@@ -16,6 +15,7 @@ import {
 import { writeEntryPoint, writeNestEntryPoint } from './entry-points.mjs';
 import { removeFolder } from './folders.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
+import { bundleTypes } from './public-types.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const out = join(root, 'dist/package');

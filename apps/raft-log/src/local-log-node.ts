@@ -17,7 +17,7 @@ import {
 } from '#kernel';
 import { viewHostsOf, type ClusterMetadata, type MetadataLeader, type TopicEntry } from '#cluster';
 import {
-  type ReadOptions,
+  type LogReadOptions,
   ChannelHub,
   GroupRelay,
   Roster,
@@ -240,7 +240,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   async fetch(
     group: GroupId,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & LogReadOptions,
   ): Promise<FetchResult> {
     const hosted = this.group(group);
     const { readableOffset } = hosted;
@@ -255,7 +255,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   private untilReadable(
     hosted: Group,
     offset: Offset,
-    read: { readonly maxWaitMs: number } & ReadOptions,
+    read: { readonly maxWaitMs: number } & LogReadOptions,
   ): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (why?: TidelineError): void => {
@@ -275,7 +275,11 @@ export class LocalLogNode implements LogNode, LocalNode {
     });
   }
 
-  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number } & ReadOptions): Observable<TailChunk> {
+  tail(
+    group: GroupId,
+    from: Offset,
+    options: { readonly creditBytes: number } & LogReadOptions,
+  ): Observable<TailChunk> {
     return new Observable((subscriber) => {
       const hosted = this.group(group);
       let position = from;
@@ -443,7 +447,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   }
 }
 
-const readerOf = ({ reads }: Group, { isForReader }: ReadOptions): Group['reads']['read'] =>
+const readerOf = ({ reads }: Group, { isForReader }: LogReadOptions): Group['reads']['read'] =>
   isForReader ? reads.readKept.bind(reads) : reads.read.bind(reads);
 
 /** Adapts a call with a callback to a promise. */

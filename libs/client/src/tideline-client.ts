@@ -23,7 +23,7 @@ import {
 } from '#kernel';
 import type { ItemStream } from '#net';
 import { isDeclaredTopic, isDerivedView, isReadCommand, isView, nameOfView } from '#views';
-import type { DeclaredTopic, DerivedView, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
+import type { DeclaredTopic, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,
   decodeFrom,
@@ -82,7 +82,7 @@ import { KeyRounds } from './rounds/key-rounds.js';
 import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
 import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
-import { TypedView } from './typed-view.js';
+import { TypedView, type ViewOfRows } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
 
@@ -342,12 +342,12 @@ export class TidelineClient {
 
   /** Returns a typed handle on a view of JSON values, without I/O: `client.view(revenue).get('ann')`, `client.view<Order>('orders')`. */
   view<State, Events extends EventSchemas>(folded: Fold<State, Events>): FoldedStates<State, Events>;
-  view<Value = unknown>(view: string | DerivedView<Value> | ViewType): TypedView<Value>;
-  view(view: string | DerivedView<unknown> | ViewType | Fold): TypedView<unknown> {
+  view<Value = unknown>(view: string | ViewOfRows<Value> | ViewType): TypedView<Value>;
+  view(view: string | ViewOfRows<unknown> | ViewType | Fold): TypedView<unknown> {
     if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);
     if (isView(view))
       return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new TypedView(this, nameOfView(view));
-    return new TypedView(this, isDerivedView(view) ? view.name : view);
+    return new TypedView(this, isDerivedView(view) ? (view as ViewOfRows<unknown>).name : (view as string));
   }
 
   /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */

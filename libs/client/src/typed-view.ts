@@ -105,3 +105,9 @@ export class TypedView<Value, Input = Value> {
     };
   }
 }
+
+/** A derived view. It is described by its members, so that `@tideline/client` also takes those that `tideline/views` declares. */
+export interface ViewOfRows<Row> {
+  readonly name: string;
+  readonly map: (change: (row: Row) => unknown) => unknown;
+}

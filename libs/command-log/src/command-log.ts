@@ -118,7 +118,7 @@ export interface TailChunk extends Tailed {
   release(): void;
 }
 
-export interface ReadOptions {
+export interface LogReadOptions {
   /**
    * True for a reader of records, and not for a view, which needs every offset. Such a reader gets no deleted records. If it reads from
    * below the log's start, and only control batches were trimmed in between, it begins at the start.
@@ -155,10 +155,10 @@ export interface CommandLog {
   fetch(
     target: Target,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & LogReadOptions,
   ): Promise<LogPage>;
   /** Resumes after disconnects, without loss or duplicates. At most about `creditBytes` are unreleased. */
-  tail(target: Target, from: Offset, options?: TailOptions & ReadOptions): Observable<TailChunk>;
+  tail(target: Target, from: Offset, options?: TailOptions & LogReadOptions): Observable<TailChunk>;
   /** Covers every append acknowledged before the call. */
   barrier(target: Target, options?: BarrierOptions): Promise<Barrier>;
   /** Fetches the partition's current first and last offsets. */

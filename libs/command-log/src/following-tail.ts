@@ -1,6 +1,6 @@
 import { TidelineError, retryDelayMs, toTidelineError, type Offset, type Rng, type Scheduler } from '#kernel';
 import { Observable, Subscription } from 'rxjs';
-import type { ReadOptions, TailChunk } from './command-log.js';
+import type { LogReadOptions, TailChunk } from './command-log.js';
 import type { LogNode } from './log-node.js';
 
 /** The replicas of one log, for a tail that knows nothing of groups and topics. */
@@ -38,7 +38,7 @@ export const followTail = (
   source: TailSource,
   from: Offset,
   creditBytes: number,
-  { isForReader = false }: ReadOptions = {},
+  { isForReader = false }: LogReadOptions = {},
 ): Observable<TailChunk> =>
   new Observable((subscriber) => {
     let position = from;

@@ -50,7 +50,7 @@ import type {
   LogExtent,
   LogTopic,
   ProducerSessions,
-  ReadOptions,
+  LogReadOptions,
   TailChunk,
   Target,
 } from './command-log.js';
@@ -435,7 +435,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   async fetch(
     asked: Target,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & LogReadOptions,
   ): Promise<FetchResult> {
     this.calls.assertOpen();
     const target = await this.calls.lookUp(asked);
@@ -495,7 +495,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   tail(
     asked: Target,
     from: Offset,
-    options: { readonly creditBytes?: number } & ReadOptions = {},
+    options: { readonly creditBytes?: number } & LogReadOptions = {},
   ): Observable<TailChunk> {
     let target: Target | null = null;
     const partition = (): PartitionDescription => this.map.partition(target!);

@@ -64,7 +64,7 @@ export * from './messages/memory-service-v1.js';
 export {
   viewServiceV1,
   type ArchivedEntryMessage,
-  type ArchiveRequest,
+  type ArchiveRequestMessage,
   type ArchiveResponse,
   type Effect,
   type RemovedEntry,

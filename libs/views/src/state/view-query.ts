@@ -1,7 +1,7 @@
 import type { Offset } from '#kernel';
 import type {
   Answers,
-  ArchiveRequest as ArchiveRequestMessage,
+  ArchiveRequestMessage,
   PartitionPlace,
   WatchEventMessage,
   Position,

@@ -102,7 +102,7 @@ const logExtent = joined(
 );
 export type LogExtent = Decoded<typeof logExtent>;
 
-/** See ReadOptions in libs/command-log. */
+/** See LogReadOptions in libs/command-log. */
 const forReader = optionalMember(LEVEL_OF.logAdministration, 'isForReader', bool);
 const stored = optionalMember(LEVEL_OF.transactions, 'isStored', bool);
 

@@ -101,7 +101,7 @@ const archiveRequest = message({
   /** The cursor of the previous page of the same query. */
   cursor: optional(text),
 });
-export type ArchiveRequest = Decoded<typeof archiveRequest>;
+export type ArchiveRequestMessage = Decoded<typeof archiveRequest>;
 
 /** A partition of a topic's map view. */
 const ofMap = { view: text, partition: varint, topicId: text, timeoutMs: u32 };

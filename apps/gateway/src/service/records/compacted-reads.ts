@@ -8,7 +8,7 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
-import type { CommandLog, FetchResult, LogPage, LogTopic, ReadOptions, TailChunk, Target } from '#command-log';
+import type { CommandLog, FetchResult, LogPage, LogTopic, LogReadOptions, TailChunk, Target } from '#command-log';
 import type { ViewDirectory } from '#view-reads';
 import { READER_HOLD_MS, type ViewQuery } from '#views';
 import { batchesWithEffects, commandsOf, decodeFrom } from '#wire';
@@ -34,7 +34,7 @@ export interface FormOptions extends RawOption {
   readonly effects?: boolean;
 }
 
-export interface PageRequest extends FormOptions, Pick<ReadOptions, 'prefersLeader' | 'isCommitted'> {
+export interface PageRequest extends FormOptions, Pick<LogReadOptions, 'prefersLeader' | 'isCommitted'> {
   readonly maxBytes: number;
   readonly maxWaitMs: number;
 }
