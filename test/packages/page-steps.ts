@@ -20,6 +20,12 @@ export const blocksOf = (page: string): Block[] =>
     ([, file, language, code]) => ({ file, language, code }),
   );
 
+/** Returns a documentation page's snippets in one language, in order. Incomplete snippets are marked `typescript` instead of `ts`. */
+export const snippetsOf = (page: string, language: string): string[] =>
+  blocksOf(page)
+    .filter((block) => block.language === language)
+    .map(({ code }) => code);
+
 /** Returns each `$ command` of a block, and the lines below it. Indented lines continue a command. */
 export const stepsOf = ({ code }: Block): { readonly command: string; readonly printed: string }[] =>
   [...code.matchAll(/^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)/gm)].map(([, command, printed]) => ({
@@ -37,17 +43,18 @@ export class PageReader {
   constructor(
     private readonly folder: string,
     private readonly basePort: number,
+    env: NodeJS.ProcessEnv = process.env,
   ) {
     const appPort = basePort + 50;
     this.nodeUrl = `127.0.0.1:${basePort}`;
     this.appUrl = `127.0.0.1:${appPort}`;
-    this.env = { ...process.env, PORT: String(appPort) };
+    this.env = { ...env, PORT: String(appPort) };
   }
 
   save({ file, code }: Block): void {
     const path = join(this.folder, file!);
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, code);
+    writeFileSync(path, code.replace("['127.0.0.1:7401']", `['127.0.0.1:${this.basePort + 1}']`));
   }
 
   async run(command: string): Promise<string> {

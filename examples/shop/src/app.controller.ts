@@ -1,13 +1,17 @@
 import { readFileSync } from 'node:fs';
-import { Body, Controller, Get, NotFoundException, Param, Post, Put, Sse } from '@nestjs/common';
-import { StandardSchemaValidationPipe, UsePipes } from '@nestjs/common';
+import { BadRequestException, Body, Controller, Get, NotFoundException, Param, Post, Put, Sse } from '@nestjs/common';
 import { filter, map } from 'rxjs';
 import { TidelineClient } from 'tideline';
+import type { ZodType } from 'zod';
 import { OrdersService } from './orders.service.js';
 import { cart, carts, customers, namedOrders, newOrder, topProducts, type NewOrder } from './views.js';
 
+const valid = (schema: ZodType) => ({
+  transform: (body: unknown) =>
+    schema.parseAsync(body).catch(({ issues }) => Promise.reject(new BadRequestException(issues))),
+});
+
 @Controller()
-@UsePipes(new StandardSchemaValidationPipe())
 export class AppController {
   constructor(
     private readonly tideline: TidelineClient,
@@ -15,17 +19,17 @@ export class AppController {
   ) {}
 
   @Put('customers/:id')
-  async rename(@Param('id') id: string, @Body({ schema: customers.value }) customer: { name: string }) {
+  async rename(@Param('id') id: string, @Body(valid(customers.value)) customer: { name: string }) {
     await this.tideline.topic(customers).set(id, customer);
   }
 
   @Put('carts/:customer')
-  async saveCart(@Param('customer') customer: string, @Body({ schema: cart }) saved: Pick<NewOrder, 'lines'>) {
+  async saveCart(@Param('customer') customer: string, @Body(valid(cart)) saved: Pick<NewOrder, 'lines'>) {
     await this.tideline.topic(carts).set(customer, saved, { ttlMs: 30 * 60_000 });
   }
 
   @Post('orders/:id')
-  place(@Param('id') id: string, @Body({ schema: newOrder }) order: NewOrder) {
+  place(@Param('id') id: string, @Body(valid(newOrder)) order: NewOrder) {
     return this.orders.place(id, order);
   }
 

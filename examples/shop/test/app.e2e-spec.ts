@@ -1,18 +1,22 @@
+import type { INestApplication } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import request from 'supertest';
-import { startTestNode } from 'tideline/testing';
+import { startTestNode, type TestNode } from 'tideline/testing';
 import { AppModule } from '../src/app.module.js';
 import * as views from '../src/views.js';
 
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
+let node: TestNode;
+let app: INestApplication;
+let shop: ReturnType<typeof request>;
 
-const node = await startTestNode({ views: Object.values(views) });
-process.env.TIDELINE_ADDRESS = node.address;
-const app = (await Test.createTestingModule({ imports: [AppModule] }).compile()).createNestApplication();
-await app.listen(0, '127.0.0.1');
-afterAll(() => app.close().then(node.stop));
+beforeAll(async () => {
+  node = await startTestNode({ views: Object.values(views) });
+  process.env.TIDELINE_ADDRESS = node.address;
+  app = (await Test.createTestingModule({ imports: [AppModule] }).compile()).createNestApplication();
+  shop = request(await app.listen(0, '127.0.0.1'));
+}, 60_000);
+afterAll(() => app.close().then(node.stop), 60_000);
 
-const shop = request(await app.getUrl());
 const lines = [{ product: 'tea', quantity: 2 }];
 
 test('an order is placed and paid once, and every view has it at once', async () => {
@@ -28,7 +32,7 @@ test('an order is placed and paid once, and every view has it at once', async ()
   expect(await node.client.view(views.revenue).get('ann')).toEqual({ customer: 'ann', orders: 1, cents: 900 });
   expect(await node.client.view(views.topProducts).get('all')).toEqual({ best: [{ product: 'tea', sold: 2 }] });
   expect((await node.client.view(views.ordersPerMinute).page()).entries).toMatchObject([{ value: { orders: 1 } }]);
-});
+}, 60_000);
 
 test('a cart that is left for 30 minutes brings one reminder, and one that is ordered brings none', async () => {
   for (const customer of ['bob', 'cy']) await shop.put(`/carts/${customer}`).send({ lines }).expect(200);
@@ -37,4 +41,4 @@ test('a cart that is left for 30 minutes brings one reminder, and one that is or
   await node.caughtUp('reminders');
   const { records } = await node.client.fetch('reminders', { from: 0 });
   expect(records.map(({ key }) => String(key))).toEqual(['bob']);
-});
+}, 60_000);
