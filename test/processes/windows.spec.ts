@@ -16,7 +16,7 @@ import { countsText } from '../support/views-file.js';
 
 const { TIDELINE_TEST_WINDOWS_NODE: windowsNode, TIDELINE_TEST_WINE_PREFIX: prefix } = process.env;
 const hasWine = windowsNode !== undefined && prefix !== undefined;
-if (!hasWine) console.warn('skipped: nodes on Windows, since Wine or Node for Windows is missing');
+if (!hasWine) process.stderr.write('skipped: nodes on Windows need Wine and Node for Windows\n');
 
 const env = { ...process.env, WINEPREFIX: prefix, WINEDEBUG: '-all' };
 const ADMIN = { user: 'admin', password: 'a-password-from-powershell' };
