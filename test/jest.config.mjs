@@ -21,7 +21,7 @@ export default {
   // The build passes over hidden files.
   testMatch: ['**/[^.]*.spec.ts'],
   testPathIgnorePatterns: IGNORED[specs],
-  modulePathIgnorePatterns: ['<rootDir>/test/packages/projects/'],
+  modulePathIgnorePatterns: [`^${patternOf(root)}/test/packages/projects/`],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',
   runtime: '<rootDir>/test/jest-runtime.mjs',
   transform: {},
