@@ -74,9 +74,11 @@ export const describeNestVersions = (installations: Installations): void => {
   /** Runs compiled checks in one process, and returns the report. */
   const runChecks = async (files: readonly string[], nodeFolder: string): Promise<string> => {
     const cwd = join(project, 'checks/out');
-    writeFileSync(join(cwd, 'main.mjs'), files.map((file) => `import './${file}';\n`).join(''));
-    const env = { ...envWithNode(nodeFolder), PORT: String(ports.basePort) };
-    return (await run('node', ['--test-reporter=tap', 'main.mjs'], { cwd, env })).stdout;
+    const port = ports.basePort + NODES.indexOf(nodeFolder);
+    const main = `main-${port}.mjs`;
+    writeFileSync(join(cwd, main), files.map((file) => `import './${file}';\n`).join(''));
+    const env = { ...envWithNode(nodeFolder), PORT: String(port) };
+    return (await run('node', ['--test-reporter=tap', main], { cwd, env })).stdout;
   };
 
   const testChecks = (): void => {
@@ -89,13 +91,11 @@ export const describeNestVersions = (installations: Installations): void => {
       }
     });
 
-    test.each(NODES)(
-      'run the module, consumers, Nest TCP and an embedded node with the Node in %s',
-      async (nodeFolder) => {
-        const files = [...forEachPackage('app.test.js'), ...forEachPackage('module.test.js'), 'embedded.test.js'];
-        expect(await runChecks(files, nodeFolder)).toContain('# pass 11\n# fail 0');
-      },
-    );
+    test(`run the module, consumers, Nest TCP and an embedded node with the Node in ${NODES.join(' and ')}`, async () => {
+      const files = [...forEachPackage('app.test.js'), ...forEachPackage('module.test.js'), 'embedded.test.js'];
+      for (const report of await Promise.all(NODES.map((nodeFolder) => runChecks(files, nodeFolder))))
+        expect(report).toContain('# pass 11\n# fail 0');
+    });
   };
 
   const orderAsInReadme = async (): Promise<void> => {
