@@ -12,6 +12,7 @@ import {
 import { hasAppliers, isView } from './projection/definition.js';
 import { wrongStream } from './streams/stream-checks.js';
 import { StreamDefinition } from './streams/stream-definition.js';
+import { isAsynchronous, type Schema } from './topics/schema.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
 /** The views and topics that an application gives to a node. */
@@ -53,7 +54,7 @@ const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   return isDeclaredTopic(own) ? [...ofSteps, own] : ofSteps;
 };
 
-const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, unknown>> =>
+const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, Schema>> =>
   declared.kind === 'events' ? declared.events : { '': declared.value };
 
 /** Schemas are code, so they count as equal only if they are the same object. */
@@ -88,10 +89,17 @@ const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: Readon
   }
 };
 
+/** Refuses a topic in which the node would refuse every value. */
+const assertWritable = (declared: DeclaredTopic): void => {
+  if (declared.check !== 'node' || !Object.values(schemasOf(declared)).every(isAsynchronous)) return;
+  const message = `topic ${declared.name}: its schema always answers with a promise, and writes are validated synchronously: use a schema that is not async`;
+  throw new TidelineError('bad-option', message);
+};
+
 /**
  * Returns the declaration that counts for each topic. A view that is registered in two versions may have declarations of its own: they yield
  * to any other, and the older version's yields to the newer one's.
- * @throws TidelineError `bad-option` if two different declarations have one name, or the target of `publishTo` or `expiredTo` has the wrong kind
+ * @throws TidelineError `bad-option` if two different declarations have one name, a schema is asynchronous, or the target of `publishTo` or `expiredTo` has the wrong kind
  */
 export const topicsOf = ({ definitions: given, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
   const definitions = withImplied(given);
@@ -119,6 +127,7 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
     }
   }
   assertTargetsFit(definitions, found);
+  found.forEach(assertWritable);
   return found;
 };
 

@@ -100,7 +100,7 @@ export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
 export * from './declarations.js';
 export { isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
-export type { InputOf, OutputOf, Schema } from './topics/schema.js';
+export { validate, type InputOf, type OutputOf, type Schema } from './topics/schema.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';

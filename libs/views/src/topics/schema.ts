@@ -36,6 +36,7 @@ export interface Misfit {
 
 /** Validators quote the value in their messages, which may be of any length. */
 const PROBLEM_CHARS_MAX = 300;
+const ASYNCHRONOUS = 'the schema is asynchronous, or one of its checks has thrown';
 
 export const isSchema = (value: unknown): value is Schema =>
   typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
@@ -48,15 +49,40 @@ const misfitOf = ({ message, path = [] }: SchemaIssue): Misfit => {
   };
 };
 
+interface YupSchema extends Schema {
+  validateSync(value: unknown, options: { readonly abortEarly: boolean }): unknown;
+}
+
+/** Yup's standard call always answers with a promise, so its own synchronous call is used. */
+const resultOf = (schema: Schema, value: unknown): ReturnType<Schema['~standard']['validate']> => {
+  const standard = schema['~standard'];
+  if (standard.vendor !== 'yup' || !('validateSync' in schema)) return standard.validate(value);
+  try {
+    return { value: (schema as YupSchema).validateSync(value, { abortEarly: false }) };
+  } catch (thrown) {
+    const { inner } = thrown as { inner?: readonly { message: string; path?: string }[] };
+    if (!inner?.length) throw thrown;
+    return { issues: inner.map(({ message, path }) => ({ message, path: path?.match(/[^.[\]"]+/g) ?? [] })) };
+  }
+};
+
+/** Tells whether a schema answers every kind of value with a promise. zod also does that if a check throws, as it may for all these values. */
+export const isAsynchronous = (schema: Schema): boolean =>
+  schema['~standard'].vendor !== 'zod' &&
+  [null, false, 0, '', [], {}].every((value) => {
+    const result = validate(schema, value);
+    return 'problem' in result && result.problem === ASYNCHRONOUS;
+  });
+
 /** Returns the schema's output for the value, or why there is none. Throws nothing. */
 export const validate = (schema: Schema, value: unknown): { readonly value: unknown } | Misfit => {
   try {
-    const result = schema['~standard'].validate(value);
+    const result = resultOf(schema, value);
     if ('then' in result) {
       result.catch(() => undefined);
-      return { field: null, problem: 'the schema is asynchronous, or one of its checks has thrown' };
+      return { field: null, problem: ASYNCHRONOUS };
     }
-    return result.issues === undefined ? result : misfitOf(result.issues[0]);
+    return result.issues ? misfitOf(result.issues[0]) : result;
   } catch (thrown) {
     return { field: null, problem: `the schema has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}` };
   }
@@ -65,8 +91,8 @@ export const validate = (schema: Schema, value: unknown): { readonly value: unkn
 /** Returns the validator's first `max` complaints about a value. It has none if the schema is asynchronous or throws, which `validate` reports. */
 export const misfitsOf = (schema: Schema, value: unknown, max: number): Misfit[] => {
   try {
-    const result = schema['~standard'].validate(value);
-    if (!('then' in result)) return result.issues?.slice(0, max).map(misfitOf) ?? [];
+    const result = resultOf(schema, value);
+    if (!('then' in result)) return (result.issues || []).slice(0, max).map(misfitOf);
     result.catch(() => undefined);
     return [];
   } catch {
