@@ -12,7 +12,7 @@ const quoted = (text: string): string => (/[",;\t\r\n]/.test(text) ? `"${text.re
 const textCell = (text: string | null | undefined): string =>
   text === null || text === undefined ? '' : quoted(FORMULA.test(text) ? `'${text}` : text);
 
-/** Returns the value's stored text. The server sends a value as parsed JSON only if its content type is JSON. */
+/** Returns the value's stored text. A string is parsed JSON if its content type is JSON, or else it has its bytes in `valueBase64`. */
 const valueText = ({ value, headers = {} }: LogRecord): string | null => {
   if (value === undefined || value === null) return null;
   const type = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-type')?.[1];

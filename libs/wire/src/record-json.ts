@@ -7,12 +7,16 @@ import type { LogRecord, RecordHeader } from './record-batch-v1.js';
  * Records as JSON text, as REST and the command line show them. The text is built by hand, so that a JSON value passes through unchanged.
  *
  *     "key": string | null, or "keyBase64"
- *     "value": JSON | string | null, or "valueBase64"                  both for invalid JSON with a JSON content type
+ *     "value": JSON | string | null, or "valueBase64"                  both where the content type would mislead an importer
  *     "op": {"name": string, "args": [string | {"base64": string}]}    the record's command, if any; "opBase64" has its bytes
  */
 
 /** Returns whether the text may be embedded in an answer as JSON. It is a parameter because the gateway owns the depth limit. */
-export type JsonCheck = (text: string) => boolean;
+export interface JsonCheck {
+  (text: string): boolean;
+  /** True for a declared topic, whose values are JSON whatever their content type. */
+  readonly isDeclared?: boolean;
+}
 
 export const bytesMember = (name: string, bytes: Buffer): string =>
   isUtf8(bytes) ? `"${name}":${JSON.stringify(bytes.toString())}` : `"${name}Base64":"${bytes.toString('base64')}"`;
@@ -22,7 +26,7 @@ const oneLine = (text: string): string => (/[\r\n]/.test(text) ? text.replace(/[
 
 /** Returns null if the value is not JSON, whatever its content type says. */
 const jsonMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string | null => {
-  if (!isJsonType(contentType) || value.length === 0 || !isUtf8(value)) return null;
+  if (!(isJson.isDeclared || isJsonType(contentType)) || value.length === 0 || !isUtf8(value)) return null;
   const text = value.toString();
   return isJson(text) ? `"value":${oneLine(text)}` : null;
 };
@@ -30,12 +34,13 @@ const jsonMember = (value: Buffer, contentType: string | null, isJson: JsonCheck
 export const valueMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string =>
   jsonMember(value, contentType, isJson) ?? bytesMember('value', value);
 
-/** Invalid JSON with a JSON content type also gets `valueBase64`, because an importer would mistake its text for a JSON string. */
+/** An importer tells text from a JSON string by the content type, and takes null for a deletion. Where that is wrong, `valueBase64` is added. */
 const recordValueMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string => {
   const json = jsonMember(value, contentType, isJson);
-  if (json !== null) return json;
-  const isAmbiguous = isJsonType(contentType) && isUtf8(value);
-  return bytesMember('value', value) + (isAmbiguous ? `,"valueBase64":"${value.toString('base64')}"` : '');
+  const isAmbiguous = isJsonType(contentType)
+    ? json === null && isUtf8(value)
+    : json !== null && /^"value":\s*["n]/.test(json);
+  return (json ?? bytesMember('value', value)) + (isAmbiguous ? `,"valueBase64":"${value.toString('base64')}"` : '');
 };
 
 const textOrBase64 = (value: Uint8Array): string => {

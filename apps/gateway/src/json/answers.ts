@@ -3,7 +3,7 @@ import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ApplyResult, ArchivePage } from '#views';
 import type { HistoryPage } from '../service/history/entry-history.js';
-import { recordToJson, resultToJson } from '#wire';
+import { recordToJson, resultToJson, type JsonCheck } from '#wire';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntrySearchPage } from '../service/reads/entry-search.js';
 import type { EntryRead, ScanRead } from '../service/reads/read-path.js';
@@ -85,8 +85,8 @@ const arrayToJson = async <T>(items: readonly T[], toJson: (item: T) => string):
   return `${text}]`;
 };
 
-export const pageToJson = async (page: RecordPage, partition: number, services: GatewayServices): Promise<string> => {
-  const records = await arrayToJson(page.records, (record) => recordToJson(record, partition, services.isJson));
+export const pageToJson = async (page: RecordPage, partition: number, isJson: JsonCheck): Promise<string> => {
+  const records = await arrayToJson(page.records, (record) => recordToJson(record, partition, isJson));
   return (
     `{"partition":${partition},"records":${records},"nextOffset":${page.nextOffset},` +
     `"commitOffset":${page.commitOffset},"logStartOffset":${page.logStartOffset}}`
@@ -97,23 +97,21 @@ export const pageToJson = async (page: RecordPage, partition: number, services: 
 const progressToJson = ({ searched, total }: { readonly searched: number; readonly total: number }): string =>
   `"searched":${searched},"total":${total}`;
 
-export const searchToJson = async (page: SearchPage, services: GatewayServices): Promise<string> => {
-  const records = await arrayToJson(page.records, ({ record, partition }) =>
-    recordToJson(record, partition, services.isJson),
-  );
+export const searchToJson = async (page: SearchPage, isJson: JsonCheck): Promise<string> => {
+  const records = await arrayToJson(page.records, ({ record, partition }) => recordToJson(record, partition, isJson));
   const cursor = page.cursor === null ? 'null' : `"${formatPosition(page.cursor)}"`;
   return `{"records":${records},"cursor":${cursor},${progressToJson(page)}}`;
 };
 
-export const historyToJson = async (page: HistoryPage, services: GatewayServices): Promise<string> => {
-  const versions = await arrayToJson(page.versions, (version) => versionToJson(version, services.isJson));
+export const historyToJson = async (page: HistoryPage, isJson: JsonCheck): Promise<string> => {
+  const versions = await arrayToJson(page.versions, (version) => versionToJson(version, isJson));
   const { partition, before, logStartOffset } = page;
   const cursor = before === null ? 'null' : `"${before}"`;
   return `{"partition":${partition},"versions":${versions},"cursor":${cursor},"logStartOffset":${logStartOffset},${progressToJson(page)}}`;
 };
 
-export const scanToJson = async (page: ScanRead, values: boolean, services: GatewayServices): Promise<string> => {
-  const entries = await arrayToJson(page.entries, (entry) => entryToJson(entry, services.isJson, values));
+export const scanToJson = async (page: ScanRead, values: boolean, isJson: JsonCheck): Promise<string> => {
+  const entries = await arrayToJson(page.entries, (entry) => entryToJson(entry, isJson, values));
   const last = page.entries.at(-1);
   return `{"entries":${entries},"cursor":${page.more && last ? `"${cursorOf(last).toString('base64url')}"` : 'null'}}`;
 };
@@ -121,7 +119,7 @@ export const scanToJson = async (page: ScanRead, values: boolean, services: Gate
 export const foundEntriesToJson = async (
   { entries, after, searched }: EntrySearchPage,
   values: boolean,
-  { isJson }: GatewayServices,
+  isJson: JsonCheck,
 ): Promise<string> => {
   const list = await arrayToJson(entries, (entry) =>
     entry.problem === undefined
@@ -132,22 +130,20 @@ export const foundEntriesToJson = async (
 };
 
 /** Formats the live entry, or else the removed one. Returns null if there is neither. */
-export const readToJson = ({ entry, removed = null }: EntryRead, { isJson }: GatewayServices): string | null => {
+export const readToJson = ({ entry, removed = null }: EntryRead, isJson: JsonCheck): string | null => {
   if (entry !== null) return entryToJson(entry, isJson);
   return removed && removedEntryToJson(removed, isJson);
 };
 
-export const archiveToJson = async ({ entries, cursor }: ArchivePage, services: GatewayServices): Promise<string> =>
-  `{"entries":${await arrayToJson(entries, (entry) => removedEntryToJson(entry, services.isJson))},"cursor":${JSON.stringify(cursor)}}`;
+export const archiveToJson = async ({ entries, cursor }: ArchivePage, isJson: JsonCheck): Promise<string> =>
+  `{"entries":${await arrayToJson(entries, (entry) => removedEntryToJson(entry, isJson))},"cursor":${JSON.stringify(cursor)}}`;
 
 export const deadLettersToJson = async (
   events: readonly ListedDeadLetter[],
   cursor: string | null,
   services: GatewayServices,
 ): Promise<string> =>
-  `{"events":${await arrayToJson(events, (event) => parkedEventToJson(event, services.isJson))},"cursor":${JSON.stringify(cursor)}}`;
+  `{"events":${await arrayToJson(events, (event) => parkedEventToJson(event, services.jsonCheckOf(event.source?.topic ?? '')))},"cursor":${JSON.stringify(cursor)}}`;
 
-export const changeToJson = (change: WatchChange, services: GatewayServices): string =>
-  change.type === 'put'
-    ? entryToJson(change.entry, services.isJson)
-    : `{${keyToJson(change.key)},"offset":${change.offset}}`;
+export const changeToJson = (change: WatchChange, isJson: JsonCheck): string =>
+  change.type === 'put' ? entryToJson(change.entry, isJson) : `{${keyToJson(change.key)},"offset":${change.offset}}`;

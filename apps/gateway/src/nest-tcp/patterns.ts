@@ -138,7 +138,7 @@ export class Patterns {
     const first = given.positions ? [{ position: stream.positionText }] : [];
     return mapped(stream, first, ({ partition, record }) => ({
       position: stream.positionText,
-      record: JSON.parse(recordToJson(record, partition, services.isJson)) as unknown,
+      record: JSON.parse(recordToJson(record, partition, services.jsonCheckOf(given.topic))) as unknown,
     }));
   }
 
@@ -157,7 +157,7 @@ export class Patterns {
       if (item.type === 'live') return { event, position: formatPosition(item.positions) };
       const { positionText: position } = stream;
       if (item.type === 'restart') return { event, position, code: item.error.code, message: item.error.message };
-      const json = JSON.parse(changeToJson(item, services)) as object;
+      const json = JSON.parse(changeToJson(item, services.jsonCheckOf(given.view))) as object;
       return { event, ...(item.type === 'put' ? { entry: json } : json), position };
     });
   }

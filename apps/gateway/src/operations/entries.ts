@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { Type } from 'typebox';
 import type { ItemElement, ItemPage } from '#api';
 import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import type { JsonCheck } from '#wire';
 import { collectionPage } from '#views';
 import type { User } from '../access/user.js';
 import {
@@ -83,11 +84,11 @@ const writtenAnswer = (write: EntryWrite, entryOffset?: Offset): Answer => {
 class EntryAnswer implements Answer {
   constructor(
     readonly entry: EntryRead,
-    private readonly services: GatewayServices,
+    private readonly isJson: JsonCheck,
   ) {}
 
   get json(): Answer['json'] {
-    return readToJson(this.entry, this.services);
+    return readToJson(this.entry, this.isJson);
   }
 }
 
@@ -143,7 +144,7 @@ export const entryOperations = (services: GatewayServices) => {
         'Its `Last-Modified` is the log time at which that node computed it, so a restart changes it.',
       query: parameters(entryParameters),
       answers: valueAnswers,
-      run: async (asked, { user }) => new EntryAnswer(await readEntry(user, asked), services),
+      run: async (asked, { user }) => new EntryAnswer(await readEntry(user, asked), services.jsonCheckOf(asked.view)),
     }),
     operation({
       id: 'getEntryItems',
@@ -210,8 +211,8 @@ export const entryOperations = (services: GatewayServices) => {
         const offsets = readPositions.map((each) => `${each.partition}:${each.position.offset}`).join(',');
         return {
           json: await ('searched' in page
-            ? foundEntriesToJson(page, values, services)
-            : scanToJson(page, values, services)),
+            ? foundEntriesToJson(page, values, services.jsonCheckOf(view))
+            : scanToJson(page, values, services.jsonCheckOf(view))),
           reflects: {
             offset: readPositions.length === 1 ? position.offset : offsets,
             term,
@@ -275,7 +276,7 @@ export const entryOperations = (services: GatewayServices) => {
         const before = cursor ? asOffset(Number(cursor)) : null;
         await reserve(limits.scanBytesMax);
         const page = await history.page(user, { view, key, before, limit, bytesMax: limits.scanBytesMax });
-        return { json: await historyToJson(page, services) };
+        return { json: await historyToJson(page, services.jsonCheckOf(view)) };
       },
     }),
   ];

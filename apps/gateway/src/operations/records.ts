@@ -55,7 +55,7 @@ export const recordOperations = (services: GatewayServices) => {
         const target = { topic, partition };
         const page = await records.readReserved(caller, target, parseStart(from), options);
         return {
-          json: await pageToJson(page, partition, services),
+          json: await pageToJson(page, partition, services.jsonCheckOf(topic)),
           reflects: { offset: asOffset(page.nextOffset - 1), ...topics.leaderOf(target) },
         };
       },
@@ -75,7 +75,7 @@ export const recordOperations = (services: GatewayServices) => {
       run: async ({ topic, ...query }, { user, reserve }) => {
         const asked = searchOf(topic, query, limits);
         await reserve(limits.scanBytesMax);
-        return { json: await searchToJson(await search.page(user, asked), services) };
+        return { json: await searchToJson(await search.page(user, asked), services.jsonCheckOf(topic)) };
       },
     }),
   ];

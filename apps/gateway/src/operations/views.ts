@@ -120,7 +120,7 @@ export const viewOperations = (services: GatewayServices) => {
           limit,
           cursor: cursor || null,
         });
-        return { json: await archiveToJson(page, services) };
+        return { json: await archiveToJson(page, services.jsonCheckOf(view)) };
       },
     }),
   ];

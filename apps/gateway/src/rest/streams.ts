@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { exportView } from '../service/reads/view-export.js';
 import { toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
-import { recordToJson } from '#wire';
+import { recordToJson, type JsonCheck } from '#wire';
 import type { FastifyReply } from 'fastify';
 import { dataHeaders } from '../json/answer-schemas.js';
 import { changeToJson } from '../json/answers.js';
@@ -97,7 +97,10 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
         reply,
         topic,
         () => services.tail(user, asked),
-        ({ record, partition }) => ({ event: 'record', data: recordToJson(record, partition, services.isJson) }),
+        ({ record, partition }) => ({
+          event: 'record',
+          data: recordToJson(record, partition, services.jsonCheckOf(topic)),
+        }),
       );
     },
   });
@@ -132,7 +135,7 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
         reply,
         view,
         () => services.watch(user, asked),
-        (item) => ({ event: item.type, data: watchedToJson(item, services) }),
+        (item) => ({ event: item.type, data: watchedToJson(item, services.jsonCheckOf(view)) }),
       );
     },
   });
@@ -160,10 +163,10 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
   });
 };
 
-const watchedToJson = (item: WatchItem, services: GatewayServices): string => {
+const watchedToJson = (item: WatchItem, isJson: JsonCheck): string => {
   if (item.type === 'live') return `{"position":"${formatPosition(item.positions)}"}`;
   if (item.type === 'restart') return JSON.stringify(toProblem(item.error, { write: false }).body);
-  return changeToJson(item, services);
+  return changeToJson(item, isJson);
 };
 
 const leaderHeadersOf = ({ topics }: GatewayServices, topic: string): Record<string, string> => {

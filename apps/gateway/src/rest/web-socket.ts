@@ -108,7 +108,8 @@ const sendTail = async (services: GatewayServices, socket: WebSocket, request: F
   };
   socket.on('close', keepAlive(services, socket, connection));
   try {
-    const tail = await services.tail(request.user, askedOf(services, request));
+    const asked = askedOf(services, request);
+    const tail = await services.tail(request.user, asked);
     socket.on('close', () => tail.end(null));
     if (socket.readyState !== socket.OPEN) tail.end(null);
     if ((request.query as TailQuery).positions) send(`{"position":"${tail.positionText}"}`);
@@ -121,7 +122,7 @@ const sendTail = async (services: GatewayServices, socket: WebSocket, request: F
     };
     await tail.giveTo({
       take: ({ partition, record }) => {
-        const json = recordToJson(record, partition, services.isJson);
+        const json = recordToJson(record, partition, services.jsonCheckOf(asked.topic));
         send(`{"position":"${tail.positionText}","record":${json}}`, sent);
         return hasRoom();
       },

@@ -271,7 +271,7 @@ export class GatewayServices {
   }
 
   /** Whether stored bytes with a JSON content type are valid JSON, and so can be embedded in an answer. */
-  readonly isJson: JsonCheck = (text) => {
+  private readonly isJson: JsonCheck = (text) => {
     try {
       parseJson(text, { depthMax: this.limits.jsonDepthMax, isTextKept: true });
       return true;
@@ -279,6 +279,13 @@ export class GatewayServices {
       return false;
     }
   };
+
+  private readonly isDeclaredJson: JsonCheck = Object.assign((text: string) => this.isJson(text), { isDeclared: true });
+
+  /** Returns the check that tells which values of a topic or view are listed as JSON. */
+  jsonCheckOf(name: string): JsonCheck {
+    return this.declared.byName.has(name) ? this.isDeclaredJson : this.isJson;
+  }
 
   /** Ends the streams and lets writes in flight finish. */
   async close(): Promise<void> {
