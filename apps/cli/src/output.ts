@@ -51,11 +51,11 @@ export const printValue = (value: Buffer): void => {
 };
 
 /** Formats a record as one line of JSON for `tideline import`: the members that REST shows, its time as ISO 8601, and its user. */
-export const recordLine = (record: TailRecord): string => {
+export const recordLine = (record: TailRecord, { isDeclared = false } = {}): string => {
   const { partition, timestamp, headers } = record;
   const user = headers.find(({ name }) => name === USER_HEADER)?.value.toString();
   const time = `"timestamp":${JSON.stringify(new Date(timestamp).toISOString())}`;
-  const line = recordToJson(record, partition, isJson).replace(/"timestamp":\d+/, time);
+  const line = recordToJson(record, partition, isDeclared ? isDeclaredJson : isJson).replace(/"timestamp":\d+/, time);
   return terminalText(user === undefined ? line : `${line.slice(0, -1)},"user":${JSON.stringify(user)}}`);
 };
 
@@ -67,6 +67,8 @@ export const isJson = (text: string): boolean => {
     return false;
   }
 };
+
+const isDeclaredJson = Object.assign((text: string) => isJson(text), { isDeclared: true });
 
 /** Writes a size for people: one decimal, in the largest unit that gives at least 1. */
 export const sizeText = (bytes: number): string => {

@@ -227,6 +227,13 @@ export class TidelineClient {
     return this.writer.validate(topic, records);
   }
 
+  /** Describes the schemas of a declared topic, or resolves with null. Errors: `forbidden` · `unsupported-version` */
+  async declaration(
+    topic: string,
+  ): Promise<{ isChecked: boolean; schemas: { type: string | null; jsonSchema: object }[] } | null> {
+    return JSON.parse(await this.router.ask(gatewayServiceV1.declaration, { topic }, null)) as never;
+  }
+
   /**
    * Appends one record with a callback instead of a promise, for high-volume loops; see also `flush` and `pendingRecords`. `done` is called
    * once, after this returns. The topic must be known from `connect`, `createTopic` or `describeTopic`.

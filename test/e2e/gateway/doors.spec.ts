@@ -127,6 +127,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   alterTopic: [ADMIN, { name: 'default', ...changes }],
   deleteTopic: ['admin absent', { name: 'absent' }],
   append: [WRITE, { ...target, acks: 'quorum', timeoutMs: 1000, batch }],
+  declaration: [DESCRIBE, { topic: 'default' }],
   validate: [WRITE, { topic: 'default', batch }],
   transact: [
     WRITE,

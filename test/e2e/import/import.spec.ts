@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import request from 'supertest';
@@ -9,12 +6,12 @@ import { GatewayServices } from '#apps/gateway';
 import { TidelineClient, TidelineError, json, type TailRecord } from '#client';
 import { topic as declare } from '#views';
 import { ViewExportWriter } from '#wire';
-import { main } from '../../../apps/cli/src/main.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { ImportBench } from './import-bench.js';
 
 let gateway: TestGateway;
 let client: TidelineClient;
-let directory: string;
+let bench: ImportBench;
 const topics = [
   'default',
   'large',
@@ -39,44 +36,16 @@ beforeAll(async () => {
   });
   gateway.app.get(GatewayServices).declared.byName = new Map([['books', books]]);
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
-  directory = mkdtempSync(join(tmpdir(), 'tideline-import-'));
+  bench = new ImportBench(gateway);
 });
 afterAll(async () => {
-  rmSync(directory, { recursive: true });
+  bench.close();
   await client.close();
   await gateway.stop();
 });
 
-/** Runs the CLI, and returns its output, its errors and its exit code. */
-const cli = async (...args: string[]): Promise<string> => {
-  const lines: string[] = [];
-  const log = jest.spyOn(console, 'log').mockImplementation((line: unknown) => void lines.push(`${String(line)}\n`));
-  const error = jest.spyOn(process.stderr, 'write').mockImplementation((text) => lines.push(String(text)) > 0);
-  const before = process.exitCode;
-  process.exitCode = undefined;
-  try {
-    await main([
-      'node',
-      'tideline',
-      ...args,
-      '--address',
-      `127.0.0.1:${gateway.nativePort}`,
-      '--http',
-      gateway.url.slice(7),
-    ]);
-    return `${lines.join('')}exit ${process.exitCode ?? 0}`;
-  } finally {
-    process.exitCode = before;
-    log.mockRestore();
-    error.mockRestore();
-  }
-};
-
-const file = (name: string, content?: string | Buffer): string => {
-  const path = join(directory, name);
-  if (content !== undefined) writeFileSync(path, content);
-  return path;
-};
+const cli = (...args: string[]): Promise<string> => bench.cli(...args);
+const file = (name: string, content?: string | Buffer): string => bench.file(name, content);
 
 const recordsOf = async (topic: string, partition = 0): Promise<readonly TailRecord[]> => {
   const records: TailRecord[] = [];

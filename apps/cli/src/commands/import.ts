@@ -4,12 +4,16 @@ import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { RecordSizes } from '../import/record-sizes.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
+import { DeclaredRows } from '../import/declared-rows.js';
 import { FileTypes, columnOptions } from '../import/file-types.js';
 import { IMPORT_HELP, IMPORT_SUMMARY } from '../import/import-help.js';
 import { ImportSource } from '../import/import-source.js';
 import { invalidLines } from '../import/invalid-lines.js';
 import { entriesInFile, recordsInFile, type FileOptions, type FileRecord } from '../import/records-in-file.js';
 import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
+import { RepeatedKeys } from '../import/repeated-keys.js';
+import { topicDeclaration, type TopicDeclaration } from '../import/topic-declaration.js';
+import { printObject } from '../output.js';
 import { startProgress } from '../progress.js';
 import { asWrite, countOption, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
@@ -87,14 +91,20 @@ export const registerImportCommand = (program: Command): void => {
         throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
       let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);
-      const sizes = new RecordSizes();
+      let sizes = new RecordSizes();
       const large = { recordBytesMax: Infinity, leftOut: new Set<string>(), inRecords: new Map<string, number>() };
       let { encoding } = options;
       const read = (): AsyncIterable<readonly (FileRecord | null)[]> =>
         view === undefined
           ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes })
           : entriesInFile(source, large);
-      const note = (text: string): void => void process.stderr.write(`tideline: ${source.name}: ${text}\n`);
+      const note = (text: string): void =>
+        void process.stderr.write(`tideline: ${source.name}: ${terminalText(text)}\n`);
+      const refuse = (error: unknown): never => {
+        throw error instanceof UsageError
+          ? new UsageError(`${source.name}: ${error.message}; nothing was appended`)
+          : error;
+      };
       try {
         const total = await countRecords(read())
           .catch(async (error: unknown) => {
@@ -105,34 +115,51 @@ export const registerImportCommand = (program: Command): void => {
             note('it is not UTF-8, and is read as Windows-1252; --encoding names another encoding');
             return countRecords(read());
           })
-          .then((count) => {
-            for (const text of types.settle()) note(text);
-            // Inferred types change the records, so these are checked again.
-            return types.infers ? countRecords(read()) : count;
-          })
-          .catch((error: unknown) => {
-            if (!(error instanceof UsageError)) throw error;
-            throw new UsageError(`${source.name}: ${error.message}; nothing was appended`);
-          });
+          .catch(refuse);
         if (total === 0 && view === undefined) note('it is empty: there are no records in it');
-        await withClient(command, async ({ client }) => {
+        await withClient(command, async ({ client, format }) => {
+          const declaration = view === undefined ? await topicDeclaration(command, client, topic) : null;
+          const declared = declaration && declaredRowsOf(declaration, options, types);
+          types.settle(declared);
+          if (types.infers || declared !== null) {
+            // The types change the records, so these are checked again.
+            sizes = new RecordSizes();
+            await countRecords(read()).catch(refuse);
+          }
           large.recordBytesMax = recordBytesMaxOf(client.cluster);
           const tooLarge = sizes.problem(large.recordBytesMax);
           if (tooLarge !== null) throw new UsageError(`${source.name}: ${tooLarge}; nothing was appended`);
           if (large.inRecords.size > 0)
             assertLevel(await client.describe(), LEVEL_OF.largeCollections, 'collections of more than 1 MiB');
           const target = view ?? topic;
-          const problems = await invalidLines(client, target, read());
-          for (const problem of problems) note(terminalText(problem));
+          const problems = await invalidLines({ client, topic: target, read }, declared).catch(refuse);
+          for (const text of [...types.notes(), ...problems]) note(text);
           if (problems.length > 0)
             throw new UsageError(`${source.name}: it does not fit the declaration of ${target}; nothing was appended`);
           const batches = new AppendedBatches(client, target, batch, position);
-          const left = await appendAll(read(), batches, { total, isRepeatable: view !== undefined });
+          // Events, and the records of a topic without a view, do not replace each other.
+          const hasEntries = client.cluster.topics.find(({ name }) => name === topic)?.view.kind !== 'none';
+          const areEvents = options.type !== undefined && declaration?.schemas[0]?.type !== null;
+          const repeats = options.key !== undefined && hasEntries && !areEvents ? new RepeatedKeys(total) : null;
+          const left = await appendAll(read(), batches, { total, isRepeatable: view !== undefined, repeats });
+          for (const text of repeats?.notes ?? []) note(text);
           const expired = left - large.leftOut.size;
           let appended = total - left;
           for (const records of large.inRecords.values()) appended -= records - 1;
           const what = view === undefined ? 'records' : 'entries';
-          console.log(`${appended} ${what} appended to ${target}${expired > 0 ? `, ${expired} had expired` : ''}`);
+          if (format === 'json') {
+            const ofRecords = {
+              topic,
+              appended,
+              repeatedKeys: repeats?.count ?? null,
+              unused: [...(declared?.unused ?? [])],
+            };
+            printObject(
+              format,
+              view === undefined ? ofRecords : { view, appended, expired, leftOut: large.leftOut.size },
+            );
+          } else
+            console.log(`${appended} ${what} appended to ${target}${expired > 0 ? `, ${expired} had expired` : ''}`);
           if (large.leftOut.size === 0) return;
           const keys = [...large.leftOut].slice(0, KEYS_SHOWN).map((key) => JSON.stringify(key));
           process.stderr.write(
@@ -153,6 +180,20 @@ const fileOptions = ({ format, key, type, header }: ImportOptions): FileOptions 
   ...(header !== undefined && { hasHeader: header }),
 });
 
+const declaredRowsOf = (
+  { schemas, isChecked }: TopicDeclaration,
+  options: ImportOptions,
+  types: FileTypes,
+): DeclaredRows => {
+  const own = schemas.find(({ type }) => type === null || type === options.type);
+  if (schemas.length === 0 || own?.jsonSchema === null)
+    types.remark(
+      'this node of 0.4.0 does not describe the schema, so only a column with its exact name fills an optional field',
+    );
+  const prefersNull = options.infer === true || options.column !== undefined;
+  return new DeclaredRows(own?.jsonSchema ?? {}, { isChecked, key: options.key, prefersNull });
+};
+
 /** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError */
 const countRecords = async (pieces: AsyncIterable<readonly (RecordToAppend | null)[]>): Promise<number> => {
   let count = 0;
@@ -162,9 +203,13 @@ const countRecords = async (pieces: AsyncIterable<readonly (RecordToAppend | nul
 
 /** Returns the number of entries that were left out. On any failure it prints what was appended and how to resume. */
 const appendAll = async (
-  pieces: AsyncIterable<readonly (RecordToAppend | null)[]>,
+  pieces: AsyncIterable<readonly (FileRecord | null)[]>,
   batches: AppendedBatches,
-  { total, isRepeatable }: { readonly total: number; readonly isRepeatable: boolean },
+  {
+    total,
+    isRepeatable,
+    repeats,
+  }: { readonly total: number; readonly repeats: RepeatedKeys | null; readonly isRepeatable: boolean },
 ): Promise<number> => {
   const { position } = batches;
   if (position.records > total) throw new UsageError(`--resume ${position}: the file has ${total} records`);
@@ -179,6 +224,7 @@ const appendAll = async (
   try {
     for await (const records of pieces) {
       for (const record of records) {
+        if (typeof record?.key === 'string') repeats?.add(record.key, record.line!);
         if (before > 0) before--;
         else if (record === null) left++;
         else await batches.add(record);

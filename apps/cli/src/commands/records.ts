@@ -83,6 +83,8 @@ export const registerRecordCommands = (program: Command): void => {
           ? Number.POSITIVE_INFINITY
           : countOption('--limit', options.limit, { min: 1, max: Number.MAX_SAFE_INTEGER });
       await withClient(command, async ({ client }) => {
+        // An older node does not tell, and the tail reports any other error itself.
+        const isDeclared = (await client.declaration(topic).catch(() => null)) !== null;
         let printed = 0;
         const records = client.tail(topic, {
           from,
@@ -100,7 +102,7 @@ export const registerRecordCommands = (program: Command): void => {
             next: (record) => {
               if (printed >= limit) return;
               printed++;
-              console.log(recordLine(record));
+              console.log(recordLine(record, { isDeclared }));
               if (printed >= limit) queueMicrotask(stop);
             },
             error: reject,

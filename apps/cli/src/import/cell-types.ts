@@ -3,7 +3,15 @@ export const CELL_TYPES = ['string', 'number', 'boolean', 'json'] as const;
 export type CellType = (typeof CELL_TYPES)[number];
 
 /** The JSON text of a cell, or a phrase that says why it has none. */
-type Read = string | { readonly problem: string };
+export type Read = string | { readonly problem: string };
+
+/** The most columns that a note names, and the most characters of a cell. */
+const NAMES_SHOWN = 10;
+const CELL_CHARS_SHOWN = 40;
+
+export const shown = (text: string): string => JSON.stringify(text.slice(0, CELL_CHARS_SHOWN));
+export const listOf = (names: readonly string[]): string =>
+  names.slice(0, NAMES_SHOWN).map(shown).join(', ') + (names.length > NAMES_SHOWN ? ' …' : '');
 
 const DECIMAL = /^([-+]?)(\d*)(?:\.(\d*))?(e[-+]?\d+)?$/i;
 

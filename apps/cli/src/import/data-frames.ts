@@ -1,7 +1,7 @@
-import { JsonValues, type Row } from './json-values.js';
+import { elementTexts, memberTexts, objectText } from './json-texts.js';
+import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
-import { memberTexts } from './record-reader.js';
 
 /*
  * A whole data frame, as pandas' `to_json` writes it:
@@ -36,11 +36,6 @@ export const looksLikeFrame = (value: unknown): boolean => {
   const inner = innerNamesOf(value);
   return isSplit(value) || (inner.length > 0 && (isNumbered(inner) || isNumbered(Object.keys(value as object))));
 };
-
-const elementTexts = (array: string): string[] => new JsonValues().push(array).map(({ json }) => json);
-
-const objectText = (members: readonly (readonly [name: unknown, json: string])[]): string =>
-  `{${members.map(([name, json]) => `${JSON.stringify(String(name))}:${json}`).join(',')}}`;
 
 const rowTexts = ({ json, value }: Row, key: string): string[] => {
   if (isSplit(value)) {

@@ -12,9 +12,9 @@ const imported = (text: string, given: { key?: string; columns?: string[]; infer
     return [...rows.push(text), ...rows.end()].map((row) => records.recordOf(row));
   };
   read();
-  const notes = types.settle();
+  types.settle();
   const records = read();
-  return { notes, keys: records.map(({ key }) => key), values: records.map(({ value }) => value) };
+  return { notes: types.notes(), keys: records.map(({ key }) => key), values: records.map(({ value }) => value) };
 };
 
 const PANDAS = ',id,zip,n,price,paid,big\n0,a,01234,1.0,1e-07,True,1234567890123456789\n1,b,98765,,1.50,False,2\n';

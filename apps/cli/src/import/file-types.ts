@@ -1,10 +1,10 @@
 import { UsageError } from '../exit-code.js';
-import { CELL_TYPES, cellJson, isMissing, typeOfCell, type CellType } from './cell-types.js';
+import { CELL_TYPES, cellJson, isMissing, listOf, shown, typeOfCell, type CellType } from './cell-types.js';
+import { ColumnNotation } from './column-notation.js';
+import type { NamedCell } from './declared-cells.js';
+import type { DeclaredRows } from './declared-rows.js';
 import { plainJson } from './extended-json.js';
 
-/** The most columns that a note names, and the most characters of a cell. */
-const NAMES_SHOWN = 10;
-const CELL_CHARS_SHOWN = 40;
 /** Cells that their writer may have meant as numbers, such as 1,5 or $3. */
 const NUMBER_LIKE = /^[-+]?\p{Sc}?(?:\p{Nd}[\p{Nd}.,\s]*|inf)[%\p{Sc}]?$/iu;
 
@@ -21,10 +21,6 @@ interface ColumnSurvey {
   /** The first cell that is no number, in a column that looks numeric. */
   odd: Cell | null;
 }
-
-const shown = (text: string): string => JSON.stringify(text.slice(0, CELL_CHARS_SHOWN));
-const listOf = (names: readonly string[]): string =>
-  names.slice(0, NAMES_SHOWN).map(shown).join(', ') + (names.length > NAMES_SHOWN ? ' …' : '');
 
 /** Parses the values of `--column`. @throws UsageError */
 export const columnOptions = (given: readonly string[]): Map<string, CellType> =>
@@ -43,21 +39,31 @@ export const columnOptions = (given: readonly string[]): Map<string, CellType> =
  * and `settle` ends it.
  */
 export class FileTypes {
+  /** The schema that the rows follow after the survey; null if the topic has none. */
+  declared: DeclaredRows | null = null;
+  /** The types of `--column`, by the table's own names. */
+  private readonly stated = new Map<string, CellType>();
+  private readonly notations = new Map<string, ColumnNotation>();
+  private readonly decimalMarks = new Set<string>();
   private readonly surveys = new Map<string, ColumnSurvey>();
   private readonly remarks = new Set<string>();
   private isSettled = false;
 
   constructor(
-    private readonly stated: ReadonlyMap<string, CellType> = new Map(),
+    private readonly columns: ReadonlyMap<string, CellType> = new Map(),
     readonly infers = false,
   ) {}
 
   /** Takes the names of the table's columns; none if the file is no table of values. @throws UsageError if a stated column is missing */
   expectColumns(names: readonly string[]): void {
-    const missing = [...this.stated.keys()].find((name) => !names.includes(name));
-    if (missing === undefined) return;
-    const known = names.length === 0 ? 'the file is no CSV table of values' : `there are ${listOf(names)}`;
-    throw new UsageError(`--column names ${shown(missing)}, but ${known}`);
+    for (const [given, type] of this.columns) {
+      const like = names.includes(given) ? [given] : names.filter((name) => name.toLowerCase() === given.toLowerCase());
+      if (like.length !== 1) {
+        const known = names.length === 0 ? 'the file is no CSV table of values' : `there are ${listOf(names)}`;
+        throw new UsageError(`--column names ${shown(given)}, but ${known}`);
+      }
+      this.stated.set(like[0], type);
+    }
   }
 
   /** Adds a note for the user. */
@@ -65,8 +71,23 @@ export class FileTypes {
     this.remarks.add(text);
   }
 
-  /** Returns the JSON text of a cell. @throws UsageError if it does not have its column's type */
-  jsonOfCell(name: string, cell: Cell, delimiter: string): string {
+  /** Reads a cell of this column. @throws UsageError if it does not have its column's type */
+  cellOf(name: string, cell: Cell, delimiter: string): NamedCell {
+    const { text, isBareNa } = cell;
+    let notation = this.notations.get(name);
+    if (notation === undefined) this.notations.set(name, (notation = new ColumnNotation(delimiter, this.decimalMarks)));
+    if (!this.isSettled) notation.survey(text);
+    return {
+      name,
+      text,
+      isBareNa,
+      json: this.jsonOfCell(name, cell, delimiter),
+      stated: this.stated.get(name),
+      notation,
+    };
+  }
+
+  private jsonOfCell(name: string, cell: Cell, delimiter: string): string {
     const { text, line, isBareNa } = cell;
     let type = this.stated.get(name);
     if (type === undefined) {
@@ -100,10 +121,15 @@ export class FileTypes {
     return json;
   }
 
-  /** Ends the survey, and returns the notes for the user. */
-  settle(): string[] {
+  /** Ends the survey. */
+  settle(declared: DeclaredRows | null = null): void {
     this.isSettled = true;
-    const surveys = [...this.surveys];
+    this.declared = declared;
+  }
+
+  /** Returns the notes for the user, once the file has been read with its settled types. */
+  notes(): string[] {
+    const surveys = [...this.surveys].filter(([name]) => this.declared?.isUntyped(name) ?? true);
     const namesOf = (type: CellType): string[] => surveys.flatMap(([name, each]) => (each.type === type ? [name] : []));
     if (this.infers) {
       for (const type of ['number', 'boolean', 'json'] as const)
@@ -117,6 +143,6 @@ export class FileTypes {
         `the numbers in ${listOf(namesOf('number'))} are stored as strings, which a view cannot sum; ${help}`,
       );
     }
-    return [...this.remarks];
+    return [...this.remarks, ...(this.declared?.notes ?? [])];
   }
 }

@@ -8,9 +8,19 @@ The file may be a pipe, and may be gzipped. Its format is detected: JSON lines, 
 
 The whole file is validated before anything is appended, with errors by line. That includes the schema of a declared topic, unless it has \`check: 'client'\`. A declared topic of values needs --key. An empty file is reported but is no error, since the log of an empty topic is exported as one. If an import is interrupted, the error gives an argument for --resume; resuming within five minutes appends no duplicates.
 
+Rows that repeat a --key are reported, unless they are events or the topic has no view; the first 4 million keys are remembered. With --json the result is \`{topic, appended, repeatedKeys, unused}\`, or \`{view, appended, expired, leftOut}\`.
+
+In a declared topic, rows follow the schema of its values, or that of the event which --type names:
+
+- A column or JSON member fills the field of its name, whatever its letter case, spaces, _ and -. Others are reported and stored as they are. A strict schema refuses them, except for the key.
+- A cell gets its field's type, unless --column states one. Arrays and objects are JSON, and a column \`address.zip\` fills a nested field. Booleans are true, yes, t, y or 1, and their opposites. JSON keeps its own types.
+- An empty cell is left out if the field is optional or has a default. Otherwise it is null or empty text, if that is allowed. With --column or --infer, null comes first. NA, NaN and NULL are empty unless text is allowed, and so is a null in JSON that is not allowed.
+- Numbers may have a decimal comma and groups of thousands, and ISO dates another order. 1,234 and 01/02/2026 are refused unless other cells show what they mean. No time zone is added.
+- The types are known for zod, valibot, Yup and every validator that gives JSON Schema. For others, a field that the node refuses is tried with each type.
+
 In CSV:
 
-- Cells are strings, also empty ones, unless --column or --infer is given. With either, an empty cell is null in every column but one that --column calls a string.
+- Without a schema, cells are strings, also empty ones, unless --column or --infer is given. With either, an empty cell is null in every column but one that --column calls a string.
 - With --column, NA and NaN are null, except in a string. A cell that does not fit its type is an error, also a number with a leading zero or a whole one beyond 2^53.
 - --infer gives each other column the type that all its cells have, and reports it. Columns with 007, +49…, 1,5 or 64-bit ids keep their strings.
 - A first row of plain words is taken for the header. If it has numbers, dates or ids like the rows below it, --header or --no-header is required.

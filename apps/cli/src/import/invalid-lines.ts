@@ -1,27 +1,78 @@
 import type { TidelineClient } from '#client';
+import { UsageError } from '../exit-code.js';
+import type { DeclaredRows } from './declared-rows.js';
 import type { FileRecord } from './records-in-file.js';
 
 /** The most invalid records that are reported. */
 const RECORDS_SHOWN = 10;
+/** The types that are tried for a field whose type the schema does not tell. With null, an empty cell is null instead of left out. */
+const GUESSES = [['string'], ['number', 'boolean', 'object', 'array'], ['boolean']].flatMap((types) => [
+  types,
+  [...types, 'null'],
+]);
 
-/** Has the node check a file's records, and describes the first that the topic's schemas refuse. It reads no further if there are no schemas. */
-export const invalidLines = async (
-  client: TidelineClient,
-  topic: string,
-  pieces: AsyncIterable<readonly (FileRecord | null)[]>,
-): Promise<string[]> => {
-  const problems: string[] = [];
-  for await (const piece of pieces) {
-    const records = piece.filter((record) => record !== null);
-    const errors = await client.validate(topic, records);
+interface InvalidLine {
+  readonly line: number;
+  /** The outermost field that is at fault; empty if the validator names none. */
+  readonly field: string;
+  readonly problem: string;
+}
+
+interface CheckedFile {
+  readonly client: Pick<TidelineClient, 'validate'>;
+  readonly topic: string;
+  read(): AsyncIterable<readonly (FileRecord | null)[]>;
+}
+
+/** It reads no further if the topic has no schemas, or beyond `lineMax`. */
+const firstInvalid = async (file: CheckedFile, lineMax = Infinity): Promise<InvalidLine[]> => {
+  const found: InvalidLine[] = [];
+  for await (const piece of file.read()) {
+    const all = piece.filter((record) => record !== null);
+    const records = all.filter(({ line = 0 }) => line <= lineMax);
+    const errors = await file.client.validate(file.topic, records);
     if (errors === null) break;
     for (const [index, { message, details }] of errors) {
-      const { line } = records[index];
-      const problem = line === undefined ? message : `line ${line}: ${message}`;
+      const { line = 0 } = records[index];
+      const problem = line === 0 ? message : `line ${line}: ${message}`;
+      const [field] = ((details['field'] as string | null) ?? '').split('.');
       if (details['parameter'] === 'key')
-        return [...problems, `${problem}; --key names the field or column that has it`];
-      if (problems.push(problem) === RECORDS_SHOWN) return problems;
+        return [...found, { line, field, problem: `${problem}; --key names the field or column that has it` }];
+      if (found.push({ line, field, problem }) === RECORDS_SHOWN) return found;
     }
+    if (records.length < all.length) break;
   }
-  return problems;
+  return found;
+};
+
+/**
+ * Has the node check a file's records, and describes the first that the topic's schemas refuse. If a field of unknown type is at fault,
+ * `rows` is left with the type under which the fewest lines are.
+ */
+export const invalidLines = async (file: CheckedFile, rows: DeclaredRows | null): Promise<string[]> => {
+  /** The guesses that each field has had, the last of which holds. None is taken twice, so the search ends. */
+  const taken = new Map<string, readonly string[][]>();
+  const improves = async (field: string, found: readonly InvalidLine[]): Promise<boolean> => {
+    if (field === '' || !rows?.mayGuess(field)) return false;
+    const faultsIn = (lines: readonly InvalidLine[]): number => lines.filter((each) => each.field === field).length;
+    const earlier = taken.get(field) ?? [];
+    for (const types of GUESSES.filter((each) => !earlier.includes(each))) {
+      rows.guess(field, types);
+      const left = await firstInvalid(file, found.at(-1)!.line).catch((error: unknown) => {
+        if (error instanceof UsageError) return found;
+        throw error;
+      });
+      if (faultsIn(left) >= faultsIn(found)) continue;
+      taken.set(field, [...earlier, types]);
+      return true;
+    }
+    rows.guess(field, earlier.at(-1));
+    return false;
+  };
+  for (;;) {
+    const found = await firstInvalid(file);
+    let hasImproved = false;
+    for (const field of new Set(found.map((each) => each.field))) hasImproved ||= await improves(field, found);
+    if (!hasImproved) return found.map(({ problem }) => problem);
+  }
 };

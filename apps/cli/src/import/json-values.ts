@@ -1,10 +1,13 @@
 import { UsageError } from '../exit-code.js';
+import type { NamedCell } from './declared-cells.js';
 
 /** The most characters in one value. It is far above the record limit, because spaces and escapes are removed. */
 const VALUE_CHARS_MAX = 32 * 1024 * 1024;
 
 /** A value of a file, or a row of its table. */
 export interface Row {
+  /** The cells of a table's row, if a schema is going to give them their types. */
+  readonly cells?: readonly NamedCell[];
   /** The line on which the value begins, from 1. */
   readonly line: number;
   /** The JSON text of the value, with all digits of its numbers. */

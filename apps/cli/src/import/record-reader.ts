@@ -4,6 +4,7 @@ import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { DOUBLE_DIGITS, plainJson } from './extended-json.js';
 import type { FileTypes } from './file-types.js';
+import { compactJson, memberTexts } from './json-texts.js';
 import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
@@ -72,11 +73,18 @@ export class RecordReader {
     return type === undefined || record.type !== undefined ? record : { ...record, type };
   }
 
+  private valueOf({ json, cells }: Row): ValueInput {
+    const { types } = this.options;
+    const declared = types?.declared;
+    const compact = compactJson(declared && cells ? declared.jsonOfCells(cells) : json);
+    const text = types?.jsonOfValue(compact) ?? compact;
+    return declared ? new TypedValue(Buffer.from(cells ? text : declared.jsonOfValue(text)), JSON_TYPE) : text;
+  }
+
   private read(row: Row, shape: RowShape): RecordToAppend {
     if (shape === 'values') {
-      const { key, types } = this.options;
-      const text = compactJson(row.json);
-      return { ...(key !== undefined && { key: memberKey(row, key) }), value: types?.jsonOfValue(text) ?? text };
+      const { key } = this.options;
+      return { ...(key !== undefined && { key: memberKey(row, key) }), value: this.valueOf(row) };
     }
     if (!isObject(row.value)) throw new UsageError('it is not an object, as the records before it are');
     return shape === 'kcat' ? kcatRecord(row, row.value) : loggedRecord(row, row.value);
@@ -228,40 +236,6 @@ const portableOp = (op: { readonly name: string; readonly args: readonly Uint8Ar
 const wellFormed = (text: string): string => {
   if (toUSVString(text) === text) return text;
   throw new UsageError('half a surrogate pair cannot be written as UTF-8');
-};
-
-/** A string of JSON, or the white space between its parts. */
-const STRING_OR_SPACE = /"[^"\\]*(?:\\[^][^"\\]*)*"|[ \t\r\n]+/g;
-/** A string, a bracket, a separator, or a number or word. */
-const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g;
-
-/** Valid JSON text without spaces between its parts, and with escapes only where they are needed. Numbers stay as they are written. */
-const compactJson = (json: string): string =>
-  /[\s\\]/.test(json)
-    ? json.replace(STRING_OR_SPACE, (token) => {
-        if (!token.startsWith('"')) return '';
-        return token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token;
-      })
-    : json;
-
-/** Returns the source text of each member of an object. Of two members with one name, the last wins. */
-export const memberTexts = (json: string): ReadonlyMap<string, string> => {
-  const members = new Map<string, string>();
-  let depth = 0;
-  let name: string | null = null;
-  let start = -1;
-  for (const { 0: token, index } of json.matchAll(TOKEN)) {
-    if (depth === 1 && (token === ',' || token === '}')) {
-      if (name !== null) members.set(name, json.slice(start, index).trim());
-      name = null;
-    } else if (depth === 1 && name === null) {
-      name = JSON.parse(token) as string;
-      start = -1;
-    } else if (start < 0) start = index + 1;
-    if (token === '{' || token === '[') depth++;
-    else if (token === '}' || token === ']') depth--;
-  }
-  return members;
 };
 
 /** Converts a JSON number to a key. 1, 1.0 and 1e0 give one key; numbers that a double cannot tell apart give different keys. */

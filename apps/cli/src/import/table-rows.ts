@@ -1,6 +1,7 @@
 import { UsageError } from '../exit-code.js';
 import { CsvRows, type CsvRow } from './csv-rows.js';
 import { FileTypes } from './file-types.js';
+import { objectText } from './json-texts.js';
 import type { Row } from './json-values.js';
 import { dataCellOf, isTotal } from './odd-rows.js';
 import { isRecordTable, recordOfCells } from './record-table.js';
@@ -179,9 +180,9 @@ const rowOf = (header: Header, { line, cells: given, quoted }: CsvRow, types: Fi
     const text = cells[i];
     if (header.cells[i] === '' && text === '') return [];
     const isBareNa = text === 'NA' && quotesTexts && !quoted.includes(i);
-    return `${JSON.stringify(name)}:${types.jsonOfCell(name, { text, line, isBareNa }, delimiter)}`;
+    return types.cellOf(name, { text, line, isBareNa }, delimiter);
   });
   // The JSON is written by hand, because an object would put columns called 2025 and 2026 in front.
-  const json = `{${members.join(',')}}`;
-  return { line, json, value: JSON.parse(json) as unknown };
+  const json = objectText(members.map((cell) => [cell.name, cell.json]));
+  return { line, json, value: JSON.parse(json) as unknown, ...(types.declared && { cells: members }) };
 };

@@ -23,6 +23,8 @@ import type { Access } from '../access/access.js';
 import { positionOf } from '../groups/group-offsets.js';
 import { backupSourceFor } from '../service/backup-source.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { jsonSchemasOf } from '../service/json-schemas.js';
+import { outlineOf } from '../service/schema-outline.js';
 import { checkRecord } from '../service/records/record-json.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
@@ -92,6 +94,13 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         });
       },
       validate: async ({ topic, batch }) => services.admission.checkAhead(user, topic, batch),
+      declaration: async ({ topic }) => {
+        user.know(topic);
+        const found = services.declared.byName.get(topic);
+        return JSON.stringify(
+          found ? { isChecked: found.check === 'node', schemas: jsonSchemasOf(found, outlineOf) } : null,
+        );
+      },
       transact: async ({ request, timeoutMs }) => {
         checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);

@@ -1,25 +1,15 @@
 import { Type } from 'typebox';
 import type { RecordsCheck, TopicSchemas } from '#api';
 import { isTidelineError } from '#kernel';
-import { checkWrite, misfitsOfValue, type Schema } from '#views';
+import { checkWrite, misfitsOfValue } from '#views';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { jsonSchemasOf } from '../service/json-schemas.js';
 import { EXCEPTIONS } from '../service/writes/admission.js';
 import { operation } from './operation.js';
 
 /** The most complaints of a validator that a check returns. */
 const ISSUES_MAX = 20;
-
-/** Returns null if the validator cannot describe the schema. Without its option, zod refuses a schema that has any custom part. */
-const jsonSchemaOf = (schema: Schema): object | null => {
-  try {
-    return (
-      schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions: { unrepresentable: 'any' } }) ?? null
-    );
-  } catch {
-    return null;
-  }
-};
 
 /** Operations that describe the schemas of declared topics, and try records against them. */
 export const schemaOperations = ({ declared, topics, admission }: GatewayServices) => [
@@ -46,9 +36,7 @@ export const schemaOperations = ({ declared, topics, admission }: GatewayService
     run: async ({ topic }, { user }) => {
       user.know(topic);
       await topics.topic(topic);
-      const found = declared.byName.get(topic);
-      const named = found?.kind === 'values' ? [[null, found.value] as const] : Object.entries(found?.events ?? {});
-      const schemas = named.map(([type, schema]) => ({ type, jsonSchema: jsonSchemaOf(schema) }));
+      const schemas = jsonSchemasOf(declared.byName.get(topic));
       return { json: { schemas } satisfies TopicSchemas };
     },
   }),
