@@ -48,6 +48,15 @@ describe('TidelineModule', () => {
       await expect(tideline.set('orders', 'k', 'v')).rejects.toMatchObject({ code: 'shutting-down' });
     }));
 
+  test('closes its client when a program calls its shutdown hook', () =>
+    withCluster(async (address) => {
+      const imports = [TidelineModule.forRoot({ addresses: [address] })];
+      const moduleRef = await Test.createTestingModule({ imports }).compile();
+      await moduleRef.get(TidelineModule).onApplicationShutdown();
+      await expect(moduleRef.get(TidelineClient).get('orders', 'k')).rejects.toMatchObject({ code: 'shutting-down' });
+      await moduleRef.close();
+    }));
+
   test('takes its options from a factory', () =>
     withCluster(async (address) => {
       const moduleRef = await Test.createTestingModule({

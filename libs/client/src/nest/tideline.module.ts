@@ -1,4 +1,11 @@
-import { Inject, Module, type DynamicModule, type FactoryProvider, type ModuleMetadata } from '@nestjs/common';
+import {
+  Inject,
+  Module,
+  type DynamicModule,
+  type FactoryProvider,
+  type ModuleMetadata,
+  type OnApplicationShutdown,
+} from '@nestjs/common';
 import type { TidelineClientOptions } from '../client-options.js';
 import { TidelineClient } from '../tideline-client.js';
 import { TidelineLastModule } from './outermost-modules.js';
@@ -34,10 +41,10 @@ const clientProvider: FactoryProvider<TidelineClient> = {
  *     constructor(private readonly tideline: TidelineClient) {}
  */
 @Module({})
-export class TidelineModule {
+export class TidelineModule implements OnApplicationShutdown {
   constructor(
-    @Inject(TidelineClient) client: TidelineClient,
-    @Inject(RecordConsumers) consumers: RecordConsumers,
+    @Inject(TidelineClient) private readonly client: TidelineClient,
+    @Inject(RecordConsumers) private readonly consumers: RecordConsumers,
     @Inject(INHERIT_APP_CONFIG) inheritAppConfig: boolean,
   ) {
     consumers.sources.push({ client, inheritAppConfig });
@@ -62,5 +69,10 @@ export class TidelineModule {
       ],
       exports: [TidelineClient],
     };
+  }
+
+  /** Closes the client. When Nest ends the application, that waits until all other modules have ended. */
+  async onApplicationShutdown(): Promise<void> {
+    if (!this.consumers.isStopping) await this.client.close();
   }
 }
