@@ -16,7 +16,7 @@ export const registerBundleCommand = (program: Command): void => {
     .command('bundle')
     .description('make a folder that `--views` takes without your repository')
     .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
-    .option('-o, --out <folder>', 'the folder to write; an earlier bundle there is replaced', 'views-bundle')
+    .option('--out <folder>', 'the folder to write; an earlier bundle there is replaced', 'views-bundle')
     .option('--include <paths...>', 'files and folders that the views read without importing them')
     .addHelpText(
       'after',
