@@ -34,8 +34,8 @@ describe('a backup of release 0.4.0', () => {
 
   test('has the committed transactions of both kinds, and no aborted one', async () => {
     expect(await shop.entry('accounts', 'ann')).toBe(890);
-    expect(await shop.values('payments', 'ann')).toEqual([{ cents: 10 }, '{"cents":20}']);
-    expect(await shop.values('receipts', 'ann')).toEqual(['200', '20']);
+    expect(await shop.values('payments', 'ann')).toEqual([{ cents: 10 }, { cents: 20 }]);
+    expect(await shop.values('receipts', 'ann')).toEqual([200, 20]);
   });
 
   test('goes on with the migrated projection and the streams of its trimmed log', async () => {

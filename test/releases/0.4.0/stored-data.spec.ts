@@ -46,8 +46,8 @@ describe('a data folder of release 0.4.0', () => {
 
   test('has the committed transactions of both kinds, and no aborted or open one', async () => {
     expect(await shop.entry('accounts', 'ann')).toBe(890);
-    expect(await shop.values('payments', 'ann')).toEqual([{ cents: 10 }, '{"cents":20}']);
-    expect(await shop.values('receipts', 'ann')).toEqual(['200', '20']);
+    expect(await shop.values('payments', 'ann')).toEqual([{ cents: 10 }, { cents: 20 }]);
+    expect(await shop.values('receipts', 'ann')).toEqual([200, 20]);
     expect(await shop.ask('GET', '/v1/groups/audit')).toMatchObject({
       partitions: [{ topic: 'receipts', committedOffset: 4 }],
     });
@@ -62,7 +62,7 @@ describe('a data folder of release 0.4.0', () => {
     const producer = await connectProducer(node.basePort, 'till');
     await (await beginPayment(producer, 'ann', 2)).commit();
     await producer.disconnect();
-    await expectValues('receipts', 'ann', ['200', '20', '2']);
+    await expectValues('receipts', 'ann', [200, 20, 2]);
     expect(await shop.entry('accounts', 'ann')).toBe(889);
     expect(await shop.entry('totals', 'ann')).toEqual({ migrated: 300, cents: 333 });
   });
@@ -84,6 +84,6 @@ describe('a data folder of release 0.4.0', () => {
     await shop.pay('ann', 7);
     expect(await shop.entry('totals', 'ann')).toEqual({ migrated: 300, cents: 340 });
     await expectValues('running-totals', 'ann', [100, 300, 310, 330, 331, 333, 340]);
-    await expectValues('receipts', 'ann', ['200', '20', '2']);
+    await expectValues('receipts', 'ann', [200, 20, 2]);
   });
 });
