@@ -21,7 +21,7 @@ import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { parse, parseAllDocuments } from 'yaml';
 import { TidelineClient, type TidelineClientOptions } from '#client';
 import { loadOptions } from '#platform';
-import { Repository } from '../../libs/view-files/src/testing/repository.js';
+import { Repository } from '../../libs/view-files/src/testing/index.js';
 import { reservePorts } from '../support/free-ports.js';
 import { TestProcess } from '../support/test-process.js';
 

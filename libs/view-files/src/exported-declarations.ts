@@ -1,5 +1,6 @@
-import { TidelineError, systemScheduler, type Scheduler } from '#kernel';
+import { TidelineError, systemScheduler, toTidelineError, type Scheduler } from '#kernel';
 import {
+  StreamDefinition,
   isDeclaredTopic,
   isViewDeclaration,
   topicsOf,
@@ -37,6 +38,7 @@ export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<
 
 const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): Promise<Declarations> => {
   const views = new Map<ViewDeclaration, ViewDefinition>();
+  const exporters = new Map<string, string>();
   const topics = new Set<DeclaredTopic>();
   const all = (): Declarations => ({ definitions: [...views.values()], topics: [...topics] });
   for (const group of code.entries()) {
@@ -46,7 +48,7 @@ const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): 
       const exported = [...new Set(Object.values(Object(module.exports) as object))];
       const fresh = exported.filter(isViewDeclaration).filter((view) => !views.has(view));
       const own: Declarations = {
-        definitions: fresh.map((view) => viewDefinitionOf(view, loading.editionOf?.(module))),
+        definitions: fresh.map((view) => definitionIn(module, view, loading)),
         topics: exported.filter(isDeclaredTopic),
       };
       const repeated = repeatedIn(own, earlier);
@@ -54,7 +56,15 @@ const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): 
         loading.warn(`${shown(path)} is left out, since the files in ${shown(loading.path)} declare ${repeated} too`);
         continue;
       }
-      fresh.forEach((view, n) => views.set(view, own.definitions[n]));
+      for (const [n, definition] of own.definitions.entries()) {
+        views.set(fresh[n], definition);
+        // A stream may be declared twice with the same code.
+        if (definition instanceof StreamDefinition) continue;
+        const name = `version ${definition.version} of view ${definition.name}`;
+        const first = exporters.get(name) ?? path;
+        if (first !== path) throw defect(path, null, `${name} is also declared by ${shown(first)}`);
+        exporters.set(name, path);
+      }
       for (const declared of own.topics) topics.add(declared);
     }
   }
@@ -63,6 +73,14 @@ const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): 
     'bad-option',
     `views ${loading.path}: no class marked with @View is exported, no derived view and no topic`,
   );
+};
+
+const definitionIn = (module: ViewModule, view: ViewDeclaration, loading: Loading): ViewDefinition => {
+  try {
+    return viewDefinitionOf(view, loading.editionOf?.(module));
+  } catch (error) {
+    throw defect(module.path, null, toTidelineError(error).message, error);
+  }
 };
 
 /** Names what a file declares once more, as a copy or a draft in a subfolder does. Returns null if there is nothing. */

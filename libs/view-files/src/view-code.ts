@@ -44,4 +44,7 @@ export const isInstalled = (path: string): boolean => /[/\\]node_modules[/\\]/.t
 export const shown = (path: string): string => relative(process.cwd(), path) || '.';
 
 export const defect = (path: string, line: number | null, why: string, cause?: unknown): TidelineError =>
-  new TidelineError('bad-option', `${shown(path)}${line === null ? '' : `:${line}`}: ${why}`, { cause });
+  new TidelineError('bad-option', `${shown(path)}${line === null ? '' : `:${line}`}: ${why}`, {
+    cause,
+    details: { file: path },
+  });

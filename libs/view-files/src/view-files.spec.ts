@@ -231,6 +231,31 @@ describe("the views of a user's repository", () => {
     expect(ids.size).toBe(4);
   });
 
+  test.each([
+    ['module', 'export const n ='],
+    ['commonjs', 'var package = exports; package.n ='],
+  ])('follow the builds of a workspace package of type %s', async (type, start) => {
+    repository = new Repository({
+      'a.ts': `import { n } from 'geo';\n${declaring('a', 'n')}`,
+      'geo/package.json': { type, exports: './dist/index.js' },
+      'node_modules/geo': '-> geo',
+    });
+    await expect(open('a.ts', true)).rejects.toThrow('is the package geo built');
+    repository.write({ 'geo/dist/index.js': `${start} 1;` });
+    expect(seenBy(await open('a.ts', true))).toBe(1);
+    await following(() => seenBy(files!))(() => repository.write({ 'geo/dist/index.js': `${start} 2;` }), /^2$/);
+  });
+
+  test('name the files of a view that is wrong or declared twice', async () => {
+    repository = new Repository({ 'a.ts': VIEW, 'b.ts': VIEW, 'money.ts': MONEY });
+    await expect(open('.')).rejects.toThrow(/b\.ts: version 1 of view cents is also declared by .*a\.ts/);
+    repository.write({
+      'b.ts':
+        "import { table } from 'tideline/views';\nexport const b = table(undefined).view({ name: 'b', version: 1 });",
+    });
+    await expect(open('.')).rejects.toThrow(/b\.ts(:2)?: view b: undefined is no name/);
+  });
+
   test('follow subfolders that come, go and come again', async () => {
     repository = new Repository({ 'a.ts': declaring('a') });
     await open('.', true);

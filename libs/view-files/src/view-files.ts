@@ -67,7 +67,7 @@ export class ViewFiles implements Declarations {
       if (isWatched) throw new TidelineError('bad-option', `views ${path}: --watch needs the sources, not a bundle`);
       return exportedDeclarations(new ViewBundle(path), { path, warn });
     }
-    const sources = (this.sources = await ViewSources.at(path));
+    const sources = (this.sources = await ViewSources.at(path, isWatched));
     try {
       return await exportedDeclarations(sources, {
         path,

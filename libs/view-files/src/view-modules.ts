@@ -5,6 +5,7 @@ import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
 import { TidelineError } from '#kernel';
 import * as published from '#views/package';
+import { nearest } from './folders.js';
 import { LINKS, VIEWS_SPECIFIER, defect, type CompiledModule, type ImportTarget, type ViewCode } from './view-code.js';
 
 const VIEWS_PACKAGE = { __esModule: true, ...published };
@@ -93,7 +94,9 @@ export class ViewModules {
     module.state = 'running';
     const url = pathToFileURL(path).href;
     const resolve = (specifier: string): string => this.targetOf(module, specifier).path;
-    const require = Object.assign((specifier: string) => this.require(module, specifier), { resolve });
+    const require = Object.assign((specifier: string) => this.require(module, specifier), createRequire(path), {
+      resolve,
+    });
     const links: ModuleLinks = {
       meta: {
         url,
@@ -146,7 +149,12 @@ export class ViewModules {
     if (isBuiltin(specifier)) return { path: specifier, isOwn: false };
     const target = this.code.resolve(specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier, path);
     if (target !== null) return target;
-    throw Object.assign(new Error(`there is no module ${specifier}`), { code: 'MODULE_NOT_FOUND' });
+    const [name] = /^(@[^/]+\/)?\w[^/]*/.exec(specifier) ?? [];
+    const hint =
+      name && nearest(dirname(path), `node_modules/${name}`)
+        ? `: is the package ${name} built, and does it export that?`
+        : '';
+    throw Object.assign(new Error(`there is no module ${specifier}${hint}`), { code: 'MODULE_NOT_FOUND' });
   }
 }
 
@@ -180,9 +188,12 @@ const namespaceOf = (exports: unknown): unknown =>
         get: (target, name) => (name === 'default' && !(name in target) ? exports : Reflect.get(target, name)),
       });
 
-const failed = (module: ViewModule, error: unknown): TidelineError =>
-  (module.state =
-    error instanceof TidelineError ? error : defect(module.path, lineOf(error, module), String(error), error));
+/** An error keeps the place in the innermost file. */
+const failed = (module: ViewModule, error: unknown): TidelineError => {
+  const isOurs = error instanceof TidelineError;
+  if (isOurs && 'file' in error.details) return (module.state = error);
+  return (module.state = defect(module.path, lineOf(error, module), isOurs ? error.message : String(error), error));
+};
 
 /** The line of the file that the error comes from; null: none is known. */
 const lineOf = (error: unknown, { path, map }: ViewModule): number | null => {

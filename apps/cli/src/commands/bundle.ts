@@ -23,7 +23,11 @@ export const registerBundleCommand = (program: Command): void => {
       `
 The bundle has your compiled files, the packages that they import, and the dependencies of these. It is
 loaded once outside the repository before it is written. Environment variables are read on the node.
-If a package has a compiled addon, make the bundle on a system like the nodes'.
+If a package has a compiled addon, make the bundle on a system like the nodes'. An index file brings all that
+it exports, so import single files for a smaller bundle.
+
+Import data as JSON, which also works under webpack and --watch. Another file must be read relative to
+__dirname or import.meta.url, and be named with --include. Its lack is noticed only if it is read at the load.
 
 start, apply and bundle read views alike:
 - Files are resolved and compiled by the nearest tsconfig.app.json, tsconfig.lib.json, tsconfig.build.json or
@@ -33,7 +37,7 @@ start, apply and bundle read views alike:
   export something and import tideline/views, also through your other files. The subfolders node_modules,
   dist, coverage, test, tests and __*__ are passed over. A subfolder's file is left out, with a warning, if it
   declares a topic or view of the folder's own files once more.
-- --watch follows your sources, JSON and configs, but not the JavaScript of packages.
+- --watch follows your sources, imported JSON, configs and workspace packages. Installed packages need a restart.
 - Loading may take two minutes, top-level awaits included.`,
     )
     .action(async (views: string, { out, include = [] }: BundleOptions, command: Command) => {

@@ -133,7 +133,8 @@ const tryBundle = async (folder: string, declared: Names): Promise<void> => {
       .message.replaceAll(folder + sep, '')
       .replace(`views${sep}`, '')
       .split('\n');
-    const advice = 'Name what they need with --include, and read files relative to __dirname or import.meta.url';
+    const advice =
+      'A node has another working directory. Import data as JSON, or read it relative to __dirname or import.meta.url and name it with --include';
     throw new TidelineError('bad-option', `the views fail outside their repository: ${why}\n${advice}`, {
       cause: error,
     });

@@ -42,6 +42,7 @@ export class Compiler {
       target: ts.ScriptTarget.ES2022,
       experimentalDecorators: true,
       esModuleInterop: true,
+      alwaysStrict: isTypeScript(path),
       sourceMap: true,
       jsx: jsx === ts.JsxEmit.React ? jsx : ts.JsxEmit.ReactJSX,
       jsxFactory,

@@ -3,7 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, resolve } from 'node:path';
 import type typescript from 'typescript';
-import { VIEWS_SPECIFIER, defect, type ImportTarget, type ViewCode } from '../view-code.js';
+import { VIEWS_SPECIFIER, defect, isInstalled, isModuleFile, type ImportTarget, type ViewCode } from '../view-code.js';
 import { Compiler, type Compilation } from './compiler.js';
 import { Projects, isForNode, type Project } from './projects.js';
 import { resolveImport, type Importer } from './resolution.js';
@@ -26,14 +26,15 @@ export class ViewSources implements ViewCode {
   private constructor(
     private readonly ts: typeof typescript,
     private readonly path: string,
+    private readonly isWatched: boolean,
   ) {
     this.projects = new Projects(ts);
     this.compiler = new Compiler(ts);
   }
 
-  static async at(path: string): Promise<ViewSources> {
+  static async at(path: string, isWatched = false): Promise<ViewSources> {
     // TypeScript is loaded lazily, because that takes a fifth of a second.
-    return new ViewSources((await import('typescript')).default, resolve(path));
+    return new ViewSources((await import('typescript')).default, resolve(path), isWatched);
   }
 
   /** The sources and configs that were found, also those that could not be run. */
@@ -97,7 +98,11 @@ export class ViewSources implements ViewCode {
       resolveImport(ts, specifier, importer) ??
       resolveImport(ts, specifier, { ...importer, project: projects.around(importer.path) });
     if (found === null) return null;
-    const { path, isOwn, isOfPackage } = found;
+    const { path, isOfPackage } = found;
+    // Node would keep the first build of a workspace package. A linked Tideline is no part of the application.
+    const isRebuilt =
+      this.isWatched && isModuleFile(path) && !isInstalled(path) && !/^@?tideline(\/|$)/.test(specifier);
+    const isOwn = found.isOwn || isRebuilt;
     const projectOf = (): Project =>
       isOfPackage ? projects.ofPackage(path, importer.project) : projects.within(importer.project, path);
     return { path: isOwn ? this.add(path, projectOf).path : path, isOwn };
