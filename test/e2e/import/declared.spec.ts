@@ -131,6 +131,7 @@ test.each<[z.ZodType, string[], unknown[]]>([
   [z.boolean(), ['Yes', '0'], [true, false]],
   [z.iso.date(), ['3/1/2026', '3/14/2026', '2026/3/2'], ['2026-03-01', '2026-03-14', '2026-03-02']],
   [z.iso.date(), ['01.03.2026'], ['2026-03-01']],
+  [z.coerce.date().optional(), ['01.03.2026', '', '1772355600000'], ['2026-03-01', undefined, 1_772_355_600_000]],
   [z.iso.datetime(), ['2026-03-01 09:00:00Z'], ['2026-03-01T09:00:00Z']],
 ])('cells are read as their field says: %#', async (field, cells, wanted) => {
   expect((await column(field, cells)).values).toEqual(wanted.map((n) => ({ n })));
@@ -140,6 +141,8 @@ test.each<[z.ZodType, string, string]>([
   [z.coerce.number(), '1.234', 'decimals or thousands'],
   [z.coerce.number(), '', 'field n'],
   [z.number(), '9007199254740993', 'rounded'],
+  [z.coerce.date(), '01.03.26', 'no full date'],
+  [z.coerce.date(), '46082', 'no full date'],
   [z.iso.date(), '01/02/2026', 'its day or its month'],
 ])('a cell that would be misread is refused: %#', async (field, cell, problem) => {
   expect((await column(field, [cell])).printed).toMatch(new RegExp(`line 3: .*${problem}[^]*exit 2$`));
@@ -180,6 +183,16 @@ test.each([
   ['id\tseats\tprice\na\t1.000\t2,5\n', []],
 ])('another column decides about thousands only if it agrees with the delimiter: %j', async (text, wanted) => {
   expect((await imported(seats, text)).values).toMatchObject(wanted);
+});
+
+test("another column's comma does not make thousands of a field that may have decimals", async () => {
+  const { printed, values } = await imported(z.object({ lat: z.number() }), 'id;lat;platforms\na;51.049;1,2\n');
+  expect([printed, values]).toEqual([expect.stringContaining('decimals or thousands'), []]);
+});
+
+test("the key's column is found as a field's is", async () => {
+  const { values } = await imported(z.object({ rideId: z.string() }), 'Ride ID,n\na,1\n', '-k', 'rideId');
+  expect(values).toMatchObject([{ rideId: 'a' }]);
 });
 
 test('two columns for one field are refused, unless one has its exact name', async () => {

@@ -6,6 +6,10 @@ const WITH_COMMA = /^[-+]?(?:\d*|[1-9]\d{0,2}(?:[.'’ \u00a0\u202f]\d{3})+)(?:,
 const YEAR_FIRST = /^(\d{4})([-/.])(\d\d?)\2(\d\d?)(?:[ T](\d.*))?$/;
 const YEAR_LAST = /^(\d\d?)([-/.])(\d\d?)\2(\d{4})(?:[ T](\d.*))?$/;
 
+/** A date with a year of two digits, or a spreadsheet's count of days. A validator that converts texts would misread both. */
+export const isVagueDate = (cell: string): boolean =>
+  /^(?:\d\d?([-/.])\d\d?\1\d\d(?: .*)?|\d{5}(?:[.,]\d+)?)$/.test(cell.trim());
+
 /** How a column writes numbers and dates. A cell such as 1,234 or 01/02/2026 has two readings, and the column's other cells decide. */
 export class ColumnNotation {
   private readonly marks = new Set<'.' | ','>();
@@ -30,13 +34,13 @@ export class ColumnNotation {
   }
 
   /** Writes a number with a decimal point, and without groups and leading zeros. Returns null for any other text. */
-  plainNumber(given: string): Read | null {
+  plainNumber(given: string, isWhole: boolean): Read | null {
     const cell = given.trim().replace('\u2212', '-');
     let hasPoint = WITH_POINT.test(cell);
     const hasComma = WITH_COMMA.test(cell);
     if (!/^[-+]?[.,]?\d/.test(cell) || !(hasPoint || hasComma)) return null;
     if (hasPoint && hasComma && /[.,]/.test(cell)) {
-      const mark = this.decimalMarkOf(cell);
+      const mark = this.decimalMarkOf(cell, isWhole);
       if (mark === null)
         return {
           problem:
@@ -49,10 +53,12 @@ export class ColumnNotation {
   }
 
   /** Other columns may be texts such as versions, so they only confirm the mark that is usual with the table's delimiter. */
-  private decimalMarkOf(cell: string): string | null {
+  private decimalMarkOf(cell: string, isWhole: boolean): string | null {
     const { marks, marksOfTable } = this;
     if (marks.size > 0) return marks.size === 1 ? [...marks][0] : null;
     const usual = this.delimiter === ';' ? ',' : '.';
+    // Coordinates such as 51.049 keep their point also among decimal commas.
+    if (usual === ',' && cell.includes('.') && !isWhole) return null;
     const isPlain = usual === '.' && cell.includes('.') && (this.delimiter === ',' || !marksOfTable.has(','));
     return isPlain || (marksOfTable.size === 1 && marksOfTable.has(usual)) ? usual : null;
   }

@@ -1,5 +1,5 @@
 import { cellJson, isMissing, numberJson, typeOfCell, type CellType, type Read } from './cell-types.js';
-import type { ColumnNotation } from './column-notation.js';
+import { isVagueDate, type ColumnNotation } from './column-notation.js';
 import type { ValueShape } from './value-shape.js';
 
 /** A cell of a row for a declared topic. */
@@ -32,13 +32,14 @@ export const declaredJson = ({ text, json, stated, notation }: NamedCell, shape:
   const allows = (type: string): boolean => types.has(type) || literals.some((each) => typeof each === type);
   const container = { '[': 'array', '{': 'object' }[text.trimStart()[0]];
   if (container !== undefined && types.has(container) && cellJson(text, 'json') === text) return text;
+  if (shape.isDate && isVagueDate(text)) return { problem: 'is no full date; save the column as YYYY-MM-DD' };
   if (types.has('string')) {
     const evident = types.size > 1 ? typeOfCell(text, notation.delimiter) : 'string';
     if (evident !== 'string' && types.has(evident)) return cellJson(text, evident);
     const written = shape.isDate ? notation.isoDate(text) : text;
     return typeof written === 'string' ? JSON.stringify(written) : written;
   }
-  const number = allows('number') ? notation.plainNumber(text) : null;
+  const number = allows('number') ? notation.plainNumber(text, shape.isWhole) : null;
   if (number !== null) return typeof number === 'string' ? numberJson(number) : number;
   if (!allows('boolean')) return null;
   if (/^\s*(?:true|yes|[ty1])\s*$/i.test(text)) return 'true';

@@ -2,7 +2,7 @@ import { UsageError } from '../exit-code.js';
 import { listOf, shown } from './cell-types.js';
 import { declaredJson, isGap, type NamedCell } from './declared-cells.js';
 import { elementTexts, memberTexts, objectText } from './json-texts.js';
-import { ValueShape, type Field, type JsonSchema } from './value-shape.js';
+import { ValueShape, looseName, type Field, type JsonSchema } from './value-shape.js';
 
 /** The most unused names that are remembered. */
 const UNUSED_MAX = 1_000;
@@ -135,7 +135,8 @@ export class DeclaredRows {
 
   /** Notes a name that fills no field. Only the key is left out where the schema would refuse it, since nothing is lost by that. */
   private keepsUnused(name: string, shape: ValueShape, path: string): boolean {
-    if ((path + name).toLowerCase() === this.options.key?.toLowerCase()) return !shape.isStrict;
+    if (this.options.key !== undefined && looseName(path + name) === looseName(this.options.key))
+      return !shape.isStrict;
     const knowsNames = (path === '' ? this.declared : shape).names.size > 0;
     if (knowsNames && this.unused.size < UNUSED_MAX) this.unused.add(path + name);
     return true;

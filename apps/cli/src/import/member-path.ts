@@ -1,8 +1,9 @@
 import { isObject } from './odd-rows.js';
+import { looseName } from './value-shape.js';
 
 /**
  * Returns the names that lead to a member such as `id` or `user.id`, or null if there is none. A member with exactly this name comes first.
- * A name matches in another letter case if only one member does.
+ * A name matches in another letter case, or with other spaces, _ and -, if only one member does.
  */
 export const memberPath = (value: unknown, name: string): readonly string[] | null => {
   if (!isObject(value)) return null;
@@ -18,7 +19,10 @@ export const memberPath = (value: unknown, name: string): readonly string[] | nu
 
 const ownName = (value: object, name: string): string | null => {
   if (Object.hasOwn(value, name)) return name;
-  const lower = name.toLowerCase();
-  const similar = Object.keys(value).filter((each) => each.toLowerCase() === lower);
-  return similar.length === 1 ? similar[0] : null;
+  for (const reduced of [(text: string) => text.toLowerCase(), looseName]) {
+    const wanted = reduced(name);
+    const similar = Object.keys(value).filter((each) => reduced(each) === wanted);
+    if (similar.length === 1) return similar[0];
+  }
+  return null;
 };

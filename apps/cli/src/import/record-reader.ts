@@ -106,7 +106,9 @@ const memberKey = ({ json, value }: Row, name: string): string => {
   if (typeof member === 'string' && member !== '') return wellFormed(member);
   const names = path === null && isObject(value) ? Object.keys(value).slice(0, NAMES_SHOWN) : [];
   const hint = names.length === 0 ? '' : `; it has ${names.map((each) => JSON.stringify(each)).join(', ')}`;
-  throw new UsageError(`it has no member ${JSON.stringify(name)} that is a string or number${hint}`);
+  throw new UsageError(
+    `it has no member ${JSON.stringify(name)} that is a string or number${member === '' ? ', and not empty' : hint}`,
+  );
 };
 
 const loggedRecord = ({ json }: Row, members: Members): RecordToAppend => {

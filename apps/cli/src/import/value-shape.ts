@@ -50,7 +50,7 @@ const literalsOf = (schema: JsonSchema): readonly unknown[] | undefined =>
   'const' in schema ? [schema.const] : schema.enum;
 
 /** Reduces a name to what `First Name`, `first_name` and `firstName` have in common. */
-const looseName = (name: string): string =>
+export const looseName = (name: string): string =>
   name
     .normalize()
     .toLowerCase()
@@ -66,6 +66,8 @@ export class ValueShape {
   readonly isUnknown: boolean;
   readonly isNullable: boolean;
   readonly isDate: boolean;
+  /** True if all the numbers that it allows are whole. */
+  readonly isWhole: boolean;
   /** True if the schema refuses members that it does not name. */
   readonly isStrict: boolean;
   readonly names: ReadonlySet<string>;
@@ -87,6 +89,7 @@ export class ValueShape {
     this.isUnknown = all.length === 0 || open.some(({ type }) => type === undefined);
     this.isNullable = this.types.has('null') || this.literals.includes(null);
     this.isDate = open.some(({ format }) => format === 'date' || format === 'date-time');
+    this.isWhole = !open.flatMap(({ type = [] }) => type).includes('number');
     this.objects = open.filter(({ type = 'object' }) => type.includes('object'));
     this.isStrict = this.objects.length > 0 && this.objects.every((each) => each.additionalProperties === false);
     this.names = new Set(this.objects.flatMap(({ properties = {} }) => Object.keys(properties)));
