@@ -16,7 +16,7 @@ interface Exporter {
   exports: unknown;
 }
 
-/** What compiled code calls in place of the syntax of ES modules. Bundles contain such calls, so the names must stay. */
+/** Compiled code calls these in place of the syntax of ES modules. Bundles contain such calls, so the names must stay. */
 interface ModuleLinks {
   readonly meta: Pick<ImportMeta, 'url' | 'filename' | 'dirname' | 'resolve'>;
   load(specifier: string): Exporter | Promise<Exporter>;

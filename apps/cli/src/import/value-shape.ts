@@ -56,7 +56,7 @@ export const looseName = (name: string): string =>
     .toLowerCase()
     .replace(/[\s_-]/g, '');
 
-/** What a schema allows at one place of a value. Its parts are resolved on demand, since a schema may contain itself. */
+/** The types and members that a schema allows at one place. Its parts are resolved on demand, since a schema may contain itself. */
 export class ValueShape {
   /** The types of which any value is allowed. */
   readonly types: ReadonlySet<string>;

@@ -62,7 +62,7 @@ export class ViewTransactionStore implements TransactionStore {
     return entries.map(({ key, value, offset }) => ({ key: key.toString(), value, version: offset }));
   }
 
-  /** What is written of offsets depends on their group's entries. Stale reads of these suffice, because the write is conditional on them. */
+  /** A write of offsets depends on their group's entries. Stale reads of these suffice, because the write is conditional on them. */
   async write(write: StoreWrite): Promise<Offset> {
     const { conditions = [], puts = [], deletes = [], isUrgent = false } = write;
     const changes = [

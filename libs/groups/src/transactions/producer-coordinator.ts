@@ -110,7 +110,7 @@ export class ProducerCoordinator implements TermParticipant {
         if (addsGroup || table.hasGroup(id, group)) return steps.opened(record, table.context);
         throw new TidelineError('no-transaction', 'the producer has not added the group to a transaction');
       });
-      // As in Kafka, the transaction is open even if the member is refused.
+      // The transaction is open even if the member is refused, as it is in Kafka.
       const refuse = async (error: unknown): Promise<never> => {
         await table.store(id, open);
         throw error;

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs';
 import { systemScheduler, type Scheduler } from '#kernel';
 
-/** What the real disk is reached through. Tests pass an imitation of another system. */
+/** The real disk is reached through these calls. Tests pass an imitation of another system. */
 export interface SystemCalls {
   readonly platform: NodeJS.Platform;
   readonly fs: typeof fs;
