@@ -1,8 +1,9 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import { isReadyAt } from '../../apps/cli/src/cluster-launcher.js';
+import { SERVER_NODE_FLAGS, isReadyAt } from '../../apps/cli/src/cluster-launcher.js';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { TIDELINE } from '../support/command-line.js';
 import { reservePorts } from '../support/free-ports.js';
@@ -10,19 +11,16 @@ import { TestProcess } from '../support/test-process.js';
 
 const OTHER_NODES = process.env['TIDELINE_TEST_NODES']?.split(delimiter).map((folder) => join(folder, 'node')) ?? [];
 
-/** A views file runs where the node runs. This one fills the young generation with objects that survive, until it grows no more. */
+/** A views file runs where the node runs. The heap's limit includes the young generation's, whose actual size depends on V8's heuristics. */
 const MEASURING_VIEWS = `
-import { getHeapSpaceStatistics } from 'node:v8';
+import { getHeapStatistics } from 'node:v8';
 import { topic } from 'tideline/views';
 export const orders = topic('orders', { value: { '~standard': { version: 1, validate: (value) => ({ value }) } } });
-const kept = [];
-let youngMib = 0;
-for (let i = 0; i < 2e7 && youngMib < 128; i++) {
-  kept[i % 1e6] = { i };
-  if (i % 1e5 === 0) youngMib = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size >> 20;
-}
-console.log(JSON.stringify({ youngMib, maps: process.sourceMapsEnabled }));
+console.log(JSON.stringify({ heapBytesMax: getHeapStatistics().heap_size_limit, maps: process.sourceMapsEnabled }));
 `;
+
+const heapBytesMaxOfServer = (node: string): number =>
+  Number(execFileSync(node, [...SERVER_NODE_FLAGS, '-p', 'String(v8.getHeapStatistics().heap_size_limit)']));
 
 describe.each([process.execPath, ...OTHER_NODES])('tideline start on %s without flags', (node) => {
   test('runs the node in its own process, with a large young generation and source maps, until a signal', async () => {
@@ -47,7 +45,7 @@ describe.each([process.execPath, ...OTHER_NODES])('tideline start on %s without 
     expect(parseInt(readFileSync(join(data, 'lock'), 'utf8'))).toBe(started.child.pid);
     expect(statSync(join(data, 'catalog.sqlite')).mode & 0o007).toBe(0);
     expect(await started.stop('SIGTERM')).toBe(0);
-    expect(started.output).toContain('{"youngMib":128,"maps":true}');
+    expect(started.output).toContain(JSON.stringify({ heapBytesMax: heapBytesMaxOfServer(node), maps: true }));
     expect(started.output).toContain('SIGTERM: stopping');
     expect(started.output).not.toContain('Warning');
   });
