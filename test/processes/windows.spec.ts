@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,6 +10,7 @@ import { isReadyAt } from '../../apps/cli/src/cluster-launcher.js';
 import { addStrayFiles } from '../../libs/storage/src/testing/index.js';
 import { TIDELINE, askTideline } from '../support/command-line.js';
 import { reservePorts, type ReservedPorts } from '../support/free-ports.js';
+import { namesBelow } from '../support/names-below.js';
 import { TestProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
@@ -84,7 +85,7 @@ const start = (node: number, ...options: readonly string[]): Promise<WindowsComm
     writeFileSync(join(folder, 'password'), `\ufeff${ADMIN.password}\r\n`, 'utf16le');
     const options = [...EARLY_TRIMS, '--views=views.ts', '--admin-password-file=password', '--topics=con+archive'];
     const dataDir = '--data-dir=var\\my data é';
-    const files = (): string[] => readdirSync(join(folder, 'var'), { recursive: true, encoding: 'utf8' });
+    const files = (): string[] => namesBelow(join(folder, 'var'));
     const address = `--address=${addressOf(0, 1)}`;
     const ask = (...args: string[]): Promise<unknown> => askTideline([address, ...args], LOGIN);
     const count = async (): Promise<number> => {
@@ -111,8 +112,12 @@ const start = (node: number, ...options: readonly string[]): Promise<WindowsComm
     expect(await count()).toBe(30);
 
     expect(await new WindowsCommand('backup', 'backups\\shop', address).ended).toBe(0);
+    const logs = (): string[] => files().filter((name) => /\/group-\d+$/.test(name));
+    const hasSnapshots = (): boolean => files().some((name) => name.endsWith('/con-0'));
+    const logsBefore = logs().length;
+    expect(hasSnapshots()).toBe(true);
     await client.deleteTopic('con');
-    await untilTrue('the deleted snapshots', async () => !files().some((name) => name.endsWith('/con-0')));
+    await untilTrue('the deleted log and snapshots', async () => logs().length === logsBefore - 1 && !hasSnapshots());
     // Wine turns this signal into Ctrl-C.
     expect(await node.stop('SIGINT')).toBe(0);
     expect(node.lastLines()).toContain('SIGINT: stopping');

@@ -1,8 +1,8 @@
-import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
 import { RawKafka } from '../../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../../e2e/kafka/requests.js';
+import { namesBelow } from '../../support/names-below.js';
 import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
 import { CappedNode } from './capped-node.js';
@@ -80,12 +80,12 @@ const CACHED = /^(Object|Array|Buffer|ArrayBuffer|Float32Array)$/;
       const answers = await Promise.all(
         ['/metrics', '/v1/topics', '/v1/views', '/v1/groups', '/readyz?verbose'].map((path) => ok(path)),
       );
-      const texts = [...answers, JSON.stringify(status), ...readdirSync(node.directory, { recursive: true })];
-      return texts.flatMap((text) => String(text).match(/.{0,80}gone-\d+/) ?? []);
+      const texts = [...answers, JSON.stringify(status), ...namesBelow(node.directory)];
+      return texts.flatMap((text) => text.match(/.{0,80}gone-\d+/) ?? []);
     };
     await untilTrue('the last deletions', async () => (await mentions()).length === 0, 15_000).catch(() => undefined);
     expect(await mentions()).toEqual([]);
-    expect(readdirSync(node.directory, { recursive: true }).length).toBeLessThan(100);
+    expect(namesBelow(node.directory).length).toBeLessThan(100);
     expect(node.openFiles).toBeLessThan(before.files + 20);
     const grown = [...(await node.liveObjects())].filter(
       ([name, count]) => !CACHED.test(name) && count - (before.objects.get(name) ?? 0) > (ROUNDS - WARM_ROUNDS) / 2,
