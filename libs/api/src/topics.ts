@@ -43,6 +43,12 @@ export interface TopicSchema {
   readonly jsonSchema: object | null;
 }
 
+/** A keyword of our own in a part of a JSON Schema. */
+export interface TextHint {
+  /** What the validator makes of a text: it gives it to a function first, takes it for `true`, or expects a date in it. */
+  readonly 'x-text'?: 'preprocessed' | 'true' | 'date';
+}
+
 export interface TopicSchemas {
   /** The list is empty for a topic that is not declared. */
   readonly schemas: readonly TopicSchema[];

@@ -123,12 +123,17 @@ const column = (field: z.ZodType, cells: readonly string[]) =>
 
 test.each<[z.ZodType, string[], unknown[]]>([
   [z.number(), ['1.234', '2,5', '1.000.000,25', '007', '1E+03'], [1234, 2.5, 1_000_000.25, 7, 1000]],
-  [z.number(), ['1,234', '2.5'], [1234, 2.5]],
+  [z.number(), ['1,234', '1,000.5'], [1234, 1000.5]],
   [z.int().optional(), ['NA', 'NULL', '3.0'], [undefined, undefined, 3]],
   [z.string(), ['NA', '', 'true', '01234'], ['NA', '', 'true', '01234']],
   [z.union([z.number(), z.string()]), ['5', '007', 'x'], [5, '007', 'x']],
   [z.union([z.int(), z.literal('all')]), ['5', 'All'], [5, 'all']],
   [z.boolean(), ['Yes', '0'], [true, false]],
+  [z.coerce.boolean(), ['WAHR', 'FALSCH', 'FAUX'], [true, false, false]],
+  [z.preprocess((cell) => cell === 'yes', z.boolean()).optional(), ['yes', 'no'], ['yes', 'no']],
+  [z.preprocess((cell) => cell, z.number()), ['2,5'], [2.5]],
+  [z.iso.date(), ['03.04.2026', '03/25/2026'], ['2026-04-03', '2026-03-25']],
+  [z.iso.datetime({ local: true }).optional(), ['25.03.2026 14:30'], ['2026-03-25T14:30']],
   [z.iso.date(), ['3/1/2026', '3/14/2026', '2026/3/2'], ['2026-03-01', '2026-03-14', '2026-03-02']],
   [z.iso.date(), ['01.03.2026'], ['2026-03-01']],
   [z.coerce.date().optional(), ['01.03.2026', '', '1772355600000'], ['2026-03-01', undefined, 1_772_355_600_000]],
@@ -140,12 +145,36 @@ test.each<[z.ZodType, string[], unknown[]]>([
 test.each<[z.ZodType, string, string]>([
   [z.coerce.number(), '1.234', 'decimals or thousands'],
   [z.coerce.number(), '', 'field n'],
+  [z.coerce.boolean().optional(), 'nein', 'true or false'],
+  [z.iso.date(), '03.25.2026', 'its day'],
   [z.number(), '9007199254740993', 'rounded'],
   [z.coerce.date(), '01.03.26', 'no full date'],
   [z.coerce.date(), '46082', 'no full date'],
   [z.iso.date(), '01/02/2026', 'its day or its month'],
 ])('a cell that would be misread is refused: %#', async (field, cell, problem) => {
   expect((await column(field, [cell])).printed).toMatch(new RegExp(`line 3: .*${problem}[^]*exit 2$`));
+});
+
+test.each<[z.ZodType, string[], RegExp]>([
+  [z.number(), ['2,500', '12.5'], /line 3: .*"12.5" has another decimal mark/],
+  [z.number(), ['1,5', '2,500', '12.5'], /line 4: .*both "1,5" and "12.5"/],
+  [z.iso.date(), ['01/02/2026', '03/25/2026', '25/03/2026', '26/03/2026'], /line 4: .*unlike "25\/03\/2026"/],
+  [z.iso.date(), ['25.03.2026', '01/02/2026'], /line 4: .*its day or its month/],
+])('a cell in another notation is named, and changes no other cell: %#', async (field, cells, problem) => {
+  expect(await column(field, cells)).toEqual({ printed: expect.stringMatching(problem), values: [] });
+});
+
+test.each<[z.ZodType, string[], string]>([
+  [z.number(), ['1,5', '2.500'], '"2.500" is read as 2500, since the column has "1,5"'],
+  [z.iso.date(), ['1/2/2026', '1/25/2026'], '"1/2/2026" is read as 2026-01-02, since the column has "1/25/2026"'],
+])('a reading that another cell has decided is reported: %#', async (field, cells, note) => {
+  expect((await column(field, cells)).printed).toContain(`column "n": ${note}`);
+});
+
+test('in zod 3 too, a preprocessor gets the text, and a coerced boolean no unknown word', async () => {
+  const schema = z3.object({ a: z3.preprocess((cell) => cell === 'yes', z3.boolean()), b: z3.coerce.boolean() });
+  expect((await imported(schema, 'id,a,b\nk,yes,no\n')).values).toEqual([{ id: 'k', a: 'yes', b: false }]);
+  expect((await imported(schema, 'id,a,b\nk,yes,nein\n')).printed).toContain('true or false');
 });
 
 test('columns fill nested fields, and each row follows its variant of a union', async () => {

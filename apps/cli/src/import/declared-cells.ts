@@ -2,6 +2,10 @@ import { cellJson, isMissing, numberJson, typeOfCell, type CellType, type Read }
 import { isVagueDate, type ColumnNotation } from './column-notation.js';
 import type { ValueShape } from './value-shape.js';
 
+/** Excel saves its booleans in the language of its menus. */
+const TRUE = /^\s*(?:true|yes|[ty1]|wahr|vrai|verdadero|verdadeiro|vero|waar)\s*$/i;
+const FALSE = /^\s*(?:false|no|[fn0]|falsch|faux|falso|onwaar)\s*$/i;
+
 /** A cell of a row for a declared topic. */
 export interface NamedCell {
   /** The name of its column. */
@@ -42,6 +46,6 @@ export const declaredJson = ({ text, json, stated, notation }: NamedCell, shape:
   const number = allows('number') ? notation.plainNumber(text, shape.isWhole) : null;
   if (number !== null) return typeof number === 'string' ? numberJson(number) : number;
   if (!allows('boolean')) return null;
-  if (/^\s*(?:true|yes|[ty1])\s*$/i.test(text)) return 'true';
-  return /^\s*(?:false|no|[fn0])\s*$/i.test(text) ? 'false' : null;
+  if (TRUE.test(text) || FALSE.test(text)) return String(TRUE.test(text));
+  return shape.takesTextAsTrue ? { problem: 'is no boolean; write true or false' } : null;
 };

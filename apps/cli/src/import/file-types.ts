@@ -143,6 +143,7 @@ export class FileTypes {
         `the numbers in ${listOf(namesOf('number'))} are stored as strings, which a view cannot sum; ${help}`,
       );
     }
+    for (const [name, { note }] of this.notations) if (note !== null) this.remark(`column ${shown(name)}: ${note}`);
     return [...this.remarks, ...(this.declared?.notes ?? [])];
   }
 }

@@ -13,9 +13,9 @@ Rows that repeat a --key are reported, unless they are events or the topic has n
 In a declared topic, rows follow the schema of its values, or that of the event which --type names:
 
 - A column or JSON member fills the field of its name, whatever its letter case, spaces, _ and -. Others are reported and stored as they are. A strict schema refuses them, except for the key.
-- A cell gets its field's type, unless --column states one. Arrays and objects are JSON, and a column \`address.zip\` fills a nested field. Booleans are true, yes, t, y or 1, and their opposites. JSON keeps its own types.
+- A cell gets its field's type, unless --column states one. Arrays and objects are JSON, and a column \`address.zip\` fills a nested field. Booleans are true, yes, t, y, 1, or Excel's WAHR, VRAI, VERDADERO, VERDADEIRO, VERO or WAAR, and their opposites. A field with \`z.preprocess\` is offered the text first. JSON keeps its own types.
 - An empty cell is left out if the field is optional or has a default, which views and typed readers then fill in. Otherwise it is null or empty text, if that is allowed. With --column or --infer, null comes first. NA, NaN and NULL are empty unless text is allowed, and so is a null in JSON that is not allowed.
-- Numbers may have a decimal comma and groups of thousands, and ISO dates another order. 1,234 and 01/02/2026 are refused unless other cells show what they mean. Two-digit years and counts of days are refused. No time zone is added.
+- Numbers may have a decimal comma and groups of thousands, and ISO dates another order. 1,234 and 01/02/2026 are refused unless other cells show what they mean, which is reported. A date with points begins with its day, and one whose order differs from most in its column is refused. Two-digit years and counts of days are refused. No time zone is added.
 - The types are known for zod, valibot, Yup and every validator that gives JSON Schema. For others, a field that the node refuses is tried with each type.
 
 In CSV:

@@ -1,5 +1,7 @@
+import type { TextHint } from '#api';
+
 /** The part of JSON Schema that says which members and types a value has. */
-export interface JsonSchema {
+export interface JsonSchema extends TextHint {
   readonly $ref?: string;
   readonly anyOf?: readonly JsonSchema[];
   readonly oneOf?: readonly JsonSchema[];
@@ -66,6 +68,8 @@ export class ValueShape {
   readonly isUnknown: boolean;
   readonly isNullable: boolean;
   readonly isDate: boolean;
+  /** True if the validator would make `true` of any text. */
+  readonly takesTextAsTrue: boolean;
   /** True if all the numbers that it allows are whole. */
   readonly isWhole: boolean;
   /** True if the schema refuses members that it does not name. */
@@ -86,9 +90,11 @@ export class ValueShape {
     const open = all.filter((each) => literalsOf(each) === undefined);
     this.types = new Set(open.flatMap(({ type = [] }) => type).map((type) => (type === 'integer' ? 'number' : type)));
     this.literals = all.flatMap((each) => literalsOf(each) ?? []);
-    this.isUnknown = all.length === 0 || open.some(({ type }) => type === undefined);
+    const hints = new Set(open.map((each) => each['x-text']));
+    this.isUnknown = all.length === 0 || hints.has('preprocessed') || open.some(({ type }) => type === undefined);
     this.isNullable = this.types.has('null') || this.literals.includes(null);
-    this.isDate = open.some(({ format }) => format === 'date' || format === 'date-time');
+    this.takesTextAsTrue = hints.has('true');
+    this.isDate = hints.has('date') || open.some(({ format }) => format === 'date' || format === 'date-time');
     this.isWhole = !open.flatMap(({ type = [] }) => type).includes('number');
     this.objects = open.filter(({ type = 'object' }) => type.includes('object'));
     this.isStrict = this.objects.length > 0 && this.objects.every((each) => each.additionalProperties === false);

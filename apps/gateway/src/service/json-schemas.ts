@@ -1,19 +1,39 @@
-import type { TopicSchemas } from '#api';
+import type { TextHint, TopicSchemas } from '#api';
 import type { DeclaredTopic, Schema } from '#views';
 
-interface ZodPart {
-  readonly zodSchema: { readonly _zod: { readonly def: { readonly type: string; readonly coerce?: boolean } } };
-  readonly jsonSchema: object;
+interface ZodSchema {
+  readonly _zod: {
+    readonly def: {
+      readonly type: string;
+      readonly coerce?: boolean;
+      readonly local?: boolean;
+      readonly in?: ZodSchema;
+    };
+  };
 }
 
-/** zod would describe `z.coerce.date()` as any value, and an import would pass 01.03.2026 on, to be read as a day in January. */
-const describeDate = ({ zodSchema, jsonSchema }: ZodPart): void => {
-  const { type, coerce } = zodSchema._zod.def;
+interface ZodPart {
+  readonly zodSchema: ZodSchema;
+  readonly jsonSchema: { readonly type?: unknown };
+}
+
+/** Adds what an import has to know of a part, and zod does not say. */
+const describeText = ({ zodSchema, jsonSchema }: ZodPart): void => {
+  const { type, coerce, local, in: input } = zodSchema._zod.def;
+  const hint = (text: NonNullable<TextHint['x-text']>): void => void Object.assign(jsonSchema, { 'x-text': text });
+  // As any value, 01.03.2026 would be passed on, and be read as a day in January.
   if (type === 'date' && coerce)
     Object.assign(jsonSchema, {
       anyOf: [{ type: 'string', format: 'date-time' }, { type: 'string' }, { type: 'number' }],
     });
+  else if (type === 'boolean' && coerce) hint('true');
+  else if (type === 'string' && local) hint('date');
+  else if (input?._zod.def.type === 'transform' && isConverted(jsonSchema)) hint('preprocessed');
 };
+
+/** Whether an import converts the cells for this schema. A preprocessor may expect their text. */
+export const isConverted = ({ type }: { readonly type?: unknown }): boolean =>
+  type === 'boolean' || type === 'number' || type === 'integer';
 
 /** Returns null if the validator cannot describe the schema. Without its option, zod refuses a schema that has any custom part. */
 const jsonSchemaOf = (schema: Schema): object | null => {
@@ -21,7 +41,7 @@ const jsonSchemaOf = (schema: Schema): object | null => {
     return (
       schema['~standard'].jsonSchema?.input({
         target: 'draft-07',
-        libraryOptions: { unrepresentable: 'any', override: describeDate },
+        libraryOptions: { unrepresentable: 'any', override: describeText },
       }) ?? null
     );
   } catch {

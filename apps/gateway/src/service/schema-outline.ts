@@ -1,4 +1,5 @@
 import { validate, type Schema } from '#views';
+import { isConverted } from './json-schemas.js';
 
 /*
  * The outline of a schema is a JSON Schema with only its fields' names and types, for validators that give none themselves. It is read from
@@ -18,6 +19,8 @@ interface Definition extends Partial<Record<Child, Schema>> {
   readonly value?: unknown;
   readonly literal?: unknown;
   readonly format?: string;
+  readonly coerce?: boolean;
+  readonly effect?: { readonly type: string };
   readonly checks?: readonly { readonly kind?: string }[];
   readonly pipe?: readonly { readonly type?: string }[];
   readonly getter?: () => Schema;
@@ -78,8 +81,13 @@ const outlineOfKind = (kind: string, own: Definition, inner: (part: unknown) => 
     };
   }
   switch (kind) {
-    case 'number':
+    case 'effects': {
+      const outline = inner(own.schema);
+      return own.effect?.type === 'preprocess' && isConverted(outline) ? {} : outline;
+    }
     case 'boolean':
+      return { type: kind, ...(own.coerce && { 'x-text': 'true' }) };
+    case 'number':
     case 'null':
       return { type: kind };
     case 'string':
