@@ -290,6 +290,23 @@ class Order { @Column a: Status; @Column b: Cents; @Column c: Address; @Column d
   @Column g: Address[]; @Column h: Array<string>; @Column i: Tags; @Column j: Promise<Address>; url = import.meta.url; }`,
     },
   ]),
+  ...[
+    ['Object', { compilerOptions: { webpack: true } }],
+    ['Object', { projects: { shop: { root: '.', compilerOptions: { builder: { type: 'webpack' } } } } }],
+    ['Number', { compilerOptions: { webpack: true, plugins: ['@nestjs/swagger'] } }],
+    ['Number', { projects: { other: { root: 'other', compilerOptions: { webpack: true } } } }],
+  ].map(([type, nest]): [string, unknown, Files] => [
+    `the metadata of an imported enum under Nest's ${JSON.stringify(nest)}`,
+    type,
+    {
+      ...config(METADATA),
+      'nest-cli.json': nest,
+      'src/status.ts': 'export enum Status { Open }',
+      'src/value.ts': `import { Status } from './status';
+class Order { @Reflect.metadata('column', true) a: Status; }
+export const value = Reflect.getMetadata('design:type', Order.prototype, 'a').name;`,
+    },
+  ]),
   [
     'the metadata of a type whose package is not installed',
     Object,
@@ -369,3 +386,14 @@ export const value = getMetadataArgsStorage().filterColumns(Order).map(({ option
   });
   expect(seenBy(await ViewFiles.open(repository.path('src/views.ts')))).toEqual([Number, String, Date]);
 }, 60_000);
+
+test('an error names the package that has thrown it', async () => {
+  const repository = repositoryOf({
+    ...from('outer'),
+    'node_modules/outer/index.js': "module.exports = require('@new/inner');",
+    'node_modules/@new/inner/index.js': '\n[].callOfTomorrow();',
+  });
+  await expect(ViewFiles.open(repository.path('src/views.ts'))).rejects.toThrow(
+    /callOfTomorrow is not a function \(thrown in @new.inner.index\.js:2\)/,
+  );
+});

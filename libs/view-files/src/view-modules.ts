@@ -192,7 +192,19 @@ const namespaceOf = (exports: unknown): unknown =>
 const failed = (module: ViewModule, error: unknown): TidelineError => {
   const isOurs = error instanceof TidelineError;
   if (isOurs && 'file' in error.details) return (module.state = error);
-  return (module.state = defect(module.path, lineOf(error, module), isOurs ? error.message : String(error), error));
+  return (module.state = defect(
+    module.path,
+    lineOf(error, module),
+    isOurs ? error.message : String(error) + packageOf(error),
+    error,
+  ));
+};
+
+/** Names the place of an error that a package has thrown. The node's own frames are no such place, although it may be installed. */
+const packageOf = (error: unknown): string => {
+  const [frame = ''] = /^ +at .*/m.exec(String((error as { readonly stack?: unknown } | null)?.stack)) ?? [];
+  const [, place] = /.*[/\\]node_modules[/\\](.*:\d+):\d+\)?$/.exec(frame) ?? [];
+  return place === undefined || /^tideline[/\\]/.test(place) ? '' : ` (thrown in ${place})`;
 };
 
 /** The line of the file that the error comes from; null: none is known. */

@@ -31,8 +31,9 @@ __dirname or import.meta.url, and be named with --include. Its lack is noticed o
 
 start, apply and bundle read views alike:
 - Files are resolved and compiled by the nearest tsconfig.app.json, tsconfig.lib.json, tsconfig.build.json or
-  tsconfig.json. A workspace package or a referenced project has its own. Types are not checked, and neither
-  a bundler's settings nor compiler plugins apply.
+  tsconfig.json. A workspace package or a referenced project has its own. Types are not checked, so run
+  your own build first. Decorators get the metadata of tsc, or of webpack if nest-cli.json chooses that.
+  Other settings of a bundler, SWC's and compiler plugins do not apply.
 - In a folder, all modules run, except hidden ones, *.spec.* and *.test.*. In its subfolders, those run that
   export something and import tideline/views, also through your other files. The subfolders node_modules,
   dist, coverage, test, tests and __*__ are passed over. A subfolder's file is left out, with a warning, if it

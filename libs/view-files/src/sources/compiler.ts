@@ -54,10 +54,12 @@ export class Compiler {
     let output = this.compileAlone(path, source, { ...options, emitDecoratorMetadata: false }, transformers);
     const needed = this.specifiersOf(output);
     // Only types tell the metadata of an imported enum, and that a name comes from a declaration file.
-    if ((settings.emitDecoratorMetadata || !needed.every(hasCode)) && isTypeScript(path)) {
-      output =
-        this.compileWithTypes(path.replace(/\.mts$/, AS_COMMON), project, options, transformers) ??
-        this.compileAlone(path, source, options, transformers);
+    const needsTypes = (settings.emitDecoratorMetadata === true && !project.isTranspiled) || !needed.every(hasCode);
+    if ((needsTypes || settings.emitDecoratorMetadata) && isTypeScript(path)) {
+      const typed = needsTypes
+        ? this.compileWithTypes(path.replace(/\.mts$/, AS_COMMON), project, options, transformers)
+        : null;
+      output = typed ?? this.compileAlone(path, source, options, transformers);
       // A production install lacks the packages of types, which the metadata then takes for classes.
       for (const name of this.specifiersOf(output).filter((each) => !needed.includes(each) && !hasCode(each)))
         output = { ...output, code: output.code.replaceAll(`await ${LINKS}.load("${name}")`, '{ exports: {} }') };
@@ -66,7 +68,7 @@ export class Compiler {
       code: output.code.replace(/^#!/, '//'),
       map: output.map,
       isEsm,
-      meaning: source + Object.entries(settings).join(),
+      meaning: source + Object.entries(settings).join() + (settings.emitDecoratorMetadata ? needsTypes : ''),
       specifiers: this.specifiersOf(output),
     };
   }

@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import type typescript from 'typescript';
 import { nearest } from '../folders.js';
 import { shown } from '../view-code.js';
+import { isTranspiledByNest, type NestSettings } from './nest-build.js';
 
 /** Nest and Nx build with the first three, where they exist. */
 const CONFIG_NAMES = ['tsconfig.app.json', 'tsconfig.lib.json', 'tsconfig.build.json', 'tsconfig.json'];
@@ -16,11 +17,14 @@ export interface Project {
   readonly options: typescript.CompilerOptions;
   /** The configs of the projects that it refers to. */
   readonly references: readonly string[];
+  /** True if the application's build compiles each file alone, so that the metadata of an imported enum is `Object`. */
+  readonly isTranspiled: boolean;
 }
 
 const WITHOUT_CONFIG: Project = {
   options: { experimentalDecorators: true, esModuleInterop: true, useDefineForClassFields: true },
   references: [],
+  isTranspiled: false,
 };
 
 /** Finds and reads the application's `tsconfig.json` files. */
@@ -71,9 +75,18 @@ export class Projects {
     const project: Project = {
       options: { ...this.defaultsOf(parsed.options, config), ...withoutUnset(parsed.options) },
       references: parsed.projectReferences?.map((each) => resolve(ts.resolveProjectReferencePath(each))) ?? [],
+      isTranspiled: this.isTranspiled(config),
     };
     this.projects.set(config, project);
     return project;
+  }
+
+  private isTranspiled(config: string): boolean {
+    const settings = nearest(dirname(config), 'nest-cli.json');
+    if (settings === undefined) return false;
+    this.files.add(settings);
+    const { config: read = {} } = this.ts.readConfigFile(settings, this.ts.sys.readFile) as { config?: NestSettings };
+    return isTranspiledByNest(read, { settings, config });
   }
 
   private parse(config: string, listsFiles: boolean): typescript.ParsedCommandLine | undefined {
