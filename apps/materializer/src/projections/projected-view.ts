@@ -5,6 +5,7 @@ import type { NodeProblem } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { Versions } from '../partition/hosted-views.js';
+import type { PartitionStart } from '../partition/partition-start.js';
 import type { PartitionStats, ViewStatus } from '../partition/served-view.js';
 import { LogView, type LogViewParts } from '../reads/log-view.js';
 import { streamFiguresOf } from '../reads/stream-figures.js';
@@ -44,6 +45,14 @@ export class ProjectedView extends LogView {
     return this.caughtUp ? this.newest : (this.older ?? this.newest);
   }
 
+  /** Whether the newest version is served and complete. Reads may show that before the poll that sets `caughtUp`. */
+  get isNewestLive(): boolean {
+    const starts = this.older === null ? [...(this.newest?.starts.values() ?? [])] : [];
+    const hasReachedEnd = ({ served, rejection }: PartitionStart): boolean =>
+      rejection === null && served !== null && served.logEnd !== null && served.view.offset >= served.logEnd;
+    return this.caughtUp || (starts.length > 0 && starts.every(hasReachedEnd));
+  }
+
   rejectionOf(name: string): TidelineError | null {
     if (name !== this.name && name !== this.definitions[0].id) return null;
     if (this.refusal) return versionRejection(`view ${viewNameOf(name)} is not hosted: ${this.refusal}`);
@@ -75,7 +84,7 @@ export class ProjectedView extends LogView {
     const rejection = this.rejection || this.refusal;
     // From this log time on, all partitions have every event. It is 0 if they have their whole history.
     const since = served.reduce((latest, { projection }) => Math.max(latest, projection!.start.since ?? 0), 0);
-    const running = this.caughtUp || this.older !== null ? 'live' : 'building';
+    const running = this.isNewestLive || this.older !== null ? 'live' : 'building';
     const description: ProjectionDescription = {
       view,
       topic: definition.topic,
@@ -84,7 +93,7 @@ export class ProjectedView extends LogView {
       indexes: definition.lookupNames,
       ...(definition.sortedNames.length > 0 && { sorted: definition.sortedNames }),
       archive: definition.archive,
-      building: this.caughtUp || this.newest === null || rejection !== '' ? null : this.progressOf(newest),
+      building: this.isNewestLive || this.newest === null || rejection !== '' ? null : this.progressOf(newest),
       halted,
       deadLetters: served.reduce((sum, { projection }) => sum + projection!.parkedCount, 0),
       rejection,

@@ -62,7 +62,7 @@ export class ProjectionVersions {
   /** Builds the view's new class while the current one keeps serving. */
   private buildSuccessor(view: ProjectedView, versions: readonly ProjectionDefinition[]): void {
     const { host } = this;
-    const served = view.caughtUp ? view.newest : view.older;
+    const served = view.isNewestLive ? view.newest : view.older;
     view.definitions = versions;
     view.refusal = '';
     if (served === null) return this.closeVersions(view);

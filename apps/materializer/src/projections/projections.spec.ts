@@ -293,6 +293,17 @@ describe('a new version of a projection', () => {
     expect(world.reports).toEqual([]);
   });
 
+  test('is live as soon as it has answered a linearizable read, and then serves while its successor is built', async () => {
+    const world = new World([{ name: 'events', partitions: 1 }]);
+    const host = world.host([Counts]);
+    await world.append(0, event('a', 'x'));
+    expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
+    expect(await world.described(host)).toMatchObject({ state: 'live', building: null });
+    holdTails(world);
+    host.changeProjections([new ProjectionDefinition(CountsByTen)]);
+    expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
+  });
+
   test('replaces a class whose code has changed, even with the same version number', async () => {
     const world = new World();
     const definitionOf = (type: new () => object, name: string) => new ProjectionDefinition(type, name);
