@@ -45,7 +45,7 @@ export interface TopicSchema {
 
 /** A keyword of our own in a part of a JSON Schema. */
 export interface TextHint {
-  /** What the validator makes of a text: it gives it to a function first, takes it for `true`, or expects a date in it. */
+  /** The validator gives a text to a function first, takes any text for `true`, or expects a date in it. */
   readonly 'x-text'?: 'preprocessed' | 'true' | 'date';
 }
 

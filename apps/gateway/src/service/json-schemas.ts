@@ -21,7 +21,7 @@ interface ZodPart {
 const describeText = ({ zodSchema, jsonSchema }: ZodPart): void => {
   const { type, coerce, local, in: input } = zodSchema._zod.def;
   const hint = (text: NonNullable<TextHint['x-text']>): void => void Object.assign(jsonSchema, { 'x-text': text });
-  // As any value, 01.03.2026 would be passed on, and be read as a day in January.
+  // zod describes a coerced date as any value, so an import would pass 01.03.2026 on, to be read as a day in January.
   if (type === 'date' && coerce)
     Object.assign(jsonSchema, {
       anyOf: [{ type: 'string', format: 'date-time' }, { type: 'string' }, { type: 'number' }],
