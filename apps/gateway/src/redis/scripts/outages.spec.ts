@@ -8,3 +8,9 @@ test("a script is repeated after its leader's log has failed, but not after a de
   expect(isOutage(decodeError(encodeError(failed)))).toBe(true);
   expect(isOutage(new TidelineError('internal', 'a defect'))).toBe(false);
 });
+
+test("a script is repeated after the log has evicted its gateway's producer id", () => {
+  expect(isOutage(new TidelineError('session-expired', 'producer id 3 is not known', { outcome: 'unknown' }))).toBe(
+    true,
+  );
+});

@@ -5,8 +5,8 @@ import { replyOf } from '../errors.js';
 /** Whether an error comes from a node that is away, so that the script is tried again. A full disk, a lost region or an open transaction may last. */
 export const isOutage = (error: unknown): error is TidelineError =>
   error instanceof TidelineError &&
-  // A host that has just started may not know the view yet.
-  (error.retriable || error.code === 'unknown-view') &&
+  // A host that has just started may not know the view yet. An append whose producer id was evicted gets a new one when it is repeated.
+  (error.retriable || error.code === 'unknown-view' || error.code === 'session-expired') &&
   error.code !== 'storage-full' &&
   error.code !== 'transaction-open' &&
   // A node whose log cannot be written ends, and another takes over.
