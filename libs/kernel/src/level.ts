@@ -109,6 +109,8 @@ export const LEVEL_OF = {
   transactions: 6,
   /** 0.4.0: a node tells in its beats that it is stopping. */
   stoppingNodes: 6,
+  /** 0.5.0: the switch to the rules of the boundary around users' functions, and records that make a view skip an event. */
+  boundary: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */
