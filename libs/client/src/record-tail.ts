@@ -14,6 +14,7 @@ import {
 import { ItemStream } from '#net';
 import { decodeFrom, fencedCountIn, gatewayServiceV1, type LogRecord, type TopicDescriptionMessage } from '#wire';
 import { Observable, map, type Subscriber } from 'rxjs';
+import { inSubscriberContext } from './caller-context.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { openResumingStream, untilAborted } from './resuming-stream.js';
 import { TailLineage } from './tail-lineage.js';
@@ -108,7 +109,7 @@ export const tailBatches = (
     return () => {
       for (const stop of stops) stop();
     };
-  }).pipe(untilAborted(options.signal));
+  }).pipe(untilAborted(options.signal), inSubscriberContext());
 
 /** Returns the highest partition that the options name. */
 const lastPartitionOf = ({ partition, from }: TailOptions): number =>

@@ -41,6 +41,7 @@ import type {
   Written,
 } from './client-requests.js';
 import { CONDITIONS, refuseMisplaced } from './argument-checks.js';
+import { callerContext } from './caller-context.js';
 import type { AppendReceipt, AppendTarget, BatchAcks, ProducerAcks } from './producer/append-port.js';
 import type { BatchingProducer } from './producer/batching-producer.js';
 import {
@@ -290,12 +291,10 @@ export class RecordWriter {
     if (description === undefined) throw new TidelineError('unknown-topic', `topic ${topic} is not known yet`);
     const partition = options.partition ?? this.partitionFor(record.key, description.partitions.length);
     const target = { topic, partition };
+    const context = callerContext();
     this.producer.send(target, this.prepare(record), options.acks ?? 'quorum', (error, receipt, index) => {
-      if (error) {
-        done(error, null);
-        return;
-      }
-      done(null, this.written(target, receipt!, index));
+      if (error) context.runInAsyncScope(done, null, error, null);
+      else context.runInAsyncScope(done, null, null, this.written(target, receipt!, index));
     });
   }
 

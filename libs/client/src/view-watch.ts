@@ -2,6 +2,7 @@ import type { Rng } from '#kernel';
 import { ItemStream, type ItemBatch } from '#net';
 import { gatewayServiceV1 } from '#wire';
 import { Observable } from 'rxjs';
+import { inSubscriberContext } from './caller-context.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { openResumingStream, untilAborted } from './resuming-stream.js';
 import { ViewEntry, keyBytes, type KeyInput } from './values.js';
@@ -51,5 +52,5 @@ export const watchView = (
       closed: () => subscriber.complete(),
     });
   });
-  return new ItemStream(batches.pipe(untilAborted(options.signal)), options.signal);
+  return new ItemStream(batches.pipe(untilAborted(options.signal), inSubscriberContext()), options.signal);
 };

@@ -1,3 +1,4 @@
+import type { AsyncResource } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import {
   COMMANDS_MAX,
@@ -13,6 +14,7 @@ import {
 import type { Clock, ErrorCode, Rng } from '#kernel';
 import type { TopicDescriptionMessage } from '#wire';
 import { wrongKind } from '../argument-checks.js';
+import { callerContext } from '../caller-context.js';
 import { OwnError } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
 import { bytesOfRecord } from '../record-inputs.js';
@@ -83,6 +85,7 @@ export interface RoundParts {
 
 interface Call<State> {
   run(state: State, nowMs: number): Turn<State>;
+  readonly context: AsyncResource;
   readonly receipt: Buffer | null;
   readonly deadlineMs: number;
   /** Set after a round was refused for the record of one call that cannot be told from the others. */
@@ -183,7 +186,12 @@ class KeyQueue<State> {
         continue;
       }
       try {
-        const { records, after = [], state: next, endsRound } = call.run(state, nowMs);
+        const {
+          records,
+          after = [],
+          state: next,
+          endsRound,
+        } = call.context.runInAsyncScope(call.run, null, state, nowMs);
         const proof = receipt === null || records.length === 0 ? [] : [receiptRecord(receipt)];
         const all = [...records, ...after, ...proof];
         const size = all.reduce((sum, record) => sum + bytesOfRecord(record), 0);
@@ -232,7 +240,7 @@ export class KeyRounds {
 
   constructor(private readonly parts: RoundParts) {}
 
-  /** Queues a call, and resolves with the state after it. If `run` throws, it rejects with that error. */
+  /** Queues a call, and resolves with the state after it. `run` has the caller's async context. If it throws, the call rejects with that error. */
   async call<State>(
     subject: Subject<State>,
     run: Call<State>['run'],
@@ -248,7 +256,7 @@ export class KeyRounds {
       throw new TidelineError('overloaded', `${WAITING_CALLS_MAX} calls wait for key ${JSON.stringify(subject.key)}`);
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     return await new Promise((resolve, reject) => {
-      waiting.push({ run, receipt, deadlineMs, isAlone: false, resolve, reject });
+      waiting.push({ run, context: callerContext(), receipt, deadlineMs, isAlone: false, resolve, reject });
     });
   }
 
