@@ -1,6 +1,8 @@
-import { viewNameOf, type Clock } from '#kernel';
+import { confidential, viewNameOf, type Clock } from '#kernel';
+import { sourcesOf } from '#views';
 import type { NodeProblem } from '#wire';
 import type { HostedViews } from './partition/hosted-views.js';
+import type { ViewStatus } from './partition/served-view.js';
 
 /** A view has at most one log line in this time. */
 const LINE_EVERY_MS = 10 * 60_000;
@@ -10,23 +12,26 @@ const ERROR_CHARS_SHOWN = 200;
 export interface LeftOut {
   readonly view: string;
   readonly count: number;
-  /** The error of one of the dead letters. */
+  /** The beginning of the error of one of the dead letters, marked as confidential. */
   readonly error: string;
 }
+
+const errorOf = (status: ViewStatus): string =>
+  confidential(sourcesOf(status.description), (status.deadLetterError() ?? '').slice(0, ERROR_CHARS_SHOWN));
 
 /** Returns the served views that have dead letters. Those of a hidden projection count for its derived view. */
 export const leftOutOf = (views: HostedViews): LeftOut[] => {
   const found = new Map<string, LeftOut>();
   for (const status of views.reports().filter(({ description }) => description.deadLetters > 0)) {
     const view = viewNameOf(status.description.view);
-    const { count, error } = found.get(view) ?? { count: 0, error: status.deadLetterError() ?? '' };
+    const { count, error } = found.get(view) ?? { count: 0, error: errorOf(status) };
     found.set(view, { view, count: count + status.description.deadLetters, error });
   }
   return [...found.values()];
 };
 
 const textOf = ({ view, error }: LeftOut, what: string): string =>
-  `view ${view} leaves out ${what} that it cannot compute (${error.slice(0, ERROR_CHARS_SHOWN)}): tideline view dead-letters ${view}`;
+  `view ${view} leaves out ${what} that it cannot compute (${error}): tideline view dead-letters ${view}`;
 
 /** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */
 export const leftOutProblem = (leftOut: LeftOut): NodeProblem => ({

@@ -1,5 +1,5 @@
 import { Logger } from '@nestjs/common';
-import { LATE_COMPACTION_NOTICE, type Clock } from '#kernel';
+import { LATE_COMPACTION_NOTICE, confidential, viewNameOf, type Clock } from '#kernel';
 import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import type { DigestMismatch, HostEvent } from './host-events.js';
@@ -9,6 +9,9 @@ import type { ViewHost } from './view-host.js';
 
 /** Number of characters of a key that a log line shows. */
 const KEY_CHARS_SHOWN = 200;
+
+const quotedKey = (view: string, key: Uint8Array): string =>
+  confidential([viewNameOf(view)], JSON.stringify(Buffer.from(key).toString().slice(0, KEY_CHARS_SHOWN)));
 
 const VERDICTS: Readonly<Record<DigestMismatch['verdict'], string>> = {
   minority: 'most hosts have another digest; the view is withdrawn here and built anew',
@@ -70,7 +73,7 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
         break;
       case 'archive-refused': {
         const [{ key, offset, reason }] = event.entries;
-        const which = `${JSON.stringify(Buffer.from(key).toString().slice(0, KEY_CHARS_SHOWN))} of offset ${offset}`;
+        const which = `${quotedKey(event.view, key)} of offset ${offset}`;
         const others = event.entries.length === 1 ? '' : ` and ${event.entries.length - 1} more`;
         archive.error(
           `${where}: the entry ${which}${others} expired without being archived, because the database refuses it: ${reason}`,
@@ -83,7 +86,7 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
         break;
       }
       case 'nearly-full': {
-        const key = JSON.stringify(event.key.toString().slice(0, KEY_CHARS_SHOWN));
+        const key = quotedKey(event.view, event.key);
         const sizes = `${event.bytes} of at most ${event.bytesMax} bytes`;
         nearlyFull.add(`${where} ${key}`, `${where}: the entry ${key} has ${sizes}, and then takes no more`);
         break;

@@ -105,6 +105,8 @@ export interface DeadLetter extends KeyAndValue {
   readonly attempts: number;
   /** Present for a row of a table, which is neither replayed nor discarded. */
   readonly isRow?: true;
+  /** Present if the caller may not read the source, and so gets no key, value or error. */
+  readonly isWithheld?: true;
 }
 
 export interface DeadLetterPage {

@@ -5,6 +5,7 @@ export * from './byte-rate.js';
 export * from './byte-size.js';
 export * from './bytes.js';
 export * from './clock.js';
+export * from './confidential.js';
 export * from './copy-name.js';
 export * from './duration.js';
 export * from './errors.js';

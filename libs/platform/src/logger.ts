@@ -6,6 +6,7 @@
  */
 import type { LoggerService } from '@nestjs/common';
 import { pino, stdTimeFunctions, type Logger as PinoLogger } from 'pino';
+import { disclosedJson, hasConfidential } from '#kernel';
 import type { TidelineOptions } from './options/options.js';
 
 /** Takes the lines of a log; process.stdout is one. */
@@ -28,6 +29,11 @@ export class TidelineLogger implements LoggerService {
     const sink = options.sink ?? process.stdout;
     const pretty = options.logFormat === 'pretty' || (options.logFormat === 'auto' && sink.isTTY === true);
     this.#pretty = pretty;
+    const out = pretty ? new PrettySink(sink) : sink;
+    // Nobody can erase a user's data from lines that were shipped elsewhere, so only a log for debugging quotes any.
+    const isDebugging = options.logLevel === 'debug' || options.logLevel === 'trace';
+    const shown = (line: string): string =>
+      hasConfidential(line) ? `${JSON.stringify(disclosedJson(JSON.parse(line), () => isDebugging))}\n` : line;
     this.pino = pino(
       {
         level: options.logLevel,
@@ -36,7 +42,7 @@ export class TidelineLogger implements LoggerService {
         formatters: { level: (label) => ({ level: label }) },
         redact: { paths: ['catalogUrl', 'password', 'authorization'], censor: '(hidden)' },
       },
-      pretty ? new PrettySink(sink) : sink,
+      { write: (line: string) => void out.write(shown(line)) },
     );
   }
 

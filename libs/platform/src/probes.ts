@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest, FastifySchema } from 'fastify';
-import { TidelineError } from '#kernel';
+import { TidelineError, disclosedJson, type MayRead } from '#kernel';
 import type { HealthRegistry } from './health.js';
 import type { Metrics } from './metrics.js';
 import { isLoopback } from './options/address.js';
@@ -13,6 +13,8 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** True if the caller may monitor. Undefined in a process without users: then loopback callers and trusted networks may. */
     mayMonitor?: boolean;
+    /** Undefined in a process without users, which shows no confidential part of a check. */
+    mayRead?: MayRead;
   }
 }
 
@@ -50,7 +52,7 @@ export const registerProbes = (
     const { query } = request;
     // `?verbose` alone arrives as an empty string.
     const { status, body } = await health.ready({ verbose: query.verbose !== undefined && query.verbose !== 'false' });
-    const told = mayMonitor(request) ? body : { status: body.status };
+    const told = mayMonitor(request) ? disclosedJson(body, request.mayRead ?? (() => false)) : { status: body.status };
     return reply.code(status).header('cache-control', 'no-store').send(told);
   });
 

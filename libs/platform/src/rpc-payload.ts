@@ -1,6 +1,6 @@
 /** Errors as Nest microservice clients get them: the payload of an RpcException. The one place where codes become payloads. */
 import { RpcException } from '@nestjs/microservices';
-import { toTidelineError, type ErrorCode, type Outcome } from '#kernel';
+import { toTidelineError, withheld, type ErrorCode, type Outcome } from '#kernel';
 
 export interface RpcPayload {
   /** Nest clients distinguish errors from data by this field. */
@@ -18,7 +18,7 @@ export function toRpcPayload(thrown: unknown): RpcPayload {
     status: 'error',
     code: error.code,
     outcome: error.outcome,
-    message: error.code === 'internal' ? 'a defect in the server; its log says more' : error.message,
+    message: error.code === 'internal' ? 'a defect in the server; its log says more' : withheld(error.message),
     ...(Object.keys(error.details).length > 0 && { details: error.details }),
   };
 }

@@ -8,10 +8,12 @@ import {
   retryDelayMs,
   ownerOfPartials,
   viewOfStream,
+  disclosedError,
   type Clock,
   type Scheduler,
+  type MayRead,
 } from '#kernel';
-import { type ProjectionDescription, type ViewQuery } from '#views';
+import { sourcesOf, type ProjectionDescription, type ViewQuery } from '#views';
 import { partitionsOf } from './partitions.js';
 import { placementOf } from './placement.js';
 import { ViewDescriptions } from './view-descriptions.js';
@@ -36,6 +38,8 @@ export interface ReadableView {
 /** One list of dead letters: those of a projection's partition, or the rows that a partition of a derived view leaves out. */
 export interface DeadLetterPlace extends ReadableView {
   readonly partition: number;
+  /** The topics and views whose keys and values the list may quote. */
+  readonly sources: readonly string[];
 }
 
 export interface ViewDirectoryParts {
@@ -156,20 +160,36 @@ export class ViewDirectory {
   /** Returns the view's lists of dead letters, whose numbers clients see as partitions. A derived view's events come before its rows. */
   async deadLetterPlaces(name: string): Promise<DeadLetterPlace[]> {
     const own = await this.current(name);
-    const sources = own.topic.derived ? (this.described(name)?.derived?.sources ?? []) : [];
-    const events = sources.filter(({ kind }) => kind === 'events');
-    const hidden = await Promise.all(events.map(async ({ view, topic }) => ({ view, topic: await this.find(topic) })));
-    return [...hidden, own].flatMap((each) => partitionsOf(each.topic).map((partition) => ({ ...each, partition })));
+    const description = this.described(name);
+    const inputs = own.topic.derived ? (description?.derived?.sources ?? []) : [];
+    const events = inputs.filter(({ kind }) => kind === 'events');
+    const hidden = await Promise.all(
+      events.map(async ({ view, topic }) => ({ view, topic: await this.find(topic), sources: [topic] })),
+    );
+    const sources = description === undefined ? [own.topic.name] : sourcesOf(description);
+    return [...hidden, { ...own, sources }].flatMap((each) =>
+      partitionsOf(each.topic).map((partition) => ({ ...each, partition })),
+    );
   }
 
   /**
    * Runs a read, which gets the time that is left. While a host refuses it, because the topic was split or the view has changed, the view
-   * is looked up again and the read repeated. @throws (rejects) the read's errors, and TidelineError `not-ready` at the deadline
+   * is looked up again and the read repeated.
+   * @throws (rejects) the read's errors, disclosed by `mayRead` if it is given, and TidelineError `not-ready` at the deadline
    */
-  following<T>(view: string, timeoutMs: number, read: (timeoutMs: number) => Promise<T>): Promise<T> {
+  following<T>(
+    view: string,
+    timeoutMs: number,
+    read: (timeoutMs: number) => Promise<T>,
+    mayRead?: MayRead,
+  ): Promise<T> {
     const deadlineMs = this.parts.time.clock.monotonicMs() + timeoutMs;
     const routedBy = this.knownView(view);
-    return read(timeoutMs).catch((error: unknown) => this.readAgain({ view, deadlineMs, read }, routedBy, error));
+    return read(timeoutMs).catch((error: unknown) =>
+      this.readAgain({ view, deadlineMs, read }, routedBy, error).catch((last: unknown) => {
+        throw mayRead ? disclosedError(last, mayRead) : last;
+      }),
+    );
   }
 
   private async readAgain<T>(

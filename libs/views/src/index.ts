@@ -109,3 +109,4 @@ export { failedConditionText } from './types/conditions.js';
 export type { HashScanItems } from './map/hash-scan.js';
 export type { StoredEntry } from './memory/stored-entry.js';
 export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection/version-remedies.js';
+export { sourcesOf } from './state/view-sources.js';

@@ -1,5 +1,5 @@
 import { AccessRules, type Action } from '#access';
-import { TidelineError, type ErrorCode } from '#kernel';
+import { TidelineError, type ErrorCode, type MayRead } from '#kernel';
 import { RecordUser, checkEncodedHeaders, checkHeaders, type RecordCursor, type RecordInput } from '#wire';
 
 /** The reason why a client was rejected. */
@@ -110,6 +110,13 @@ export class User {
 
   may(action: Action, topic: string): boolean {
     return this.account.rules?.allowAll(action, topic, ALL_KEYS) ?? false;
+  }
+
+  /** Decides which confidential parts of a message the user sees. */
+  readonly mayRead: MayRead = (source) => this.may('read', source);
+
+  mayReadKey(topic: string, key: Uint8Array): boolean {
+    return this.account.rules?.allow('read', topic, key) ?? false;
   }
 
   mayWriteAnything(topic: string): boolean {

@@ -234,6 +234,10 @@ export const components = {
       topic: { ...string, description: "An event's topic" },
       topicPartition: { ...integer, description: "An event's partition in that topic" },
       isRow: { ...boolean, description: 'True for a row of a table, which is neither replayed nor discarded' },
+      isWithheld: {
+        ...boolean,
+        description: 'True if the caller may not read the source, and so gets no key, value or error',
+      },
     },
   ),
   Snapshot: object({

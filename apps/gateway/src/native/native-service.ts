@@ -1,4 +1,12 @@
-import { LEVEL_OF, NO_NODE, asOffset, isTidelineError, toTidelineError } from '#kernel';
+import {
+  LEVEL_OF,
+  NO_NODE,
+  asOffset,
+  isTidelineError,
+  toTidelineError,
+  disclosedError,
+  type TidelineError,
+} from '#kernel';
 import {
   parseAddress,
   sendChunks,
@@ -7,6 +15,7 @@ import {
   type Connection,
   type ConnectionHandler,
   type StreamProducer,
+  type Responder,
 } from '#net';
 import { cursorOf, consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
 import {
@@ -167,12 +176,40 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       watch: (request, producer) => {
         serveWatch(services, user, request, producer).then(
           () => producer.end(null),
-          (thrown: unknown) => producer.end(toTidelineError(thrown)),
+          (thrown: unknown) => producer.end(disclosedError(toTidelineError(thrown), user.mayRead)),
         );
       },
     }).concat(servedCalls(backupServiceV1, backupSourceFor(user, services.backupParts))),
   );
 };
+
+/** Nodes send each other errors with their confidential parts, and the same protocol must not give those to every client. */
+class UserResponder implements Responder {
+  constructor(
+    private readonly responder: Responder,
+    private readonly user: User,
+  ) {}
+
+  get cancelled(): boolean {
+    return this.responder.cancelled;
+  }
+
+  get timeoutMs(): number | undefined {
+    return this.responder.timeoutMs;
+  }
+
+  get level(): number {
+    return this.responder.level;
+  }
+
+  ok(payload: Parameters<Responder['ok']>[0]): void {
+    this.responder.ok(payload);
+  }
+
+  fail(error: TidelineError): void {
+    this.responder.fail(disclosedError(error, this.user.mayRead));
+  }
+}
 
 /** Answers the requests of native clients. A connection is a guest's until it has logged in. */
 export const serveGateway = (
@@ -215,7 +252,12 @@ export const serveGateway = (
     closed: (connection) => endings.get(connection)?.(),
     request(method, payload, responder, connection) {
       if (method !== gatewayLoginV1.method)
-        return handlerOf(connection).request(method, payload, responder, connection);
+        return handlerOf(connection).request(
+          method,
+          payload,
+          new UserResponder(responder, users.get(connection)!),
+          connection,
+        );
       logIn(payload, connection).then(
         (name) => responder.ok(gatewayLoginV1.encodeResponse({ name }, connection.level)),
         (thrown: unknown) => responder.fail(toTidelineError(thrown)),

@@ -1,7 +1,15 @@
 import { Type } from 'typebox';
 import type { Cluster, Recovery, StopVerdict } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
-import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError, type NodeId } from '#kernel';
+import {
+  FIRST_PROGRAM,
+  TidelineError,
+  asNodeId,
+  isReservedName,
+  toTidelineError,
+  disclosedJson,
+  type NodeId,
+} from '#kernel';
 import { checkPartition } from '#view-reads';
 import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
@@ -19,7 +27,8 @@ export const clusterOperations = ({ administration, topics, ownNode }: GatewaySe
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
     const [status, more] = await Promise.all([statusOf(cluster), administration.projectionProblems()]);
-    return { json: statusToJson({ ...status, problems: [...status.problems, ...more] }, cluster.describe()) };
+    const json = statusToJson({ ...status, problems: [...status.problems, ...more] }, cluster.describe());
+    return { json: disclosedJson(json, user.mayRead) };
   };
   const change = async (user: User, text: string, wish: 'stay' | 'drain' | 'remove' | 'replace'): Promise<Answer> => {
     const { controller } = administration.cluster(user, 'admin');

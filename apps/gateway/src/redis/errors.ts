@@ -1,4 +1,4 @@
-import { TidelineError, emptyKey, toTidelineError, type ErrorCode } from '#kernel';
+import { TidelineError, emptyKey, toTidelineError, disclosedError, type ErrorCode } from '#kernel';
 import type { Reply } from '#redis';
 import type { ApplyResult } from '#views';
 
@@ -166,7 +166,7 @@ export const rejectionReply = ({ code, message }: { readonly code: string; reado
 /** Returns the reply for an error. A write with an unknown outcome is always `UNKNOWN`, because it may still take effect. */
 export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean }): Reply => {
   if (thrown instanceof RedisError) return errorReply(thrown.message);
-  const error = toTidelineError(thrown);
+  const error = disclosedError(toTidelineError(thrown), () => false);
   if (wrote && error.outcome === 'unknown') {
     return errorReply(`UNKNOWN the write may still take effect: ${error.message}`);
   }

@@ -26,7 +26,10 @@ export const identifyRequests = (fastify: FastifyInstance, access: Access): void
     const enter = (user: User): void => {
       request.user = user;
       try {
-        if (needed !== undefined) request.mayMonitor = user.mayEverywhere('monitor');
+        if (needed !== undefined) {
+          request.mayMonitor = user.mayEverywhere('monitor');
+          request.mayRead = user.mayRead;
+        }
         if (needed === 'monitor') user.allowEverywhere('monitor');
         done();
       } catch (error) {

@@ -1,6 +1,6 @@
 import type { Action } from '#access';
 import type { ClusterAdmin, Target } from '#command-log';
-import { LEVEL_OF, TidelineError, assertLevel, ownerOfPartials, type NodeId } from '#kernel';
+import { LEVEL_OF, TidelineError, assertLevel, ownerOfPartials, disclosedJson, type NodeId } from '#kernel';
 import type { MetricsHistory, NodeHistory } from '#platform';
 import { checkPartition } from '#view-reads';
 import { type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
@@ -93,6 +93,8 @@ export class Administration {
   async viewHealth(user: User): Promise<readonly PartitionHealth[]> {
     user.enter();
     const health = (await this.parts.views.upkeep?.health({ view: null })) ?? [];
-    return health.filter(({ view }) => ownerOfPartials(view) === null && user.mayKnow(view.split('@', 1)[0]));
+    return disclosedJson(health, user.mayRead).filter(
+      ({ view }) => ownerOfPartials(view) === null && user.mayKnow(view.split('@', 1)[0]),
+    );
   }
 }

@@ -1,4 +1,4 @@
-import { TidelineError, asOffset } from '#kernel';
+import { TidelineError, asOffset, confidential } from '#kernel';
 import { STREAM_SIZES, batchOfFailure, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
 import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
@@ -197,7 +197,9 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const hasRoom = stream.hasRoomFor(unlisted + 1, bytesOf(items.map(({ record }) => record)));
     if (hasRoom && stream.definition.onError !== 'halt') return;
     const why = hasRoom ? '' : ', and no more skipped events are kept';
-    throw new TidelineError('view-halted', `the event at offset ${items[0].offset} fails${why}: ${error}`);
+    const { topic, chain } = stream.definition;
+    const quoted = confidential([topic, ...chain.lookupViews], error);
+    throw new TidelineError('view-halted', `the event at offset ${items[0].offset} fails${why}: ${quoted}`);
   }
 
   /** Appends the failure to the source's log, unless another host has. */

@@ -8,6 +8,7 @@ import {
   eventLoopTurn,
   systemScheduler,
   toTidelineError,
+  withheld,
 } from '#kernel';
 
 /**
@@ -55,7 +56,7 @@ export const errorPayload = ({ code, outcome, message, details }: TidelineError)
   status: 'error',
   code,
   outcome,
-  message,
+  message: withheld(message),
   details,
 });
 

@@ -7,7 +7,7 @@
  * `code` is what programs match. `outcome` is there on writes: `rejected` has not and will not take effect,
  * `unknown` may still.
  */
-import { ERROR_CODES, toTidelineError, type ErrorCode, type Outcome, type TidelineError } from '#kernel';
+import { ERROR_CODES, toTidelineError, withheld, type ErrorCode, type Outcome, type TidelineError } from '#kernel';
 
 export const PROBLEM_CONTENT_TYPE = 'application/problem+json';
 
@@ -55,7 +55,7 @@ export function toProblem(thrown: unknown, { write }: ProblemContext): Problem {
     type: `urn:tideline:error:${error.code}`,
     title: ERROR_CODES[error.code].summary,
     status,
-    detail: error.code === 'internal' ? 'a defect in the server; its log says more' : error.message,
+    detail: error.code === 'internal' ? 'a defect in the server; its log says more' : withheld(error.message),
     code: error.code,
     ...(write && { outcome: error.outcome }),
     ...(Object.keys(error.details).length > 0 && { details: error.details }),

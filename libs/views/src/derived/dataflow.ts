@@ -38,7 +38,7 @@ export class Dataflow {
   readonly inputs: readonly SourcePartition[];
   readonly sources: readonly SourceRows[];
   readonly result: DerivedMap;
-  readonly deadRows = new DeadRows();
+  readonly deadRows: DeadRows;
   /** Each operator comes after those that it reads. */
   private readonly operators: Operator[] = [];
   private readonly built: (Scope & { readonly step: ChainStep; readonly operator: Operator })[] = [];
@@ -49,6 +49,7 @@ export class Dataflow {
     readonly layout: DataflowLayout,
   ) {
     const { step: view, result } = plan.definition;
+    this.deadRows = new DeadRows(plan.sourceNames);
     const scope = { view, isOwnedOnly: layout.owned.length < layout.partitions };
     this.sources = plan.sources.map((source, i) => {
       const [unread, misplaced] = [0, 1].map(() => this.failuresOf(`table ${source.view}`, scope));

@@ -1,4 +1,4 @@
-import { JSON_TYPE, asLogTime, asOffset, type Offset } from '#kernel';
+import { JSON_TYPE, asLogTime, asOffset, confidential, type Offset } from '#kernel';
 import type { ParkedEvent } from '#wire';
 import { messageOf } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
@@ -33,13 +33,17 @@ export class DeadRows {
   private readonly halting = new Set<DeadRow>();
   private steps = 0;
 
+  /** `sources` are those of the view. A row may have parts of all of them. */
+  constructor(readonly sources: readonly string[]) {}
+
   get size(): number {
     return this.letters.size;
   }
 
   /** Names a row of a view with `onError: 'halt'`; null if there is none. */
   get haltReason(): string | null {
-    for (const { step, key, error } of this.halting) return `${step}, row ${JSON.stringify(key)}: ${error}`;
+    for (const { step, key, error } of this.halting)
+      return `${step}, ${confidential(this.sources, `row ${JSON.stringify(key)}: ${error}`)}`;
     return null;
   }
 

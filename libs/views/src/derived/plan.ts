@@ -116,6 +116,11 @@ export class DerivedPlan {
     this.id = [...this.viewIds, ...needed].join(' ');
   }
 
+  /** The views and topics that the chain reads, by the names that rights have. */
+  get sourceNames(): string[] {
+    return this.sources.map((source) => (source.partials === null ? source.view : topicOfSource(source)));
+  }
+
   /** Returns the derived view that a table's name stands for, and any other step as it is. */
   resolved(step: ChainStep): ChainStep {
     return (step.kind === 'table' ? this.views.newest(step.view)?.step : undefined) ?? step;

@@ -1,4 +1,4 @@
-import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream } from '#kernel';
+import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream, revealed } from '#kernel';
 import type { FeedChange } from '#wire';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
@@ -193,7 +193,8 @@ export class TestViews {
       ({ definition, deadLetters }) => definition.onError === 'halt' && deadLetters.length > 0,
     );
     const reason = deadRows.haltReason ?? halted?.deadLetters[0].error;
-    if (reason !== undefined) throw new TidelineError('view-halted', `view ${view.name} has halted: ${reason}`);
+    if (reason !== undefined)
+      throw new TidelineError('view-halted', `view ${view.name} has halted: ${revealed(reason)}`);
     return jsonOf(result.partitions.get(0)!);
   }
 

@@ -271,7 +271,10 @@ describe('an event that cannot be applied', () => {
     );
     const projection = start(Halting);
     expect(projection.applyWithin(batch, () => false)).toBe(true);
-    expect([projection.offset, projection.halt]).toEqual([1, { offset: 2, reason: 'Error: no' }]);
+    expect([projection.offset, projection.halt]).toEqual([
+      1,
+      { offset: 2, reason: expect.stringContaining('\uFFFAError: no\uFFFB') },
+    ]);
     projection.applyBatches(source.timeRecord());
     expect(projection.offset).toBe(1);
     const again = restarted(projection, Halting);

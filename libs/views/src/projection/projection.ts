@@ -7,6 +7,7 @@ import {
   assert,
   isHiddenKey,
   viewNameOf,
+  confidential,
   type LogTime,
   type Offset,
 } from '#kernel';
@@ -285,14 +286,17 @@ export class Projection {
   protected parkOrHalt(batch: Buffer, error: string, at: Position, offset = at.offset): void {
     const { definition, parked } = this;
     if (definition.onError === 'halt') {
-      this.halt = { offset: at.offset, reason: error };
+      this.halt = { offset: at.offset, reason: confidential([definition.topic], error) };
       return;
     }
     const value = encodeParked(batch, { offset, error, logTime: at.logTime });
     if (parked.hasRoom(1, value.length)) parked.add(offset, value, at);
     else if (at.offset >= this.discardAhead) {
       const remedy = `to go on without them and all that have failed since: tideline view discard ${viewNameOf(definition.name)} --all`;
-      this.halt = { offset: at.offset, reason: `${this.parkedCount} ${NO_ROOM}; ${error}; ${remedy}` };
+      this.halt = {
+        offset: at.offset,
+        reason: `${this.parkedCount} ${NO_ROOM}; ${confidential([definition.topic], error)}; ${remedy}`,
+      };
     }
   }
 

@@ -1,4 +1,4 @@
-import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError } from '#kernel';
+import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError, revealed } from '#kernel';
 import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, stampBatch } from '#wire';
 import { MapView } from '../map/map-view.js';
@@ -102,6 +102,6 @@ export class TestStream {
   }
 
   private halted(reason: string): TidelineError {
-    return new TidelineError('view-halted', `view ${this.definition.name} has halted: ${reason}`);
+    return new TidelineError('view-halted', `view ${this.definition.name} has halted: ${revealed(reason)}`);
   }
 }

@@ -8,6 +8,7 @@ import {
   isTidelineError,
   partitionOf,
   ownerOfPartials,
+  disclosedJson,
   type LogTime,
   type Offset,
 } from '#kernel';
@@ -50,6 +51,7 @@ import { checkCommandCount } from '../records/commands.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
 import { RequestMemory } from '../memory/request-memory.js';
+import { shownTo } from './dead-letter-rights.js';
 import { withPartials } from './hidden-projections.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import type { User } from '../../access/user.js';
@@ -463,12 +465,14 @@ export class ReadPath {
         );
         const byHash = new Map(pages.flatMap((page) => page.events.map((row) => [row.offset, row])));
         const rows = [...byHash.values()].sort((a, b) => a.offset - b.offset);
-        events.push(...rows.slice(0, limit).map((row) => ({ ...row, partition: number, source: null })));
+        events.push(
+          ...rows.slice(0, limit).map((row) => ({ ...shownTo(user, place, row), partition: number, source: null })),
+        );
         return { events, more: rows.length > limit || pages.some(({ more }) => more) };
       }
       const page = await pageOf(place, after, limit);
       const source = { topic: place.topic.name, partition: place.partition };
-      events.push(...page.events.map((event) => ({ ...event, partition: number, source })));
+      events.push(...page.events.map((event) => ({ ...shownTo(user, place, event), partition: number, source })));
       if (page.more) return { events, more: true };
     }
     return { events, more: false };
@@ -486,7 +490,7 @@ export class ReadPath {
 
   async projections(user: User): Promise<readonly ProjectionDescription[]> {
     user.enter();
-    return withPartials(await this.parts.views.projections())
+    return disclosedJson(withPartials(await this.parts.views.projections()), user.mayRead)
       .filter(({ view }) => user.mayKnow(view))
       .map(({ stream, ...rest }) =>
         stream

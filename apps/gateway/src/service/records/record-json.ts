@@ -265,6 +265,7 @@ export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): stri
 /** `source` is the event's place in a log. It is null for a row of a table that a derived view leaves out. */
 export type ListedDeadLetter = ParkedEvent & {
   readonly source: { readonly topic: string; readonly partition: number } | null;
+  readonly isWithheld?: true;
 };
 
 /** Formats a skipped event or a left-out row: its position, its content and the error. */
@@ -275,6 +276,7 @@ export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): s
   text += key === null ? ',"key":null' : `,${bytesMember('key', key)}`;
   text += value === null ? ',"value":null' : `,${valueMember(value, contentType, isJson)}`;
   text += `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
+  if (event.isWithheld) text += ',"isWithheld":true';
   return `${text},${source ? `"topic":${JSON.stringify(source.topic)},"topicPartition":${source.partition}` : '"isRow":true'}}`;
 };
 

@@ -1,4 +1,4 @@
-import { TidelineError, afterRunningTime, toTidelineError, type Offset } from '#kernel';
+import { TidelineError, afterRunningTime, toTidelineError, disclosedError, type Offset, type MayRead } from '#kernel';
 import { Subscription, type Observable } from 'rxjs';
 import type { User } from '../../access/user.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
@@ -46,6 +46,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
   /** The error that ends the stream after the queued chunks. Null means a normal end, and undefined that the stream is open. */
   private ending: TidelineError | null | undefined;
   private isStopped = false;
+  private mayRead: MayRead = () => false;
   /** Makes a pending `until` check its condition again. */
   private wake = (): void => undefined;
 
@@ -67,6 +68,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
 
   /** @throws TidelineError `forbidden` · `overloaded` · `shutting-down` */
   protected open(user: User, allow: () => void): void {
+    this.mayRead = user.mayRead;
     const end = (error: TidelineError): void => this.end(error);
     this.subscription.add(this.parts.streams.add(end));
     this.subscription.add(user.whileAllowed(allow, end));
@@ -118,7 +120,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
         const { ending } = this;
         this.end(ending);
         if (ending === null) return false;
-        throw ending;
+        throw disclosedError(ending, this.mayRead);
       }
       await new Promise<void>((resolve) => (this.wake = resolve));
     }

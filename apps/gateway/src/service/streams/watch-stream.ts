@@ -1,4 +1,4 @@
-import { NO_OFFSET, TidelineError, type Offset } from '#kernel';
+import { NO_OFFSET, TidelineError, disclosedError, type Offset } from '#kernel';
 import { checkPartition, partitionsOf, type ReadPoints } from '#view-reads';
 import type { ViewQuery, WatchChunk, WatchEvent } from '#views';
 import { tap } from 'rxjs';
@@ -65,7 +65,7 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
       await stream.subscribe();
     } catch (error) {
       stream.end(null);
-      throw error;
+      throw disclosedError(error, user.mayRead);
     }
     return stream;
   }
