@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { TidelineError, asOffset, type Clock, type Scheduler } from '#kernel';
+import { TidelineError, asOffset, confidential, type Clock, type Scheduler } from '#kernel';
 import { Apply, ProjectionDefinition, View, encodeReplay, type WatchEvent } from '#views';
 import { readAllFound } from '#wire';
 import { Subject, map, switchMap } from 'rxjs';
@@ -188,7 +188,13 @@ describe('a projection on a host', () => {
     expect(await world.get(host, 'a', false)).toEqual({ count: 1, last: 'x' });
     expect(await world.described(host)).toMatchObject({
       state: 'halted',
-      halted: [{ partition: 0, offset: lastOffset - 1, reason: 'version 1: Error: not this one' }],
+      halted: [
+        {
+          partition: 0,
+          offset: lastOffset - 1,
+          reason: `version 1: ${confidential(['events'], 'Error: not this one')}`,
+        },
+      ],
     });
   });
 });

@@ -1,4 +1,4 @@
-import { JSON_TYPE } from '#kernel';
+import { JSON_TYPE, confidential } from '#kernel';
 import type { MapView } from '../map/map-view.js';
 import { isReservedKey, type ProjectionDefinition } from './definition.js';
 
@@ -26,7 +26,10 @@ export function* migrateStates(
       }
       const step = definition.migrate(key, value.toString(), expiresAt === null ? null : expiresAt - logTime);
       if (step.effect === 'error')
-        return `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`;
+        return confidential(
+          [definition.topic],
+          `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`,
+        );
       if (step.effect === 'put')
         map.set(
           key,
