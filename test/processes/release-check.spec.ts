@@ -111,6 +111,34 @@ test('apply claims nothing about what its user may not see', async () => {
   expect(code).toBe(0);
 });
 
+test('apply --dry-run fails for stored data that do not fit, as far as its user may read them', async () => {
+  const declareVisits = (more: string): void =>
+    writeFileSync(
+      file,
+      `import { topic } from 'tideline/views';
+const validate = (value) => (typeof value === 'string' ? { value } : { issues: [{ message: 'no text' }] });
+export const visits = topic('visits', { value: { '~standard': { version: 1, vendor: 'own', validate } }, ${more} });`,
+    );
+  declareVisits('');
+  expect(await run('apply', file, '--dry-run')).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(
+      /^topic visits: 1 of 1 entries do not fit, such as key "a": no text\n.* records do not fit, such as partition 0, offset/,
+    ),
+    stderr: expect.stringContaining('an upgrade for their stored data, or correct their schemas: visits'),
+  });
+  expect(await run('apply', file, '--dry-run', '--data', 'none')).toMatchObject({ code: 0 });
+  const { token } = await rest<{ token: string }>('users', { name: 'bob', allow: ['write visits'], token: true });
+  const { code, stdout } = await runTideline(at(['apply', file, '--dry-run', '--json']), { TIDELINE_TOKEN: token });
+  const unread = { topic: 'visits', action: 'not read', of: 0, note: expect.stringContaining('may not') };
+  expect([code, JSON.parse(stdout)]).toMatchObject([0, [unread, unread]]);
+  declareVisits('upgrade: (stored) => String(stored)');
+  expect(await run('apply', file, '--dry-run')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('the stored data fit: 1 entries and 1 records'),
+  });
+}, 60_000);
+
 test('apply --dry-run fails for just those versions that the node then rejects', async () => {
   declare(...SECOND);
   const { code, stdout, stderr } = await run('apply', file, '--dry-run', '--json');

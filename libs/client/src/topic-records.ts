@@ -1,11 +1,16 @@
 /** The records of declared topics: their types, and their conversion from and to bytes. */
 import { JSON_TYPE } from '#kernel';
 import {
-  checkedValue,
+  copyOfValue,
+  hasToJson,
   invalidValue,
   missingKey,
   parsedValue,
   schemaOf,
+  storedJson,
+  upgradedWrite,
+  writtenValue,
+  type Schema,
   type DeclaredTopic,
   type EventTopic,
   type InputOf,
@@ -18,6 +23,9 @@ import type { RecordToAppend, Transaction } from './client-requests.js';
 import type { TailRecord } from './record-tail.js';
 import { TypedValue } from './values.js';
 
+/** What a typed write takes: an input of the schema, or a value that a read has given. They differ for a codec, as from text to `Date`. */
+export type WritableOf<Checked extends Schema> = InputOf<Checked> | OutputOf<Checked>;
+
 /** The declared types of a topic's events. */
 export type EventTypeOf<Topic> = Topic extends EventTopic ? keyof Topic['events'] & string : never;
 
@@ -26,14 +34,14 @@ export type EventOf<Topic extends EventTopic> = {
   [Type in EventTypeOf<Topic>]: Pick<RecordToAppend, 'headers' | 'timestamp'> & {
     readonly key?: string;
     readonly type: Type;
-    readonly value: InputOf<Topic['events'][Type]>;
+    readonly value: WritableOf<Topic['events'][Type]>;
   };
 }[EventTypeOf<Topic>];
 
 /** A put, or with the value null a deletion. */
 export interface ChangeOf<Topic extends ValueTopic> extends Pick<RecordToAppend, 'headers' | 'timestamp' | 'ttlMs'> {
   readonly key: string;
-  readonly value: InputOf<Topic['value']> | null;
+  readonly value: WritableOf<Topic['value']> | null;
 }
 
 export type WriteOf<Topic> = Topic extends ValueTopic
@@ -78,6 +86,27 @@ const jsonTextOf = (value: unknown): string | undefined => {
   }
 };
 
+/** Counts the objects of a value that are stored as something else, such as dates. */
+const convertedIn = (value: unknown): number => {
+  let count = 0;
+  copyOfValue(value, (part) => hasToJson(part) && count++);
+  return count;
+};
+
+/** A codec refuses the dates that it has made itself. So a value may be given as it will be stored, if the schema makes dates of them again. */
+const outputOf = (topic: DeclaredTopic, record: RecordName, value: unknown): unknown => {
+  try {
+    return writtenValue(topic, record, value);
+  } catch (error) {
+    const converted = jsonTextOf(value) === undefined ? 0 : convertedIn(value);
+    if (converted === 0) throw error;
+    const asStored = copyOfValue(value, (part) => (hasToJson(part) ? (part.toJSON() ?? part) : part));
+    const output = writtenValue(topic, record, asStored);
+    if (convertedIn(output) < converted) throw error;
+    return output;
+  }
+};
+
 /**
  * Encodes the schema's output, which has its defaults. Readers parse the JSON again, so that must give the same value.
  * @throws TidelineError `invalid-value`
@@ -86,19 +115,21 @@ export const encodeValue = (topic: DeclaredTopic, record: RecordName, value: unk
   const refuse = (problem: string, field: string | null = null): never => {
     throw invalidValue(topic, record, { field, problem });
   };
-  const output = checkedValue(topic, record, value);
+  const output = outputOf(topic, record, value);
   if (output === null && topic.kind === 'values') refuse('null stands for a missing entry, and cannot be stored');
   const text = jsonTextOf(output) ?? refuse("the schema's output has no JSON");
   const bytes = Buffer.from(text);
+  let stored: unknown;
   let parsed: unknown;
   try {
-    parsed = parsedValue(topic, record, bytes);
+    stored = storedJson(topic, record, bytes);
+    parsed = writtenValue(topic, record, stored);
   } catch (error) {
     (error as Error).message += ' (once it is stored as JSON)';
     throw error;
   }
   if (jsonTextOf(parsed) !== text) refuse('the schema changes its own output, so readers would get another value');
-  return { stored: new TypedValue(bytes, JSON_TYPE), parsed };
+  return { stored: new TypedValue(bytes, JSON_TYPE), parsed: upgradedWrite(topic, record, { stored, output: parsed }) };
 };
 
 /** Validates and encodes an event, a put or a deletion. @throws TidelineError `invalid-value` · `bad-request` */

@@ -1,7 +1,7 @@
 import { TidelineError } from '#kernel';
 import type { ItemStream } from '#net';
 import { parsedValue, schemaOf } from '#views';
-import type { DeclaredTopic, EventTopic, InputOf, OutputOf, ValueTopic } from '#views';
+import type { DeclaredTopic, EventTopic, OutputOf, ValueTopic } from '#views';
 import type { AppendOptions, AppendedRange, SetOptions, TransactionResult, Written } from './client-requests.js';
 import type { ConsumeOptions, ConsumedRecord } from './group-consumer.js';
 import { withoutRetries } from './handler-failures.js';
@@ -10,7 +10,7 @@ import type { KeyRounds } from './rounds/key-rounds.js';
 import { update, type Change, type UpdateOptions, type Updated } from './rounds/update.js';
 import type { TidelineClient } from './tideline-client.js';
 import { decodeRecord, encodeRecord, encodeTransaction, encodeValue, isWanted } from './topic-records.js';
-import type { EventOf, EventTypeOf, RecordOf, TopicTransaction } from './topic-records.js';
+import type { EventOf, EventTypeOf, RecordOf, TopicTransaction, WritableOf } from './topic-records.js';
 import { TypedView, type ViewClient } from './typed-view.js';
 
 export interface TypeFilter<Types> {
@@ -69,7 +69,7 @@ const consumeOf = async <Topic extends DeclaredTopic>(
 /** A declared topic of values. Writes are validated and reads are parsed; both fail with `invalid-value`, which names key and field. */
 export class TypedValues<Topic extends ValueTopic> extends TypedView<
   OutputOf<Topic['value']>,
-  InputOf<Topic['value']>
+  WritableOf<Topic['value']>
 > {
   constructor(
     protected override readonly client: TopicClient,
@@ -80,7 +80,7 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
   }
 
   /** Validates the value, and sets the key's entry. Errors: as the client's `set` · `invalid-value` */
-  override async set(key: string, value: InputOf<Topic['value']>, options?: SetOptions): Promise<Written> {
+  override async set(key: string, value: WritableOf<Topic['value']>, options?: SetOptions): Promise<Written> {
     return await this.client.set(this.name, key, encodeValue(this.topic, { key, type: null }, value).stored, options);
   }
 

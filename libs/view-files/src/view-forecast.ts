@@ -10,6 +10,7 @@ import {
   type ProjectionDescription,
   type ViewDefinition,
 } from '#views';
+import { codeOf } from './stored-values.js';
 
 interface ViewDescription {
   readonly view: string;
@@ -31,9 +32,6 @@ export interface ServingCluster {
   extent(topic: string, partition?: number): Promise<{ readonly firstOffset: number }>;
   describeTopic(name: string): Promise<TopicDescription>;
 }
-
-/** The client is in another bundle, so its errors are not of this bundle's class. */
-const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null)?.code;
 
 /** A step predicts how one view changes when the nodes restart with the new declarations. */
 export interface ViewStep {

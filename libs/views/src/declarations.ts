@@ -61,7 +61,10 @@ const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, Schema>> =>
 const isSame = (one: DeclaredTopic, other: DeclaredTopic): boolean => {
   const [ours, theirs] = [schemasOf(one), schemasOf(other)];
   const hasSameSchemas = Object.keys({ ...ours, ...theirs }).every((type) => ours[type] === theirs[type]);
-  return hasSameSchemas && one.check === other.check && isDeepStrictEqual(one.settings, other.settings);
+  const hasSameUpgrade = isDeepStrictEqual(one.upgrade, other.upgrade);
+  return (
+    hasSameSchemas && hasSameUpgrade && one.check === other.check && isDeepStrictEqual(one.settings, other.settings)
+  );
 };
 
 /** The cluster's own appends are not checked, and typed readers would skip those whose types a topic of events does not declare. */

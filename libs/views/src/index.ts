@@ -105,6 +105,8 @@ export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';
 export * from './topics/invalid-records.js';
+export { upgradeOf, upgraded } from './topics/upgrade.js';
+export * from './topics/value-members.js';
 export { failedConditionText } from './types/conditions.js';
 export type { HashScanItems } from './map/hash-scan.js';
 export type { StoredEntry } from './memory/stored-entry.js';

@@ -23,6 +23,7 @@ const TOPICS = [
   topic('opaque', { value: z.custom<string>((given) => given !== null) }),
   topic('sessions', { value, expiredTo: 'ended' }),
   topic('ended', { value: z.string() }),
+  topic('invoices', { value: z.object({ n: z.int(), at: z.number().default(() => Date.now()) }) }),
 ];
 /** Spaces and a field that the schemas do not know, which the node must keep. */
 const GOOD = '{ "n": 1, "more": true }';
@@ -137,6 +138,32 @@ test('a topic of values refuses a record without a key at every door, and a topi
   await node.client.set('default', 'cleared', GOOD);
   await redis.flushdb();
   expect(await stored('default', 'cleared')).toBeNull();
+});
+
+test('every door refuses a value that lacks a generated field, and names the field', async () => {
+  const message = expect.stringContaining('topic invoices, key "k", field at: the schema generates it');
+  const tcp = new ClientTCP({ host: '127.0.0.1', port: node.nestPort });
+  const grpc = new GrpcClient(node.grpcPort);
+  const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${node.kafkaPort}`], logLevel: kafkajs.logLevel.NOTHING });
+  const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner });
+  const record = { key: 'k', value: Buffer.from(GOOD) };
+  try {
+    expect(await rest('PUT', '/views/invoices/entries/k', GOOD)).toMatchObject({ status: 422, detail: message });
+    const set = firstValueFrom(tcp.send({ cmd: 'set' }, { view: 'invoices', key: 'k', value: { n: 1 } }));
+    expect(await errorOf(set)).toMatchObject({ message });
+    expect(await errorOf(grpc.call('Put', { view: 'invoices', ...record }))).toMatchObject({ details: message });
+    await producer.connect();
+    const sent = producer.send({ topic: 'invoices', messages: [record] });
+    expect(await errorOf(sent)).toMatchObject({ type: 'INVALID_RECORD' });
+  } finally {
+    tcp.close();
+    grpc.close();
+    await producer.disconnect();
+  }
+  expect(await errorOf(node.client.set('invoices', 'k', GOOD))).toMatchObject({ message });
+  expect((await node.client.validate('invoices', [record]))!.get(0)).toMatchObject({ message });
+  expect(await stored('invoices', 'k')).toBeNull();
+  await node.client.set('invoices', 'k', '{"n":1,"at":5}');
 });
 
 describe('the native client', () => {

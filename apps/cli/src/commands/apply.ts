@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import type { TidelineClient } from '#client';
 import { TidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
-import type { ViewStep } from '#view-files';
+import type { DataFinding, DataScope, DataTrial, ViewStep } from '#view-files';
 import { confirmByTyping } from '../confirmation.js';
 import { ExitCode } from '../exit-code.js';
 import { printRows } from '../output.js';
@@ -15,6 +15,7 @@ import { withSplitProgress } from './split.js';
 interface ApplyOptions {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
+  readonly data: DataScope | 'none';
 }
 
 const isRejected = ({ action }: ViewStep): boolean => action.endsWith('be rejected');
@@ -23,6 +24,18 @@ const lineOfStep = ({ view, action, from, to, note }: ViewStep): string => {
   const versions = from === null || from === to ? `version ${to}` : `version ${from} to ${to}`;
   return `view ${view}, ${versions}: ${action}${note === null ? '' : `: ${note}`}`;
 };
+
+const lineOfFinding = ({ topic, stored, action, count, of, note }: DataFinding): string =>
+  action === 'not read'
+    ? `topic ${topic}: its ${stored} are not read${of > 0 ? ` beyond the first ${of}` : ''}: ${note}`
+    : `topic ${topic}: ${count} of ${of} ${stored} ${action}, such as ${note}`;
+
+const isHarmful = ({ action }: DataFinding): boolean => action === 'do not fit' || action === 'differ at each read';
+
+const linesOfTrial = ({ findings, entries, records }: DataTrial): string[] =>
+  findings.length === 0 && entries + records > 0
+    ? [`the stored data fit: ${entries} entries and ${records} records`]
+    : findings.map(lineOfFinding);
 
 const confirmLosses = async (steps: readonly PlannedStep[]): Promise<void> => {
   const losing = steps.filter(({ action, note }) => action === 'change' && note !== null);
@@ -60,7 +73,18 @@ export const registerApplyCommand = (program: Command): void => {
       'create the topics that a file declares, give existing ones their declared settings, and check its views',
     )
     .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
-    .option('--dry-run', 'only show the changes; the exit code is 1 if a view will or may be rejected')
+    .option(
+      '--dry-run',
+      'only show the changes, and try the schemas on the stored data; the exit code is 1 if data do not fit, or if a view will or may be rejected',
+    )
+    .addOption(
+      new Option(
+        '--data <what>',
+        'the stored data that --dry-run reads: entries and retained records, only entries, or nothing',
+      )
+        .choices(['all', 'entries', 'none'])
+        .default('all'),
+    )
     .option('-y, --yes', 'skip the confirmation of changes that cannot be undone')
     .addHelpText(
       'after',
@@ -68,9 +92,13 @@ export const registerApplyCommand = (program: Command): void => {
 Views change only when the nodes restart with the file. For each view that differs from the served one,
 apply says what that restart will do, and how to avoid a rejection. A view that it cannot compare, for
 example without the right to read it and its topic, is "not checked" and leaves the exit code at 0.
-It runs no migration, and does not notice changed code under the same version.`,
+It runs no migration, and does not notice changed code under the same version.
+
+A dry run reads the entries and the retained records of each declared topic, page by page, and parses
+them with the topic's upgrade and schema. A key's earlier values count, since a new consumer group or
+view reads them. What the user may not read is "not read", and leaves the exit code at 0.`,
     )
-    .action(async (path: string, { dryRun = false, yes = false }: ApplyOptions, command: Command) => {
+    .action(async (path: string, { dryRun = false, yes = false, data }: ApplyOptions, command: Command) => {
       const { releaseInFiles } = await import('#view-files');
       const release = await releaseInFiles(resolve(path), { warn: warnOfViews });
       const declared = release.topics;
@@ -83,10 +111,13 @@ It runs no migration, and does not notice changed code under the same version.`,
         const views = await release.viewSteps(client);
         if (views.length > 0) say('when the nodes restart with these declarations:');
         for (const step of views) say(terminalText(lineOfStep(step)));
+        const trial = dryRun && data !== 'none' ? await release.tryOnData(client, data) : null;
+        const findings = trial?.findings ?? [];
+        for (const line of trial === null ? [] : linesOfTrial(trial)) say(terminalText(line));
         if (format === 'json')
           printRows(
             format,
-            [...steps, ...views].map((step) => ({ ...step })),
+            [...steps, ...views, ...findings].map((step) => ({ ...step })),
           );
         else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
         else say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
@@ -94,6 +125,13 @@ It runs no migration, and does not notice changed code under the same version.`,
         if (rejected.length > 0) {
           process.stderr.write(`tideline: correct these views before the nodes restart: ${rejected.join(', ')}\n`);
           if (dryRun) process.exitCode = ExitCode.Failed;
+        }
+        const unfit = [...new Set(findings.filter(isHarmful).map(({ topic }) => topic))].join(', ');
+        if (unfit !== '') {
+          process.stderr.write(
+            `tideline: give these topics an upgrade for their stored data, or correct their schemas: ${unfit}\n`,
+          );
+          process.exitCode = ExitCode.Failed;
         }
         if (!dryRun) {
           if (!yes) await confirmLosses(steps);

@@ -1,15 +1,15 @@
 import { TidelineError } from '#kernel';
-import { parsedValue, type InputOf, type OutputOf, type ValueTopic } from '#views';
+import { parsedValue, type OutputOf, type ValueTopic } from '#views';
 import { atCaller } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
 import { toBuffer } from '../record-inputs.js';
-import { encodeValue } from '../topic-records.js';
+import { encodeValue, type WritableOf } from '../topic-records.js';
 import { callSynchronous, type KeyRounds, type RoundOptions, type RoundResult } from './key-rounds.js';
 import type { Subject, Turn } from './key-rounds.js';
 
 export type Change<Topic extends ValueTopic> = (
   value: OutputOf<Topic['value']> | null,
-) => InputOf<Topic['value']> | null | undefined;
+) => WritableOf<Topic['value']> | null | undefined;
 
 export interface UpdateOptions extends RoundOptions {
   /** A new time to live, ms from the log time of the write. Default: an entry keeps its expiry, unless the topic has an idle limit. */

@@ -1,6 +1,6 @@
-import type { EventTopic, InputOf, OutputOf, ValueTopic } from '#views';
+import type { EventTopic, OutputOf, ValueTopic } from '#views';
 import type { ArgumentInput, RecordToAppend, SetOptions } from '../client-requests.js';
-import type { EventOf } from '../topic-records.js';
+import type { EventOf, WritableOf } from '../topic-records.js';
 import type { KeyInput, ValueInput, ViewEntry } from '../values.js';
 
 /** An entry as a transaction sees it. It has no offset and no times, because it may be the transaction's own write. */
@@ -29,7 +29,7 @@ export interface TransactionScope {
   set<Topic extends ValueTopic>(
     topic: Topic,
     key: string,
-    value: InputOf<Topic['value']>,
+    value: WritableOf<Topic['value']>,
     options?: Pick<SetOptions, 'ttlMs'>,
   ): void;
   set(topic: string, key: KeyInput, value: ValueInput, options?: TransactionSetOptions): void;

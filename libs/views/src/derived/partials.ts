@@ -5,6 +5,7 @@ import type { DeferredStates } from '../projection/deferred-states.js';
 import { ProjectionDefinition, emptyView, encodeState, messageOf, type Step } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import { codeOfUpgrade } from '../topics/upgrade.js';
 import type { Input } from './aggregates.js';
 import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type RowContribution } from './grouping.js';
 import { asInTable } from './chain-event.js';
@@ -73,7 +74,7 @@ export class PartialAggregates extends ProjectionDefinition {
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
     const { name, version, onError = 'dead-letter', from } = of.view.options;
-    const { topic, type } = eventsOf(step)!;
+    const { topic, type, declared } = eventsOf(step)!;
     const grouping = new Grouping(step);
     super(
       emptyView({ name, version, onError, ...(from && { from }), topic }, type),
@@ -90,7 +91,14 @@ export class PartialAggregates extends ProjectionDefinition {
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).map((call) => call.of);
-    this.code = [...steps.map(({ apply }) => apply), fields, window?.at, window?.keepMs, ...inputs];
+    this.code = [
+      ...steps.map(({ apply }) => apply),
+      fields,
+      window?.at,
+      window?.keepMs,
+      ...inputs,
+      ...codeOfUpgrade(declared),
+    ];
   }
 
   /** An event may change several entries, so they are all given to `deferred`. */

@@ -1,6 +1,7 @@
 import { KEY_BYTES_MAX, TOPIC_NAME_PATTERN, TidelineError, JSON_DEPTH_MAX, nameProblem } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
+import { codeOfUpgrade } from '../topics/upgrade.js';
 import { depthOfText } from '../types/json/json-text.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
@@ -308,7 +309,7 @@ export class ProjectionDefinition {
     this.from = from;
     this.migration = this.migrationOf(options, what);
     this.isDraft = edition !== '';
-    this.code = [...functions, key, ttlMs];
+    this.code = [...functions, key, ttlMs, ...codeOfUpgrade(this.declared)];
   }
 
   private migrationOf({ migrate, from }: ViewOptions, what: string): ProjectionDefinition['migration'] {

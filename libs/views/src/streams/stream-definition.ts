@@ -2,6 +2,7 @@ import { viewOfStream } from '#kernel';
 import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
 import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { nameOfTopic } from '../topics/topic.js';
+import { codeOfUpgrade } from '../topics/upgrade.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
 
@@ -14,8 +15,8 @@ const codeOf = (step: ChainStep): unknown[] => {
   const before = inputsOf(step).flatMap(codeOf);
   if (step.kind === 'fold') return [...before, ...step.code];
   if (step.kind === 'lookup') return [...before, step.on, step.combine];
-  if (step.kind === 'events') return [step.topic, step.type];
-  if (step.kind === 'table') return [step.view];
+  if (step.kind === 'events') return [step.topic, step.type, ...codeOfUpgrade(step.declared)];
+  if (step.kind === 'table') return [step.view, ...codeOfUpgrade(step.declared)];
   return 'apply' in step ? [...before, step.kind, step.apply] : before;
 };
 

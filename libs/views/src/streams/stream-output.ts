@@ -82,7 +82,8 @@ export class StreamTarget {
       type ?? undefined,
     );
     if (record.key === null && record.value === null) throw new TypeError('null is a tombstone, which needs a key');
-    if (declared !== null) checkWrite(declared, record);
+    // Hosts of 0.4.0 send a record that lacks a generated field, and all hosts of a stream must give the same records.
+    if (declared !== null) checkWrite(declared, record, true);
     return record;
   }
 }

@@ -1,7 +1,10 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, isTidelineError } from '#kernel';
 import { parseJson } from '../types/json/json-text.js';
-import { misfitsOf, validate, type Misfit } from './schema.js';
+import { generatedMember } from './generated-members.js';
+import { misfitsOf, validate, type Misfit, type Schema } from './schema.js';
 import { schemaOf, type DeclaredTopic } from './topic.js';
+import { upgradeOf, upgraded } from './upgrade.js';
+import { memberAt, membersBeyond } from './value-members.js';
 
 /** The record that a value belongs to, as errors name it. */
 export interface RecordName {
@@ -34,23 +37,94 @@ export const missingKey = ({ name }: DeclaredTopic): TidelineError =>
     details: { topic: name, key: null, field: null, parameter: 'key' },
   });
 
-/** Returns the schema's output for a value that is not encoded. @throws TidelineError `invalid-value` */
-export const checkedValue = (declared: DeclaredTopic, record: RecordName, value: unknown): unknown => {
+const schemaFor = (declared: DeclaredTopic, record: RecordName): Schema => {
   const schema = schemaOf(declared, record.type);
-  if (schema === undefined) {
-    const types = declared.kind === 'events' ? Object.keys(declared.events).join(', ') : '';
-    throw invalidValue(declared, record, { field: null, problem: `an event has one of the types ${types}` });
-  }
-  const result = validate(schema, value);
+  if (schema !== undefined) return schema;
+  const types = declared.kind === 'events' ? Object.keys(declared.events).join(', ') : '';
+  throw invalidValue(declared, record, { field: null, problem: `an event has one of the types ${types}` });
+};
+
+/** Returns the value in a record's bytes, which are JSON whatever their content type. @throws TidelineError `invalid-value` */
+export const storedJson = (declared: DeclaredTopic, record: RecordName, bytes: Buffer): unknown => {
+  const json = parseJson(bytes);
+  if ('problem' in json) throw invalidValue(declared, record, { field: null, problem: `the value ${json.problem}` });
+  return json.value;
+};
+
+/** Returns the schema's output for a value that is being written, and so is not upgraded. @throws TidelineError `invalid-value` */
+export const writtenValue = (declared: DeclaredTopic, record: RecordName, value: unknown): unknown => {
+  const result = validate(schemaFor(declared, record), value);
   if ('problem' in result) throw invalidValue(declared, record, result);
   return result.value;
 };
 
-/** Returns the schema's output for a record's bytes, which are JSON whatever their content type. @throws TidelineError `invalid-value` */
-export const parsedValue = (declared: DeclaredTopic, record: RecordName, bytes: Buffer): unknown => {
-  const json = parseJson(bytes);
-  if ('problem' in json) throw invalidValue(declared, record, { field: null, problem: `the value ${json.problem}` });
-  return checkedValue(declared, record, json.value);
+/** Returns what readers get for a stored value: the schema's output for the result of `upgrade`. @throws TidelineError `invalid-value` */
+export const checkedValue = (declared: DeclaredTopic, record: RecordName, stored: unknown): unknown => {
+  if (upgradeOf(declared, record.type) === undefined) return writtenValue(declared, record, stored);
+  const schema = schemaFor(declared, record);
+  const present = upgraded(declared, record.type, stored);
+  if ('problem' in present) throw invalidValue(declared, record, present);
+  const result = validate(schema, present.value);
+  if ('problem' in result)
+    throw invalidValue(declared, record, { ...result, problem: `${result.problem} (after upgrade)` });
+  return result.value;
+};
+
+/** Returns what readers get for a record's bytes. @throws TidelineError `invalid-value` */
+export const parsedValue = (declared: DeclaredTopic, record: RecordName, bytes: Buffer): unknown =>
+  checkedValue(declared, record, storedJson(declared, record, bytes));
+
+/** A value as it is stored, and as its readers get it. */
+export interface Reading {
+  readonly stored: unknown;
+  readonly output: unknown;
+}
+
+const fieldOf = (path: readonly string[]): string | null =>
+  path.length === 0 ? null : path.join('.').slice(0, SHOWN_CHARS_MAX);
+
+/**
+ * Returns what readers will get for a value that is being written. `output` is the schema's own. `upgrade` also runs on new values, so it
+ * may add to them, but must not change what the writer has said.
+ * @throws TidelineError `invalid-value`
+ */
+export const upgradedWrite = (declared: DeclaredTopic, record: RecordName, { stored, output }: Reading): unknown => {
+  if (upgradeOf(declared, record.type) === undefined) return output;
+  const advice = 'upgrade also gets values of the present form, and must return them as they are';
+  let read: unknown;
+  try {
+    read = checkedValue(declared, record, stored);
+  } catch (error) {
+    if (isTidelineError(error, 'invalid-value')) error.message += `; ${advice}`;
+    throw error;
+  }
+  const lost = membersBeyond(output, read)?.find(({ path }) => memberAt(stored, path) !== undefined);
+  if (lost === undefined) return read;
+  throw invalidValue(declared, record, {
+    field: fieldOf(lost.path),
+    problem: `readers would get another value: ${advice}`,
+  });
+};
+
+/** Refuses a value that would differ from read to read. `reading` was made of `bytes`. @throws TidelineError `invalid-value` */
+export const checkNotGenerated = (
+  declared: DeclaredTopic,
+  record: RecordName,
+  bytes: Buffer,
+  reading: Reading,
+): void => {
+  const path = generatedMember(schemaFor(declared, record), reading, () => {
+    try {
+      return parsedValue(declared, record, bytes);
+    } catch (error) {
+      if (isTidelineError(error, 'invalid-value')) return undefined;
+      throw error;
+    }
+  });
+  if (path === null) return;
+  const problem =
+    'the schema generates it, so each read would give another one: write it with the value, as typed clients do';
+  throw invalidValue(declared, record, { field: fieldOf(path), problem });
 };
 
 /** Lists up to `max` reasons why a record's bytes do not fit their schema; none if they are no JSON, or if no schema has the type. */

@@ -2,7 +2,15 @@ import { isHiddenKey } from '#kernel';
 import { ALSO, CLEAR, DEL_IF, GUARD, PUT_IF, STEPS, decodeOp, type Op, type RecordInput } from '#wire';
 import { isReadCommand, otherKeysOf } from '../types/built-in-types.js';
 import { decodeStep } from '../types/steps/step.js';
-import { checkedValue, invalidValue, missingKey, parsedValue } from './topic-values.js';
+import {
+  checkNotGenerated,
+  invalidValue,
+  missingKey,
+  storedJson,
+  upgradedWrite,
+  writtenValue,
+} from './topic-values.js';
+import type { RecordName } from './topic-values.js';
 import type { DeclaredTopic } from './topic.js';
 
 export type WrittenRecord = Pick<RecordInput, 'key' | 'value' | 'type' | 'op'>;
@@ -41,14 +49,24 @@ const checkCommand = (declared: DeclaredTopic, key: Uint8Array | null, { name, a
   throw invalidValue(declared, { key: visible, type: null }, { field: null, problem });
 };
 
+const checkValue = (declared: DeclaredTopic, record: RecordName, bytes: Buffer, allowsGenerated: boolean): void => {
+  const stored = storedJson(declared, record, bytes);
+  const output = upgradedWrite(declared, record, { stored, output: writtenValue(declared, record, stored) });
+  if (!allowsGenerated) checkNotGenerated(declared, record, bytes, { stored, output });
+};
+
 /**
  * Checks a record before it is appended. Deletions, changes of expiry and writes under hidden keys pass.
  * @throws TidelineError `invalid-value`
  */
-export const checkWrite = (declared: DeclaredTopic, { key = null, value = null, type, op }: WrittenRecord): void => {
+export const checkWrite = (
+  declared: DeclaredTopic,
+  { key = null, value = null, type, op }: WrittenRecord,
+  allowsGenerated = false,
+): void => {
   if (op !== undefined) checkCommand(declared, key, decodeOp(op));
   if (key !== null && isHiddenKey(key)) return;
   if (key === null && declared.kind === 'values' && (op === undefined || value !== null)) throw missingKey(declared);
-  if (value !== null) parsedValue(declared, { key, type: type ?? null }, bufferOf(value));
-  else if (type !== undefined && declared.kind === 'events') checkedValue(declared, { key, type }, null);
+  if (value !== null) checkValue(declared, { key, type: type ?? null }, bufferOf(value), allowsGenerated);
+  else if (type !== undefined && declared.kind === 'events') writtenValue(declared, { key, type }, null);
 };

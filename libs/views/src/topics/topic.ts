@@ -1,5 +1,6 @@
 import { TidelineError, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
+import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
 export type EventSchemas = Readonly<Record<string, Schema>>;
 
@@ -9,6 +10,8 @@ interface Declared {
   readonly settings: GivenTopicSettings;
   /** Typed clients always validate their writes. With `node`, the node also validates those of every protocol. */
   readonly check: 'node' | 'client';
+  /** The option `upgrade`: one function, or one for each type of event that has changed. */
+  readonly upgrade?: UpgradeFunction | Readonly<Record<string, UpgradeFunction>>;
 }
 
 /** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
@@ -30,10 +33,27 @@ export interface TopicOptions extends GivenTopicSettings {
   readonly check?: Declared['check'];
 }
 
+/** A value as it comes back from JSON, in which a `Date` is text. */
+type AsJson<Value> = Value extends { toJSON(): infer Json }
+  ? Json
+  : Value extends object
+    ? { [Name in keyof Value]: AsJson<Value[Name]> }
+    : Value;
+
 /** Readers parse the stored output of a schema again, so the schema must accept that output. */
 type Storable<Checked extends Schema> = [OutputOf<Checked>] extends [InputOf<Checked>]
   ? unknown
-  : 'the output of this schema is no valid input of it';
+  : [AsJson<OutputOf<Checked>>] extends [InputOf<Checked>]
+    ? unknown
+    : 'the output of this schema is no valid input of it';
+
+/** A stored value has the form of any earlier release, which no type describes. The function may state the type that it expects. */
+type Stored = any;
+
+/** The option `upgrade` of a topic of events. */
+type EventUpgrade<Events extends EventSchemas> =
+  | ((stored: Stored, type: keyof Events & string) => InputOf<Events[keyof Events]>)
+  | { readonly [Type in keyof Events]?: (stored: Stored) => InputOf<Events[Type]> };
 
 const DECLARED = Symbol.for('tideline.topic');
 const SETTINGS: Record<keyof GivenTopicSettings, true> = {
@@ -51,9 +71,10 @@ const SETTINGS: Record<keyof GivenTopicSettings, true> = {
 interface GivenOptions extends TopicOptions {
   readonly value?: unknown;
   readonly events?: Readonly<Record<string, unknown>>;
+  readonly upgrade?: unknown;
 }
 
-const problemOf = ({ value, events, check, ...settings }: GivenOptions): string | null => {
+const problemOf = ({ value, events, check, upgrade, ...settings }: GivenOptions): string | null => {
   const unknown = Object.keys(settings).find((name) => !Object.hasOwn(SETTINGS, name));
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
@@ -64,7 +85,7 @@ const problemOf = ({ value, events, check, ...settings }: GivenOptions): string 
   const [wrong] = schemas.find(([, schema]) => !isSchema(schema)) ?? [];
   if (wrong !== undefined) return `${String(wrong)} is no Standard Schema, as those of zod, valibot or ArkType are`;
   const checked = topicSettingsOf(settings);
-  return typeof checked === 'string' ? checked : null;
+  return typeof checked === 'string' ? checked : upgradeProblem(upgrade, events);
 };
 
 /**
@@ -76,11 +97,21 @@ const problemOf = ({ value, events, check, ...settings }: GivenOptions): string 
  *
  * The node parses each value as JSON, validates it, and stores the bytes as they came. `client.validate` has it check without a write.
  *
+ * - A value is refused if it lacks a field whose default is generated, such as an id or the time. Typed clients fill those in.
  * - A put needs a key. Of Redis's commands, `set`, `setnx`, `getset`, `mset` and `msetnx` are puts; Redis cannot append events.
  * - An event needs no key, but a fold skips and lists one without.
  * - A key must be in its own partition, so librdkafka needs `partitioner=murmur2_random`. A topic that was split forwards the record.
  * - What the cluster appends for `expiredTo` and `publishTo` is not checked. The target of `publishTo` is declared with `value`, and that
  *   of `expiredTo` with `value` or with the events `expired` and `evicted`.
+ *
+ * `upgrade: (stored) => value` gives stored values the schema's present form. For events it is `(stored, type) => value`, or has a function
+ * for each type that has changed, as `{ paid: (stored) => value }`.
+ *
+ * - It runs before the schema at every read, on a copy of the stored JSON: in typed clients, and in the views and streams that name this
+ *   declaration. It must be pure and synchronous. If it throws, the value counts as one that does not fit.
+ * - It also gets values of the present form. A write must fit the schema without it, and is refused if it would change a written field.
+ * - Nothing is rewritten. REST, the other protocols, the console, `tideline history` and exports show what is stored.
+ * - Its text is part of the code of the projections and streams that read the topic, as `view-code-changed` compares it.
  *
  * | protocol | error | what is refused |
  * |---|---|---|
@@ -95,13 +126,18 @@ const problemOf = ({ value, events, check, ...settings }: GivenOptions): string 
  */
 export function topic<Value extends Schema>(
   name: string,
-  options: TopicOptions & { readonly value: Value & Storable<Value>; readonly events?: undefined },
+  options: TopicOptions & {
+    readonly value: Value & Storable<Value>;
+    readonly events?: undefined;
+    readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
+  },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(
   name: string,
   options: TopicOptions & {
     readonly events: Events & { readonly [Type in keyof Events]: Storable<Events[Type]> };
     readonly value?: undefined;
+    readonly upgrade?: EventUpgrade<NoInfer<Events>>;
   },
 ): EventTopic<Events>;
 export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
@@ -109,9 +145,10 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
   const problem = problemOf(options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
-  const { value, events, check = 'node', ...settings } = options;
+  const { value, events, check = 'node', upgrade, ...settings } = options;
   const schemas = events === undefined ? { kind: 'values', value } : { kind: 'events', events };
-  return Object.defineProperty({ name, settings, check, ...schemas }, DECLARED, { value: true }) as DeclaredTopic;
+  const declared = { name, settings, check, ...schemas, ...(upgrade !== undefined && { upgrade }) };
+  return Object.defineProperty(declared, DECLARED, { value: true }) as DeclaredTopic;
 }
 
 export const isDeclaredTopic = (value: unknown): value is DeclaredTopic =>

@@ -1,0 +1,81 @@
+import { isTidelineError } from '#kernel';
+import { checkNotGenerated, type DeclaredTopic } from '#views';
+import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
+
+export type DataScope = 'all' | 'entries';
+
+/** What a release will make of some of a topic's entries or records. */
+export interface DataFinding {
+  readonly topic: string;
+  readonly stored: StoredKind;
+  readonly action: 'do not fit' | 'differ at each read' | 'are skipped' | 'not read';
+  /** The values that this is about, among `of` that were read. It is 0 for `not read`. */
+  readonly count: number;
+  readonly of: number;
+  /** The first of them with its problem, or the reason why not all were read. */
+  readonly note: string;
+}
+
+export interface DataTrial {
+  readonly findings: readonly DataFinding[];
+  /** The numbers of the values that were read. */
+  readonly entries: number;
+  readonly records: number;
+}
+
+interface TrialOptions {
+  readonly scope: DataScope;
+  /** Gets each value that was read, for further trials. */
+  readonly visit?: (declared: DeclaredTopic, value: StoredValue) => void;
+}
+
+type Problem = Pick<DataFinding, 'action' | 'note'>;
+
+const TYPE_CHARS_MAX = 128;
+
+const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null => {
+  const noteOf = ({ message }: Error): string => message.replace(/^topic [^,:]*[,:] /, '');
+  if (value.outcome === 'unfit') return { action: 'do not fit', note: noteOf(value.error) };
+  if (value.outcome === 'undeclared') {
+    const type = JSON.stringify(value.type?.slice(0, TYPE_CHARS_MAX) ?? null);
+    return { action: 'are skipped', note: `event ${type}: the topic declares no such type` };
+  }
+  try {
+    checkNotGenerated(declared, value, value.bytes, value.reading);
+    return null;
+  } catch (error) {
+    if (!isTidelineError(error, 'invalid-value')) throw error;
+    return { action: 'differ at each read', note: noteOf(error) };
+  }
+};
+
+/** Parses the stored data of these topics, and counts what their readers will fail on, with one example of each kind. */
+export const tryOnStoredData = async (
+  cluster: StoringCluster,
+  topics: readonly DeclaredTopic[],
+  { scope, visit }: TrialOptions,
+): Promise<DataTrial> => {
+  const findings: DataFinding[] = [];
+  const totals = { entries: 0, records: 0 };
+  for (const declared of topics) {
+    for (const stored of scope === 'all' ? (['entries', 'records'] as const) : [scope]) {
+      const found = new Map<Problem['action'], { count: number; readonly note: string }>();
+      let of = 0;
+      const unread = await walkStoredValues(cluster, declared, stored, (value) => {
+        of++;
+        const problem = problemOf(declared, value);
+        visit?.(declared, value);
+        if (problem === null) return;
+        const place =
+          value.record === null ? '' : `partition ${value.record.partition}, offset ${value.record.offset}, `;
+        if (!found.has(problem.action)) found.set(problem.action, { count: 0, note: place + problem.note });
+        found.get(problem.action)!.count++;
+      });
+      if (unread !== null) found.set('not read', { count: 0, note: unread });
+      for (const [action, { count, note }] of found)
+        findings.push({ topic: declared.name, stored, action, count, of, note });
+      totals[stored] += of;
+    }
+  }
+  return { findings, ...totals };
+};
