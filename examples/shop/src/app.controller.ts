@@ -52,8 +52,9 @@ export class AppController {
   live() {
     const changes = this.tideline.view(topProducts).watch();
     return changes.pipe(
-      filter((change) => change.type === 'put'),
-      map(({ entry }) => ({ data: entry.value })),
+      filter((change) => change.type !== 'live'),
+      // After `delete`, `expire` or `restart`, the row is gone.
+      map((change) => ({ data: change.type === 'put' ? change.entry.value : { best: [] } })),
     );
   }
 }

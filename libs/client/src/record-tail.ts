@@ -217,7 +217,8 @@ const startOf = async (
 /**
  * The records of a topic, as an Observable and for `for await`. After a disconnect the tail resumes at another node, without loss or
  * duplicates. It ends when the client is closed.
- * Only permanent errors are reported: `unknown-topic` · `unknown-partition` · `offset-out-of-range`
+ * Only permanent errors are reported: `unknown-topic` · `unknown-partition` · `offset-out-of-range` · `overloaded` (every node is at
+ * `--tail-subscribers-max`)
  */
 export class RecordTail extends ItemStream<TailRecord> {
   constructor(batches: (options: TailOptions) => Observable<TailBatches>, options: TailOptions) {

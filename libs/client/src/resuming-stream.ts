@@ -16,7 +16,7 @@ export interface ResumingStreamOptions<Item> {
   readonly item: (item: Item, release: () => void) => void;
   /** Called when the stream has been reopened. The following items answer a new request. */
   readonly reopened?: () => void;
-  /** Called when the stream ends with an error that is not retriable. */
+  /** Called when the stream ends with an error that is not retriable, or when no gateway has room for it. */
   readonly failed: (error: TidelineError) => void;
   /** Called when the stream ends because the client is closed. */
   readonly closed: () => void;
@@ -28,6 +28,10 @@ export const untilAborted =
   (source) =>
     signal ? source.pipe(takeUntil(defer(() => (signal.aborted ? of(null) : fromEvent(signal, 'abort'))))) : source;
 
+/** Whether a limit on open streams has refused one. Unlike a lack of memory, that lasts until somebody closes a stream. */
+const isOverLimit = ({ code, details }: TidelineError): boolean =>
+  code === 'overloaded' && details['limit'] !== undefined && details['option'] !== 'request-memory';
+
 /**
  * Opens a stream at any gateway, and resumes it at another one when it breaks. Returns a function that stops the stream.
  * ¶ The stream is reopened only while fewer than `creditBytes` are unreleased. So at most twice `creditBytes` plus one item are held,
@@ -36,10 +40,13 @@ export const untilAborted =
 export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): (() => void) => {
   const { router, call, creditBytes } = options;
   const avoided = new Set<Gateway>();
+  /** The refusals for a limit since the stream last ended for another reason. */
+  const refusals = new Map<Gateway, TidelineError>();
   let subscription: StreamSubscription | null = null;
   let heldBytes = 0;
   let attempt = 0;
   let opened = 0;
+  let hasItems = false;
   let stopped = false;
   let waitsForRelease = false;
 
@@ -76,8 +83,11 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
     try {
       const { gateway, connection } = await router.streamFrom(avoided);
       if (stopped) return;
+      // An avoided gateway is chosen only when all others have been tried.
+      if (refusals.has(gateway)) return fail(refusals.get(gateway)!);
       const { level } = connection;
-      if (opened++ > 0) options.reopened?.();
+      if (opened++ > 0 && (hasItems || refusals.size === 0)) options.reopened?.();
+      hasItems = false;
       subscription = connection.openStream(
         call.method,
         options.request(level),
@@ -87,12 +97,17 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
           end: (error) => {
             // A gateway that ends a live stream without an error is shutting down, so it is avoided, too.
             avoided.add(gateway);
+            if (error !== null && isOverLimit(error)) refusals.set(gateway, error);
+            else refusals.clear();
             onStreamError(error ?? new TidelineError('shutting-down', 'the gateway ended the stream'));
           },
         },
       );
     } catch (thrown) {
-      onStreamError(toTidelineError(thrown));
+      // A gateway that is down is chosen only when no connected one is left to try.
+      const [refusal] = refusals.values();
+      if (refusal !== undefined && !router.isClosed) fail(refusal);
+      else onStreamError(toTidelineError(thrown));
     }
   };
 
@@ -108,6 +123,7 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
     }
     attempt = 0;
     avoided.clear();
+    hasItems = true;
     const bytes = payload.length;
     const from = subscription;
     heldBytes += bytes;

@@ -123,6 +123,16 @@ describe('a tail or watch', () => {
     expect(await time.until(next)).toMatchObject({ done: true });
   });
 
+  test('goes to the gateway that has room, without a restart, and fails when none has', async () => {
+    const { time, client, one, two, three } = await setUp();
+    const refusal = new TidelineError('overloaded', 'full', { details: { limit: 1 } });
+    const first = () => client.watch('orders')[Symbol.asyncIterator]().next();
+    one.streamRefusal = two.streamRefusal = refusal;
+    expect(await time.until(first())).toMatchObject({ value: { type: 'live' } });
+    three.streamRefusal = refusal;
+    expect(await time.until(errorOf(first()))).toMatchObject({ code: 'overloaded', message: 'full' });
+  });
+
   test('rejects a start that is not a valid time', async () => {
     const { time, client } = await setUp();
     const error = await time.until(errorOf(client.tail('orders', { from: 'last 5' })[Symbol.asyncIterator]().next()));

@@ -479,7 +479,7 @@ export class TidelineClient {
    * Consumes a topic as a member of a consumer group, with at-least-once delivery. Resolves when the signal aborts or the client is closed.
    * If the handler throws, the record is logged. Without `retries` and `deadLetterTopic` the call then rejects with that error, and the
    * record is delivered again to the partition's next consumer.
-   * Errors: `unknown-topic` · `forbidden` · `inconsistent-protocol`
+   * Errors: `unknown-topic` · `forbidden` · `inconsistent-protocol` · `overloaded` (every node has `--tail-subscribers-max` tails)
    */
   async consume(topic: string, options: ConsumeOptions, handler: RecordHandler): Promise<void> {
     if (typeof options?.group !== 'string' || typeof handler !== 'function')
@@ -502,7 +502,7 @@ export class TidelineClient {
   /**
    * Streams a view's entries, then a `live` event for each partition, then the changes, as an Observable and for `for await`. After a
    * disconnect it emits `restart` and sends the entries again. It ends when the client is closed. Only permanent errors are reported:
-   * `unknown-view`
+   * `unknown-view` · `overloaded` (every node has `--tail-subscribers-max` watches)
    */
   watch(view: string, options: WatchOptions = {}): ItemStream<ViewWatchEvent> {
     return watchView({ router: this.router, rng: this.rng }, view, options);

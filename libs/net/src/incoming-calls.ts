@@ -174,9 +174,8 @@ export class IncomingCalls {
     if (this.handler === null) {
       stream.end(new TidelineError('bad-request', 'this side has no streams'));
     } else if (this.streams.size > this.connection.limits.streamsMax) {
-      stream.end(
-        new TidelineError('overloaded', `a connection has at most ${this.connection.limits.streamsMax} streams`),
-      );
+      const limit = this.connection.limits.streamsMax;
+      stream.end(new TidelineError('overloaded', `a connection has at most ${limit} streams`, { details: { limit } }));
     } else {
       try {
         this.handler.stream(method, payload, stream, this.connection);

@@ -3,7 +3,7 @@ export type * from './connection.js';
 export { DeadlineWheel } from './deadline-wheel.js';
 export * from './first-answer.js';
 export * from './item-stream.js';
-export { NET_LIMITS } from './net-limits.js';
+export { GATEWAY_STREAMS_MAX, NET_LIMITS } from './net-limits.js';
 export * from './reconnecting-peer.js';
 export * from './service.js';
 export { tcpTransport, tcpTransportWith } from './tcp-transport.js';

@@ -12,6 +12,12 @@ export const NET_LIMITS: NetLimits = {
   idlePingMs: 5000,
 };
 
+/**
+ * The streams of a client's connection. The gateway limits tails and watches separately, and this is above the highest sum of those limits,
+ * so that one kind cannot fill the connection.
+ */
+export const GATEWAY_STREAMS_MAX = 2 ** 18;
+
 export const withDefaults = (limits: Partial<NetLimits> | undefined): NetLimits => ({ ...NET_LIMITS, ...limits });
 
 /** Default time limit of the TCP connect and the hello together. */

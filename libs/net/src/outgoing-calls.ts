@@ -84,7 +84,11 @@ export class OutgoingCalls {
     consumer: StreamConsumer,
   ): StreamSubscription {
     const { limits, environment } = this.connection;
-    const rejection = this.rejectionOf(payload, this.streams.size >= limits.streamsMax);
+    const limit = limits.streamsMax;
+    const rejection =
+      this.streams.size >= limit
+        ? new TidelineError('overloaded', `a connection has at most ${limit} streams`, { details: { limit } })
+        : this.rejectionOf(payload, false);
     const id = rejection === null ? this.nextId() : 0;
     const credit = Math.max(0, Math.min(options.creditBytes, U32_MAX));
     const stream = new ConsumedStream(this, id, credit, consumer);
@@ -106,10 +110,7 @@ export class OutgoingCalls {
     const { isOpen, bufferedBytes, limits } = this.connection;
     if (!isOpen) return new TidelineError('connection-lost', 'the connection is closed', { outcome: 'rejected' });
     if (isFull)
-      return new TidelineError(
-        'overloaded',
-        `a connection has at most ${limits.inflightRequestsMax} requests and ${limits.streamsMax} streams`,
-      );
+      return new TidelineError('overloaded', `a connection has at most ${limits.inflightRequestsMax} requests`);
     if (bufferedBytes > limits.bufferedBytesMax) {
       return new TidelineError('overloaded', `${bufferedBytes} bytes wait to be sent on the connection`);
     }

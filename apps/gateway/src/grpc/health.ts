@@ -51,7 +51,7 @@ export const healthService = (
       };
       call.on('cancelled', stop);
       try {
-        release = streams.add((error) => {
+        release = streams.add('watches', (error) => {
           call.write({ status: 'NOT_SERVING' });
           end(error);
         });

@@ -1,4 +1,4 @@
-import type { Hello } from '#net';
+import { GATEWAY_STREAMS_MAX, type Hello } from '#net';
 import { clientWatchOf, type Door } from '../door.js';
 import { serveGateway } from './native-service.js';
 
@@ -10,6 +10,9 @@ export const nativeDoor: Door = {
     const { bind: host, connectionsMax } = options;
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'gateway', software: 'tideline', addresses: {} };
     const transport = machine.transportWith({ ...(tls && { server: tls }), watch: clientWatchOf(gateway, 'native') });
-    return transport.listen({ host, port }, hello, serveGateway(services, access), { connectionsMax });
+    return transport.listen({ host, port }, hello, serveGateway(services, access), {
+      connectionsMax,
+      streamsMax: GATEWAY_STREAMS_MAX,
+    });
   },
 };

@@ -170,7 +170,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         const target = { topic, partition, ...(id !== undefined && { id }) };
         const chunks = records
           .batches(user, target, from, { creditBytes: TAIL_READ_AHEAD_BYTES, raw, effects })
-          .pipe(takeUntil(new Observable((subscriber) => streams.add((error) => subscriber.error(error)))));
+          .pipe(takeUntil(new Observable((subscriber) => streams.add('tails', (error) => subscriber.error(error)))));
         sendChunks(producer, released?.untilSplit(topic, chunks) ?? chunks, gatewayServiceV1.tail.encodeItem);
       },
       watch: (request, producer) => {

@@ -33,7 +33,7 @@ export interface GatewayLimits {
   readonly scanBytesMax: number;
   /** Bytes of all requests in flight and their unread answers; see memory/request-memory.ts. */
   readonly requestMemory: number;
-  /** Tails and watches open at once; one more is `overloaded`. */
+  /** Tails open at once, and as many watches; one more is `overloaded`. */
   readonly streamsMax: number;
   /** The flow-control credit that a tail grants the log. */
   readonly tailCreditBytes: number;

@@ -9,7 +9,7 @@ import {
   type NodeId,
   type Rng,
 } from '#kernel';
-import { ask, type Connection, type Hello, type Transport } from '#net';
+import { GATEWAY_STREAMS_MAX, ask, type Connection, type Hello, type Transport } from '#net';
 import { RecordUser, gatewayLoginV1, type ClusterDescriptionMessage } from '#wire';
 
 /** Backoff after a gateway could not be reached, ms. It doubles with each failure. */
@@ -85,7 +85,10 @@ export class Gateway {
     const { transport, hello, credentials, connectTimeoutMs } = this.options;
     let connection: Connection;
     try {
-      connection = await transport.connect(this.address, hello, null, { timeoutMs: connectTimeoutMs });
+      connection = await transport.connect(this.address, hello, null, {
+        timeoutMs: connectTimeoutMs,
+        limits: { streamsMax: GATEWAY_STREAMS_MAX },
+      });
       if (credentials !== null) {
         const answer = ask(connection, gatewayLoginV1, credentials, LOGIN_TIMEOUT_MS);
         const { name } = await answer.catch((error: unknown) => {

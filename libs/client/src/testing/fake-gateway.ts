@@ -136,6 +136,8 @@ export class FakeGateway implements ConnectionHandler {
   /** Keys that `getMany` marks as not answered. */
   readonly answeredAlone = new Set<string>();
   openStreams = 0;
+  /** The error with which new streams end. */
+  streamRefusal: TidelineError | null = null;
   bytesSent = 0;
   private listener: Listener | null = null;
 
@@ -222,6 +224,7 @@ export class FakeGateway implements ConnectionHandler {
 
   stream(method: number, payload: Buffer, producer: StreamProducer): void {
     const { tail, watch } = gatewayServiceV1;
+    if (this.streamRefusal !== null) return producer.end(this.streamRefusal);
     this.openStreams++;
     if (method === tail.method) this.serveTail(payload, producer);
     else {

@@ -427,7 +427,7 @@ export const OPTION_TABLE = {
     ALL,
     kind.integer({ min: 1, max: 100_000 }),
     4096,
-    'maximum open tail and watch streams per node',
+    'maximum open tails per node, and as many watches; a consumer has a tail for each partition',
   ),
   'request-timeout-ms': limit(
     EDGE,

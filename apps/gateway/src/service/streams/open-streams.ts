@@ -1,34 +1,43 @@
 import { TidelineError, nodeStopping } from '#kernel';
 
-/** The tails and watches open on this gateway, of all protocols: counted, limited, and ended together when it stops. */
+export type StreamKind = 'tails' | 'watches';
+
+/**
+ * The tails and watches open on this gateway, of all protocols: counted, limited, and ended together when it stops. Each kind has the
+ * limit to itself, since an application opens a watch for each browser, and its consumers need tails.
+ */
 export class OpenStreams {
-  private readonly ends = new Set<(error: TidelineError) => void>();
+  private readonly ends: Record<StreamKind, Set<(error: TidelineError) => void>> = {
+    tails: new Set(),
+    watches: new Set(),
+  };
   private readonly waits = new Set<(error: TidelineError) => void>();
   isClosed = false;
 
   constructor(private readonly streamsMax: number) {}
 
   get count(): number {
-    return this.ends.size;
+    return this.ends.tails.size + this.ends.watches.size;
   }
 
   /**
    * Registers a stream by the function that ends it. Returns a function that unregisters it.
    * @throws TidelineError `overloaded` · `shutting-down`
    */
-  add(end: (error: TidelineError) => void): () => void {
+  add(kind: StreamKind, end: (error: TidelineError) => void): () => void {
     if (this.isClosed) throw nodeStopping();
-    if (this.ends.size >= this.streamsMax) {
+    const ends = this.ends[kind];
+    if (ends.size >= this.streamsMax) {
       throw new TidelineError(
         'overloaded',
-        `${this.streamsMax} tails and watches are open already (--tail-subscribers-max)`,
+        `${this.streamsMax} ${kind} are open on this node already (--tail-subscribers-max)`,
         {
-          details: { limit: this.streamsMax },
+          details: { option: 'tail-subscribers-max', limit: this.streamsMax },
         },
       );
     }
-    this.ends.add(end);
-    return () => this.ends.delete(end);
+    ends.add(end);
+    return () => ends.delete(end);
   }
 
   /** Settles like a long poll, or rejects with `shutting-down` as soon as the gateway stops. */
@@ -42,7 +51,8 @@ export class OpenStreams {
 
   close(): void {
     this.isClosed = true;
-    for (const end of [...this.ends, ...this.waits]) end(nodeStopping());
-    this.ends.clear();
+    for (const end of [...this.ends.tails, ...this.ends.watches, ...this.waits]) end(nodeStopping());
+    this.ends.tails.clear();
+    this.ends.watches.clear();
   }
 }

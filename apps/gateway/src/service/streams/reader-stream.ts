@@ -3,7 +3,7 @@ import { Subscription, type Observable } from 'rxjs';
 import type { User } from '../../access/user.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { RequestMemory } from '../memory/request-memory.js';
-import type { OpenStreams } from './open-streams.js';
+import type { OpenStreams, StreamKind } from './open-streams.js';
 import { formatPosition, type StreamPosition } from './stream-position.js';
 
 /** The consumer of a pushed stream, such as a socket with a buffer. */
@@ -67,10 +67,12 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
   }
 
   /** @throws TidelineError `forbidden` · `overloaded` · `shutting-down` */
-  protected open(user: User, allow: () => void): void {
+  protected open(kind: StreamKind, user: User, allow: () => void): void {
     this.mayRead = user.mayRead;
     const end = (error: TidelineError): void => this.end(error);
-    this.subscription.add(this.parts.streams.add(end));
+    // The rights come first, since a refused stream is never ended, and would keep its place.
+    allow();
+    this.subscription.add(this.parts.streams.add(kind, end));
     this.subscription.add(user.whileAllowed(allow, end));
   }
 

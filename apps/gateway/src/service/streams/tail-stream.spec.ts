@@ -7,7 +7,7 @@ import { MemoryCommandLog, VirtualTime } from '../../../../../libs/command-log/s
 import { GatewayServices } from '../gateway-services.js';
 import { parsePosition } from './stream-position.js';
 import type { TailRequest, TailStream } from './tail-stream.js';
-import { SYSTEM_USER } from '../../access/user.js';
+import { Account, SYSTEM_USER } from '../../access/user.js';
 
 const EARLIEST: TailRequest = {
   topic: 't',
@@ -160,6 +160,13 @@ describe('a tail', () => {
     const next = items.next();
     await items.return();
     expect(await next).toEqual({ done: true, value: undefined });
+    expect(services.streams.count).toBe(0);
+  });
+
+  test('that the user may not read takes no place among the open streams', async () => {
+    const { services, until } = await start();
+    const tail = services.tail(new Account('nobody', null).by('http'), EARLIEST);
+    await expect(until(tail)).rejects.toMatchObject({ code: 'unauthorized' });
     expect(services.streams.count).toBe(0);
   });
 

@@ -50,7 +50,7 @@ export class TailStream extends ReaderStream<TailChunk, TailedRecord> {
   /** @throws (rejects) `forbidden` · `unknown-topic` · `unknown-partition` · `bad-request` · `overloaded` */
   static async start(parts: TailStream['parts'], user: User, request: TailRequest): Promise<TailStream> {
     const stream = new TailStream(parts, request);
-    stream.open(user, () => allowReading(user, request.topic, request));
+    stream.open('tails', user, () => allowReading(user, request.topic, request));
     try {
       await stream.subscribe();
     } catch (error) {

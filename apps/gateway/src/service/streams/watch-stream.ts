@@ -60,7 +60,7 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
   /** Resolves when the positions are known, if they are wanted. @throws (rejects) `forbidden` · `unknown-view` · `unknown-partition` · `not-ready` */
   static async start(parts: WatchStream['parts'], user: User, request: WatchRequest): Promise<WatchStream> {
     const stream = new WatchStream(parts, request);
-    stream.open(user, () => user.allowAll('read', request.view, request.prefix));
+    stream.open('watches', user, () => user.allowAll('read', request.view, request.prefix));
     try {
       await stream.subscribe();
     } catch (error) {
