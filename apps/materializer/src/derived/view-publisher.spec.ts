@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
+import { z } from 'zod';
 import { NO_OFFSET, asOffset } from '#kernel';
-import { Apply, PlannedViews, View, table, viewDefinitionOf, type ViewDeclaration } from '#views';
+import { Apply, PlannedViews, View, count, table, topic, viewDefinitionOf, type ViewDeclaration } from '#views';
 import { decodeRecords, encodeBatch, forEachBatch, batchLength } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { ViewHost } from '../view-host.js';
@@ -75,6 +76,49 @@ test('a host of an older version stops publishing when a newer one has begun, an
   start(multiples(2));
   expect(await published()).toEqual(['a=10', 'a=100']);
   expect(await problemOf(older)).toBe('version 2 of the view has written topic changes');
+});
+
+/** Only numbers from `least` on fit the schema. */
+const numbersFrom = (least: number) => table(topic('numbers', { value: z.int().min(least) }));
+
+test('a row that no longer fits its schema stays published until it fits or is deleted', async () => {
+  const { start, put, published } = open();
+  const copies = (version: number, least: number) =>
+    numbersFrom(least).view({ name: 'copies', version, publishTo: 'changes' });
+  const older = start(copies(1, 0));
+  for (const [key, value] of Object.entries({ a: 1, b: 2, c: 3, d: 10, e: 11, f: 12 })) await put(key, value);
+  older.close();
+  await put('f', null);
+  const [host] = [start(copies(2, 10)), start(copies(2, 10))];
+  expect((await published()).slice(6)).toEqual(['f=null']);
+  expect(await problemOf(host)).toBe('3 entries stay as they were, while rows of a source do not fit their schema');
+  await put('a', 20);
+  await put('b', null);
+  await put('d', 4);
+  await put('e', null);
+  expect((await published()).slice(7)).toEqual(['a=20', 'b=null', 'e=null']);
+  for (const key of ['c', 'd']) await put(key, null);
+  expect([(await published()).slice(10), await problemOf(host)]).toEqual([['c=null', 'd=null'], '']);
+});
+
+test('a group of rows that no longer fit stays published until none is left, while other groups are deleted', async () => {
+  const { start, put, published } = open();
+  const counts = (version: number, least: number) =>
+    numbersFrom(least)
+      .groupBy((n) => ({ n }))
+      .aggregate({ rows: count() })
+      .map(({ rows }) => rows)
+      .view({ name: 'counts', version, publishTo: 'changes' });
+  const older = start(counts(1, 0));
+  for (const [key, value] of Object.entries({ a: 1, b: 2, c: 10 })) await put(key, value);
+  older.close();
+  start(counts(2, 10));
+  expect((await published()).slice(3)).toEqual([]);
+  await put('c', null);
+  await put('a', 11);
+  expect((await published()).slice(3)).toEqual(['10=null', '11=1']);
+  await put('b', null);
+  expect((await published()).slice(5).toSorted()).toEqual(['1=null', '2=null']);
 });
 
 /** A view that publishes the sum of a projection and of an inner view, each of which has its version as a digit. */

@@ -11,7 +11,7 @@ import {
   type NodeId,
   type Offset,
 } from '#kernel';
-import { TopicDifferences, type Entry, type Projection, type ReadPoint, type Work } from '#views';
+import { TopicDifferences, bytesOfKey, type Entry, type Projection, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import type { BookmarkedWriter } from '../partition/bookmarked-writer.js';
@@ -72,6 +72,19 @@ export class ViewPublisher implements Publisher {
       );
       this.compared.set(own, inTurns(this.compareAll(rows), host, subscription));
     }
+    view.dataflow.unfitRows.listener = this;
+    subscription.add(() => (view.dataflow.unfitRows.listener = null));
+  }
+
+  mended(key: string): void {
+    const bytes = bytesOfKey(key);
+    // The key may be that of a joined table, in a partition that this host does not write.
+    if (this.partitions.has(partitionOf(bytes, this.topic.partitions))) this.compare(bytes);
+  }
+
+  *allMended(): Work {
+    for (const { differences } of this.partitions.values())
+      for (const key of differences.spared) yield this.compare(Buffer.from(key, 'latin1'));
   }
 
   async drain(own: number): Promise<void> {
@@ -91,12 +104,15 @@ export class ViewPublisher implements Publisher {
     return [...this.partitions.values()].reduce((sum, { differences }) => sum + differences.bytes, 0);
   }
 
-  /** Why the last attempt to append failed; empty if it succeeded. */
+  /** Why the last attempt to append failed, or why entries are not deleted; empty if all is well. */
   get problem(): string {
     const waiting = [...this.partitions.values()].filter(({ differences }) => differences.size > 0);
     const node = waiting.map(({ earlierHost }) => earlierHost).find((id) => id !== undefined);
     if (node !== undefined) return `node ${node} publishes until it is upgraded`;
-    return [...this.partitions.values()].find(({ problem }) => problem !== null)?.problem!.message ?? '';
+    const failed = [...this.partitions.values()].find(({ problem }) => problem !== null);
+    if (failed !== undefined) return failed.problem!.message;
+    const spared = [...this.partitions.values()].reduce((sum, { differences }) => sum + differences.spared.size, 0);
+    return spared === 0 ? '' : `${spared} entries stay as they were, while rows of a source do not fit their schema`;
   }
 
   private *compareAll({ map }: Projection): Work {
@@ -185,7 +201,7 @@ class PartitionPublisher {
     private readonly host: RunningViewHost,
   ) {
     const { topic, partition, rows, bookmarks, subscription } = place;
-    this.differences = new TopicDifferences(rows, topic.name, partition);
+    this.differences = new TopicDifferences(rows, topic.name, partition, view.dataflow.unfitRows);
     this.feed = new FeedReader(this.differences.input, topic, host);
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
     this.writer = bookmarks.writerOf(partition);

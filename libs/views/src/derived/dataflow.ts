@@ -12,6 +12,7 @@ import type { DerivedPlan, PlannedSource } from './plan.js';
 import { textOfRow } from './rows.js';
 import { SourceRows, type SourceLayout, type SourcePartition } from './source-rows.js';
 import { eventsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { UnfitRows } from './unfit-rows.js';
 import { shapeOf } from './windows.js';
 
 /** The rows of one operator above which a view halts. V8's maps end at 16.7 million entries. */
@@ -39,6 +40,7 @@ export class Dataflow {
   readonly sources: readonly SourceRows[];
   readonly result: DerivedMap;
   readonly deadRows: DeadRows;
+  readonly unfitRows = new UnfitRows();
   /** Each operator comes after those that it reads. */
   private readonly operators: Operator[] = [];
   private readonly built: (Scope & { readonly step: ChainStep; readonly operator: Operator })[] = [];
@@ -80,6 +82,7 @@ export class Dataflow {
       logTime: asLogTime(inputs.reduce((latest, { time }) => Math.max(latest, time), 0)),
     };
     for (const operator of this.operators) if (operator.isDirty) yield* operator.flush();
+    yield* this.unfitRows.settle();
     result.publish();
     for (const input of inputs) input.publishedSourceId = input.sourceId;
   }
@@ -91,7 +94,7 @@ export class Dataflow {
 
   /** An estimate of the heap that the view holds. */
   get heapBytes(): number {
-    const parts = [...this.operators, ...this.inputs, this.deadRows];
+    const parts = [...this.operators, ...this.inputs, this.deadRows, this.unfitRows];
     return parts.reduce((sum, { bytes }) => sum + bytes, this.result.indexBytes);
   }
 
@@ -142,8 +145,13 @@ export class Dataflow {
   private operatorOf(step: ChainStep, scope: Scope): Operator {
     assert(step.kind !== 'events', 'events are read by the hidden projection of their aggregate');
     const whole = { ...scope, isOwnedOnly: false };
-    const mapped = (input: ChainStep, change: (row: unknown, key: string) => unknown): Operator =>
-      this.below(this.build(input, scope), new MapRows(change, this.failuresOf(step.kind, scope)));
+    const mapped = (input: ChainStep, change: (row: unknown, key: string) => unknown): Operator => {
+      const [rows, failures] = [this.build(input, scope), this.failuresOf(step.kind, scope)];
+      const operator = this.below(rows, new MapRows(change, failures));
+      if (input.kind === 'table' && input.declared) operator.sinks.push(this.unfitRows.sinkOf(failures));
+      return operator;
+    };
+    if (!['table', 'filter', 'map', 'view'].includes(step.kind)) this.unfitRows.mixesKeys = true;
     switch (step.kind) {
       case 'table':
         return this.ownedRows(this.read(this.plan.sourceOf(step, scope.view), scope), scope);

@@ -126,6 +126,10 @@ export class StepFailures {
     this.list.add(id, { offset, step, key, value, isJson: text === undefined, error, halts });
   }
 
+  has(key: string): boolean {
+    return this.ids.has(key);
+  }
+
   clear(key: string): void {
     const id = this.ids.size === 0 ? undefined : this.ids.get(key);
     if (id === undefined) return;

@@ -1,10 +1,12 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE } from '#kernel';
 import type { FeedChange, RecordInput } from '#wire';
+import { textOfKey } from '../projection/key-text.js';
 import type { Projection } from '../projection/projection.js';
 import type { Entry } from '../state/view-query.js';
 import type { PlannedSource } from './plan.js';
 import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
 import { SourcePartition, type FeedSource } from './source-rows.js';
+import type { UnfitRows } from './unfit-rows.js';
 
 const BATCH_RECORDS_MAX = 1000;
 const BATCH_BYTES = 1024 * 1024;
@@ -14,12 +16,17 @@ const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
 /**
  * The keys in which one partition of the topic of `publishTo` differs from the view's rows. A feed delivers the topic's entries, of which
  * only hashes are kept. Keys have one character per byte, as in a feed.
+ *
+ * An entry is *spared*, and is no difference, while the view may lack its row only because a source row does not fit its schema. That holds
+ * for the key of such a row. Where keys are mixed, it holds for all entries that the view has lacked since it was built.
  */
 export class TopicDifferences implements FeedSource {
   readonly planned: PlannedSource;
   readonly selection = null;
   readonly keepsTombstones = false;
   readonly input: SourcePartition;
+  /** The keys of the spared entries. */
+  readonly spared = new Set<string>();
   private readonly keys = new Set<string>();
   private readonly hashes = new Map<string, number>();
 
@@ -27,6 +34,7 @@ export class TopicDifferences implements FeedSource {
     private readonly rows: Projection,
     topic: string,
     partition: number,
+    private readonly unfit: UnfitRows,
   ) {
     this.planned = { view: topic, topic: null, partials: null, versionMin: 0 };
     this.input = new SourcePartition(this, partition);
@@ -42,8 +50,12 @@ export class TopicDifferences implements FeedSource {
 
   /** An estimate of the heap that the keys and hashes take, in bytes. */
   get bytes(): number {
-    const { input, hashes, keys } = this;
-    return input.bytes + hashes.size * (MAP_ENTRY_BYTES + HASH_BYTES) + keys.size * (MAP_ENTRY_BYTES + textBytes(''));
+    const { input, hashes, keys, spared } = this;
+    return (
+      input.bytes +
+      hashes.size * (MAP_ENTRY_BYTES + HASH_BYTES) +
+      (keys.size + spared.size) * (MAP_ENTRY_BYTES + textBytes(''))
+    );
   }
 
   take(_from: SourcePartition, key: string, change: FeedChange | null): void {
@@ -57,8 +69,18 @@ export class TopicDifferences implements FeedSource {
   compare(key: Buffer, row: Entry | null = this.rows.get(key, this.rows.logTime)): void {
     const text = key.toString('latin1');
     // The offset of a derived view's entry is its hash.
-    if (row?.offset === this.hashes.get(text)) this.keys.delete(text);
+    const isSame = row?.offset === this.hashes.get(text);
+    const isSpared = !isSame && row === null && this.maySpare(key, text);
+    if (isSpared) this.spared.add(text);
+    else if (this.spared.size > 0) this.spared.delete(text);
+    if (isSame || isSpared) this.keys.delete(text);
     else this.keys.add(text);
+  }
+
+  private maySpare(key: Buffer, text: string): boolean {
+    const { unfit } = this;
+    if (unfit.size === 0) return false;
+    return unfit.has(textOfKey(key)) || (unfit.mixesKeys && (!this.input.isLoaded || this.spared.has(text)));
   }
 
   /** Returns one batch of the records that would end the oldest differences: a row, or a tombstone. */
