@@ -37,6 +37,18 @@ export const refuseMisplaced = (where: string, given: object, names: readonly (k
   }
 };
 
+/** Options of other stores' queries. A read that ignored one of them would give other entries than its caller expects. */
+export const QUERY_OPTIONS = 'offset skip page take where filter sort sortBy orderBy keys'.split(' ');
+
+/**
+ * Refuses the named options. Other unknown ones pass, because programs hand on objects that also have members of their own.
+ * @throws TidelineError `bad-request`
+ */
+export const refuseIgnored = (where: string, given: object, names: readonly string[], advice: string): void => {
+  const name = names.find((each) => Boolean((given as Record<string, unknown>)[each]));
+  if (name !== undefined) throw new TidelineError('bad-request', `${where} has no option ${name}: ${advice}`);
+};
+
 export const CONDITIONS = ['ifAbsent', 'ifPresent', 'ifOffset'] as const;
 
 const RECORD_MEMBERS: readonly string[] = ['key', 'value', 'headers', 'ttlMs', 'type', 'timestamp', 'op'];

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { TidelineError } from '#kernel';
+import { QUERY_OPTIONS, refuseIgnored } from './argument-checks.js';
 import type { ReadOptions, ScanOptions, ScanPage, SortedBounds } from './client-requests.js';
 
 export interface PageOptions extends ReadOptions, SortedBounds {
@@ -47,6 +48,12 @@ const cursorAt = (place: Buffer, { prefix, index, sorted, from, to, order }: Pag
 
 /** @throws TidelineError `bad-request` */
 export const scanOfPage = (options: PageOptions): ScanOptions => {
+  refuseIgnored(
+    'page',
+    options,
+    QUERY_OPTIONS,
+    "select by prefix, index or sorted, and pass the previous page's cursor",
+  );
   const { sorted, from, to, order, prefix, cursor, ...rest } = options;
   const after = cursor ? Buffer.from(String(cursor), 'base64url').subarray(CHECKSUM_BYTES) : undefined;
   if (after !== undefined && cursorAt(after, options) !== cursor)

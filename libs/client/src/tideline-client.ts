@@ -82,7 +82,7 @@ import { KeyRounds } from './rounds/key-rounds.js';
 import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
 import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
-import { TypedView, type ViewOfRows } from './typed-view.js';
+import { TypedView, type ComputedView, type ViewOfRows } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
 
@@ -348,7 +348,12 @@ export class TidelineClient {
   }
 
   /** Returns a typed handle on a view of JSON values, without I/O: `client.view(revenue).get('ann')`, `client.view<Order>('orders')`. */
-  view<State, Events extends EventSchemas>(folded: Fold<State, Events>): FoldedStates<State, Events>;
+  view<State, Events extends EventSchemas, Lookups extends string = string, Sorted extends string = string>(
+    folded: Fold<State, Events, Lookups, Sorted>,
+  ): FoldedStates<State, Events, Lookups, Sorted>;
+  view<Value = unknown, Lookups extends string = string, Sorted extends string = string>(
+    view: ViewOfRows<Value, Lookups, Sorted> | ViewType,
+  ): ComputedView<Value, Lookups, Sorted>;
   view<Value = unknown>(view: string | ViewOfRows<Value> | ViewType): TypedView<Value>;
   view(view: string | ViewOfRows<unknown> | ViewType | Fold): TypedView<unknown> {
     if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);

@@ -2,9 +2,12 @@ import { describe, expect, test } from '@jest/globals';
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
-import { count, events, fold, sum, table, topic, type RowOf, type Schema } from '#views';
+import { count, events, fold, sum, table, topic, type DerivedView, type Fold, type RowOf, type Schema } from '#views';
+import type { PageOptions } from './pages.js';
+import type { FoldedStates } from './rounds/decide.js';
 import type { TidelineClient } from './tideline-client.js';
 import { encodeValue, type RecordOf } from './topic-records.js';
+import type { TypedView } from './typed-view.js';
 
 const KEY = { key: 'acme', type: null };
 const storedBy = (value: Schema, given: unknown) =>
@@ -132,4 +135,70 @@ export const typesFollowFromDeclarations = async (client: TidelineClient) => {
   fold(usage, { name: 'x', version: 1, initial, on: { reset: (state) => ({ ...state, status: 'closed' }) } });
   const rows = table(open);
   same<RowOf<typeof rows>, { by: string }>(true);
+};
+
+/** The compiler checks this function, which never runs. */
+export const viewsKnowTheirIndexes = async (client: TidelineClient, name: string, options: PageOptions) => {
+  const row = z.object({ n: z.int() });
+  const [rows, log] = [topic('rows', { value: row }), topic('log', { events: { row } })];
+  const list = table(rows).view({
+    name: 'a',
+    version: 1,
+    indexes: { odd: ({ n }) => n % 2 },
+    sorted: { n: ({ n }) => n },
+  });
+  const other = table(rows).view({ name: 'b', version: 1, indexes: { even: ({ n }) => n % 2 === 0 } });
+  const sums = fold(log, {
+    name: 'c',
+    version: 1,
+    initial: 0,
+    on: (all, { n }) => all + n,
+    indexes: { odd: (n) => n % 2 },
+  });
+  const [view, states] = [client.view(list), client.view(sums)];
+  view.lookup('odd', 1);
+  view.range('n');
+  states.lookup('odd', 1);
+  await view.page({ index: { name: 'odd', value: 1 } });
+  await view.page({ sorted: 'n', limit: 5 });
+  // @ts-expect-error There is no such index.
+  view.lookup('od', 1);
+  // @ts-expect-error There is no such index.
+  states.lookup('od', 1);
+  // @ts-expect-error That index is not sorted.
+  view.range('odd');
+  // @ts-expect-error The view has no sorted index.
+  client.view(other).range('even');
+  // @ts-expect-error There is no such index.
+  await view.page({ index: { name: 'od', value: 1 } });
+  // @ts-expect-error There is no such index.
+  await view.page({ sorted: 'm' });
+  // @ts-expect-error There is no such index.
+  view.entries({ range: { index: 'm' } });
+  // @ts-expect-error There is no such option.
+  await view.page({ offset: 5 });
+  // @ts-expect-error A derived view takes no writes.
+  await view.set('k', { n: 1 });
+  // @ts-expect-error A derived view takes no writes.
+  await view.del('k');
+  // @ts-expect-error A projection takes no writes.
+  await states.set('k', 1);
+
+  // Programs of earlier releases name no index in their types.
+  view.lookup(name, 1);
+  await view.page(options);
+  await view.page({ ...options, limit: 1 });
+  await view.page();
+  await client.view<{ n: number }>('by-name').set('k', { n: 1 });
+  client.view<{ n: number }>(list).lookup('any', 1);
+  const handles: [TypedView<{ n: number }>, TypedView<number>, FoldedStates<number, typeof log.events>] = [
+    view,
+    states,
+    states,
+  ];
+  const declared: [DerivedView<{ n: number }>, typeof list, Fold<number, typeof log.events>] = [list, other, sums];
+  const alike: (typeof view)[] = [client.view(other)];
+  for (const each of [list, other]) await client.view(each).get('k');
+  client.view(declared[0]).lookup('any', 1);
+  return [handles, declared, alike];
 };

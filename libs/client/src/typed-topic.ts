@@ -88,6 +88,10 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
    * Replaces the key's value with what `change` makes of it, atomically. `change` gets null for a missing entry. It returns the next value,
    * null to delete the entry, or undefined to leave it; or it throws, and the call rejects with that error. It is synchronous and may run
    * more than once. Calls for one key share a write, and have the limits of `decide`.
+   *
+   * Stored fields that the schema does not know are kept, at any depth, unless the topic's `upgrade` reads or removes them. An element of an
+   * array keeps its own if it is returned, spread or unchanged, or has the same `id`. If another element resembles it instead, the call is
+   * refused. `set` replaces the whole value.
    * Errors: as `set` · `timeout` (outcome `rejected`: other processes have kept changing the key)
    */
   update(key: string, change: Change<Topic>, options: UpdateOptions = {}): Promise<Updated<Topic>> {

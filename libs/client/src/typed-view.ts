@@ -1,4 +1,5 @@
 import type { ItemStream } from '#net';
+import type { IndexName, IndexNames } from '#views';
 import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
 import { cursorOf, scanOfPage, type Page, type PageOptions } from './pages.js';
 import type { TidelineClient } from './tideline-client.js';
@@ -106,8 +107,44 @@ export class TypedView<Value, Input = Value> {
   }
 }
 
+/** A projection or a derived view. Only its sources change it, so it takes no writes. The compiler checks the names of its indexes. */
+export interface ComputedView<Value, Lookups extends string = string, Sorted extends string = string> extends TypedView<
+  Value,
+  never
+> {
+  /** It does not compile: write to the view's source. */
+  del(key: never, options?: DeleteOptions): Promise<Written>;
+  /** As for any typed view. */
+  entries<Lookup extends string = never, Order extends string = never>(
+    options?: ScanOptions & {
+      readonly index?: { readonly name: IndexName<Lookup, Lookups> };
+      readonly range?: { readonly index: IndexName<Order, Sorted> };
+    },
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
+  /** As for any typed view. */
+  page<Lookup extends string = never, Order extends string = never>(
+    options?: PageOptions & {
+      readonly index?: { readonly name: IndexName<Lookup, Lookups> };
+      readonly sorted?: IndexName<Order, Sorted>;
+    },
+  ): Promise<Page<TypedEntry<Value>>>;
+  /** As for any typed view. */
+  lookup<Lookup extends string>(
+    index: IndexName<Lookup, Lookups>,
+    value: string | number | boolean,
+    options?: Omit<ScanOptions, 'index' | 'prefix' | 'range'>,
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
+  /** As for any typed view. */
+  range<Order extends string>(
+    index: IndexName<Order, Sorted>,
+    options?: RangeOptions,
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
+}
+
 /** A derived view. It is described by its members, so that `@tideline/client` also takes those that `tideline/views` declares. */
-export interface ViewOfRows<Row> {
+export interface ViewOfRows<Row, Lookups extends string = string, Sorted extends string = string> {
   readonly name: string;
+  /** Carries the names of the indexes as a type, and is never set. */
+  readonly indexNames?: IndexNames<Lookups, Sorted>;
   readonly map: (change: (row: Row) => unknown) => unknown;
 }

@@ -9,7 +9,7 @@ import {
   type TopicReads,
 } from '#kernel';
 import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
-import { isKey, wrongKey } from './argument-checks.js';
+import { QUERY_OPTIONS, isKey, refuseIgnored, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
 import { JointGets, type JointConsistency, type JointTarget } from './joint-gets.js';
 import type { AppendTarget } from './producer/append-port.js';
@@ -23,6 +23,7 @@ type FoundPage = Awaited<ReturnType<Answers<typeof gatewayServiceV1>['scan']>>;
 const SCAN_LIMIT_MAX = 10_000;
 /** Size limit of one answer to joint gets. Entries that do not fit are requested again one by one. */
 const JOINT_ANSWER_BYTES_MAX = 256 * 1024;
+const NOT_OF_SCANS = [...QUERY_OPTIONS, 'sorted', 'cursor'];
 const READ_LAG_MS = 1_000;
 
 export const NO_READ_OPTIONS: ReadOptions = {};
@@ -102,6 +103,7 @@ export class ViewReader {
   }
 
   async scan(view: string, options: ScanOptions): Promise<ScanPage> {
+    refuseIgnored('a scan', options, NOT_OF_SCANS, 'select by prefix, index or range, and continue with after');
     const {
       prefix,
       index,

@@ -2,12 +2,14 @@ import type { Rng } from '#kernel';
 import { ItemStream, type ItemBatch } from '#net';
 import { gatewayServiceV1 } from '#wire';
 import { Observable } from 'rxjs';
+import { QUERY_OPTIONS, refuseIgnored } from './argument-checks.js';
 import { inSubscriberContext } from './caller-context.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { openResumingStream, untilAborted } from './resuming-stream.js';
 import { ViewEntry, keyBytes, type KeyInput } from './values.js';
 
 const WATCH_CREDIT_BYTES = 1024 * 1024;
+const NOT_OF_WATCHES = [...QUERY_OPTIONS, ...'index range sorted from to order limit after cursor key'.split(' ')];
 
 export interface WatchOptions {
   readonly prefix?: KeyInput;
@@ -33,6 +35,7 @@ export const watchView = (
   options: WatchOptions,
 ): ItemStream<ViewWatchEvent> => {
   const batches = new Observable<ItemBatch<ViewWatchEvent>>((subscriber) => {
+    refuseIgnored('watch', options, NOT_OF_WATCHES, 'it gives all entries, or those whose keys have a prefix');
     const { watch } = gatewayServiceV1;
     const prefix = Buffer.from(keyBytes(options.prefix ?? ''));
     const partition = options.partition ?? null;

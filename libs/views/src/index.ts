@@ -47,6 +47,7 @@ export {
   type ViewType,
 } from './projection/definition.js';
 export { fold, type Fold, type FoldHandlers, type FoldOptions, type StateOf } from './projection/fold.js';
+export type { IndexName, IndexNames } from './projection/index-names.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
 export { migrateStates } from './projection/migration.js';
 export { switchIdOf } from './projection/step-rule.js';
@@ -105,6 +106,7 @@ export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';
 export * from './topics/invalid-records.js';
+export { unrounded } from './derived/rows.js';
 export { upgradeOf, upgraded } from './topics/upgrade.js';
 export * from './topics/value-members.js';
 export { failedConditionText } from './types/conditions.js';

@@ -80,6 +80,39 @@ describe('a topic with an upgrade', () => {
   });
 });
 
+test('an old instance keeps the fields of a later release in update and in a transaction, but not in set', async () => {
+  const old = topic('notes', { value: z.object({ visits: z.int() }) });
+  const visit = (note: { visits: number } | null) => ({ visits: note!.visits + 1 });
+  await client.set('notes', 'ann', json({ visits: 0, isBanned: true }));
+  await Promise.all(Array.from({ length: 20 }, () => client.topic(old).update('ann', visit)));
+  await client.transaction(async (tx) => {
+    tx.set(old, 'ann', visit(await tx.get(old, 'ann')));
+    tx.set(old, 'ann', visit(await tx.get(old, 'ann')));
+  });
+  expect(await stored('notes', 'ann')).toEqual({ visits: 22, isBanned: true });
+  await client.transaction(async (tx) => {
+    const note = await tx.get(old, 'ann');
+    tx.delete(old, 'ann');
+    tx.set(old, 'ann', note!);
+  });
+  expect(await stored('notes', 'ann')).toEqual({ visits: 22 });
+  await client.set('notes', 'ann', json({ visits: 0, isBanned: true }));
+  await client.topic(old).set('ann', { visits: 1 });
+  expect(await stored('notes', 'ann')).toEqual({ visits: 1 });
+});
+
+test('reads refuse the options that they would ignore, and take objects with other members', async () => {
+  const view = client.view(names);
+  await expect(firstValueFrom(view.watch({ index: { name: 'a', value: 1 } } as never))).rejects.toMatchObject({
+    code: 'bad-request',
+    message: expect.stringContaining('watch has no option index'),
+  });
+  await expect(view.page({ offset: 20 } as never)).rejects.toThrow('page has no option offset: ');
+  await expect(view.entries({ skip: 1 } as never).next()).rejects.toThrow('has no option skip');
+  const request = { prefix: 'nobody', offset: 0, tenant: 'acme' };
+  expect(await view.page(request)).toEqual({ entries: [], cursor: null });
+});
+
 test('a value that a codec has given can be written again', async () => {
   const at = z.codec(z.iso.datetime(), z.date(), { decode: (text) => new Date(text), encode: (date) => date.toJSON() });
   const handle = client.topic(topic('notes', { value: z.object({ at, text: z.string() }) }));

@@ -4,6 +4,7 @@ import { atCaller } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
 import { toBuffer } from '../record-inputs.js';
 import { encodeValue, type WritableOf } from '../topic-records.js';
+import { EditedValue } from '../unknown-fields.js';
 import { callSynchronous, type KeyRounds, type RoundOptions, type RoundResult } from './key-rounds.js';
 import type { Subject, Turn } from './key-rounds.js';
 
@@ -51,11 +52,12 @@ export const update = <Topic extends ValueTopic>(
   const name = { key, type: null };
   const valueOf = ({ bytes }: Stored): Updated<Topic>['value'] => bytes && parsedValue(topic, name, bytes);
   const run = (before: Stored): Turn<Stored> => {
-    const value = valueOf(before);
+    const edited = before.bytes && new EditedValue(topic, name, before.bytes);
+    const value = edited && edited.value;
     const next = callSynchronous('update', () => change(value));
     if (next === undefined || (next === null && before.bytes === null)) return { records: [], state: before };
     if (next === null) return { records: [{ key, value: null }], state: { bytes: null } };
-    const { stored } = encodeValue(topic, name, next);
+    const stored = edited?.encode(next) ?? encodeValue(topic, name, next).stored;
     const ttlMs = options.ttlMs ?? before.ttlMs;
     const expiresAt = ttlMs === undefined ? (before.expiresAt ?? null) : null;
     const after: RecordToAppend[] = expiresAt === null ? [] : [{ key, op: { name: 'pexpireat', args: [expiresAt] } }];

@@ -1,5 +1,5 @@
 import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError, asLogTime, asOffset } from '#kernel';
-import { isDeclaredTopic, isReadCommand, otherKeysOf, parsedValue, type DeclaredTopic } from '#views';
+import { isDeclaredTopic, isReadCommand, otherKeysOf, type DeclaredTopic, type ValueTopic } from '#views';
 import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
 import { CONDITIONS, wrongKind } from '../argument-checks.js';
 import type { ArgumentInput, RecordToAppend } from '../client-requests.js';
@@ -7,6 +7,7 @@ import { recordBytes } from '../producer/record-limits.js';
 import { recordInput, setRecord, toBuffer } from '../record-inputs.js';
 import { commandError, resultValue } from '../record-writer.js';
 import { encodeRecord, encodeValue } from '../topic-records.js';
+import { EditedValue } from '../unknown-fields.js';
 import { ViewEntry, keyBytes, type KeyInput, type ValueInput } from '../values.js';
 import type { PendingCommand, TransactionScope, TransactionSetOptions } from './transaction-scope.js';
 
@@ -66,6 +67,8 @@ export class TransactionRun implements TransactionScope {
   /** The errors with which reads have failed. */
   readonly readErrors = new Set<unknown>();
   private readonly entries = new Map<string, Promise<ViewEntry | null>>();
+  /** The values that typed gets have given, by their entries' names. */
+  private readonly edited = new Map<string, EditedValue>();
   private results: readonly (ApplyResultMessage | null)[] | null = null;
   private bytes = 0;
   private pendingGets = 0;
@@ -80,8 +83,10 @@ export class TransactionRun implements TransactionScope {
     this.pendingGets++;
     try {
       const entry = await found;
-      const isRaw = typeof topic === 'string' || entry === null;
-      return (isRaw ? entry : parsedValue(topic, { key: bytes, type: null }, entry.value)) as never;
+      if (typeof topic === 'string' || entry === null) return entry as never;
+      const edited = new EditedValue(topic as ValueTopic, { key: bytes, type: null }, entry.value);
+      this.edited.set(entryName(topic.name, bytes), edited);
+      return edited.value as never;
     } finally {
       this.pendingGets--;
     }
@@ -92,13 +97,19 @@ export class TransactionRun implements TransactionScope {
     if (CONDITIONS.some((condition) => condition in options))
       throw refused('tx.set takes no condition: tx.get makes one of each entry that it reads');
     const bytes = key === '' ? key : toBuffer(keyBytes(key));
-    const stored =
-      typeof topic === 'string' ? (value as ValueInput) : encodeValue(topic, { key: bytes, type: null }, value).stored;
+    const stored = typeof topic === 'string' ? (value as ValueInput) : this.encoded(topic, bytes, value);
     this.add('set', name, [setRecord(bytes, stored, options)]);
   }
 
+  private encoded(topic: DeclaredTopic, key: KeyInput, value: unknown): ValueInput {
+    const edited = this.edited.get(entryName(topic.name, keyBytes(key)));
+    return edited?.topic === topic ? edited.encode(value) : encodeValue(topic, { key, type: null }, value).stored;
+  }
+
   delete(topic: GivenTopic, key: KeyInput): void {
-    this.add('delete', nameOf(topic, 'delete', 'values'), [{ key: keyBytes(key), value: null }]);
+    const name = nameOf(topic, 'delete', 'values');
+    this.add('delete', name, [{ key: keyBytes(key), value: null }]);
+    this.edited.delete(entryName(name, keyBytes(key)));
   }
 
   append(topic: GivenTopic, given: object): void {

@@ -25,7 +25,7 @@ export interface TransactionScope {
   get<Topic extends ValueTopic>(topic: Topic, key: string): Promise<OutputOf<Topic['value']> | null>;
   get(topic: string, key: KeyInput): Promise<TransactionEntry | null>;
 
-  /** Sets an entry at the commit. */
+  /** Sets an entry at the commit. After a typed `get` of that key, it keeps the fields that the schema does not know, as `update` does. */
   set<Topic extends ValueTopic>(
     topic: Topic,
     key: string,

@@ -79,7 +79,7 @@ export interface AggregateStep {
   readonly aggregates: Readonly<Record<string, AggregateCall>>;
 }
 
-export interface DerivedViewOptions<Row = unknown> {
+export interface DerivedViewOptions<Row = unknown, Lookups extends string = string, Sorted extends string = string> {
   /** Name of the view. It must differ from those of other views, and of topics. */
   readonly name: string;
   /**
@@ -93,8 +93,8 @@ export interface DerivedViewOptions<Row = unknown> {
    */
   readonly from?: ViewStart;
   /** Secondary lookups by name. */
-  readonly indexes?: Readonly<Record<string, IndexFunction<Row>>>;
-  readonly sorted?: Readonly<Record<string, SortFunction<Row>>>;
+  readonly indexes?: Readonly<Record<Lookups, IndexFunction<Row>>>;
+  readonly sorted?: Readonly<Record<Sorted, SortFunction<Row>>>;
   /** The response to a row that cannot be computed: `dead-letter` (default) leaves it out, `halt` refuses reads while there is one. */
   readonly onError?: 'dead-letter' | 'halt';
   /**
@@ -106,6 +106,8 @@ export interface DerivedViewOptions<Row = unknown> {
   /**
    * A topic that gets a JSON record for each changed row, and a tombstone for each deleted one, also across failures and rebuilds.
    * - It needs a view that neither expires nor evicts, and for a partitioned view a multiple of its partitions.
+   * - A source row that does not fit its schema is no deletion: its entry stays until the row fits or is deleted. Behind a join, a grouping
+   *   or `flatMap`, the entries that the view has lacked since its build stay until no such row is left.
    * - Other writes to it are undone. A partition that has entries before the view's first record is left alone, and reported.
    * - Once a version has published, lower versions do not, nor do lower versions of the views that it reads. To go back to earlier code,
    *   give this view a higher version.

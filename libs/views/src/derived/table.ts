@@ -1,3 +1,4 @@
+import type { IndexNames } from '../projection/index-names.js';
 import { checkView } from './chain-checks.js';
 import type {
   AggregateCall,
@@ -155,7 +156,9 @@ export class Table<Row> extends Rows<Row, string> {
    * one again.
    * @throws TidelineError `bad-option` with the view's name and the cause
    */
-  view(options: DerivedViewOptions<Row>): DerivedView<Row> {
+  view<Lookups extends string = never, Sorted extends string = never>(
+    options: DerivedViewOptions<Row, Lookups, Sorted>,
+  ): DerivedView<Row, Lookups, Sorted> {
     const step: ViewStep = { kind: 'view', input: this.step, options: options as DerivedViewOptions };
     checkView(step);
     return new DerivedView(step);
@@ -165,8 +168,13 @@ export class Table<Row> extends Rows<Row, string> {
 const DERIVED = Symbol.for('tideline.derived-view');
 
 /** A view that is registered like a `@View` class. It is also a table for further views. */
-export class DerivedView<Row> extends Table<Row> implements AnyDerivedView {
+export class DerivedView<Row, Lookups extends string = string, Sorted extends string = string>
+  extends Table<Row>
+  implements AnyDerivedView
+{
   readonly name: string;
+  /** Carries the names of the indexes as a type, and is never set. */
+  declare readonly indexNames?: IndexNames<Lookups, Sorted>;
 
   constructor(override readonly step: ViewStep) {
     super(step);

@@ -1,7 +1,9 @@
 import { TidelineError } from '#kernel';
 import type { OutputOf } from '../topics/schema.js';
 import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/topic.js';
-import { Apply, View, type Next, type ViewOptions, type ViewType } from './definition.js';
+import { Apply, View, type IndexFunction, type Next, type ViewOptions, type ViewType } from './definition.js';
+import type { IndexNames } from './index-names.js';
+import type { SortFunction } from './sorted-range.js';
 import type { ViewEvent } from './view-event.js';
 
 /** The condition always holds. It makes the compiler settle `State` first, so that a returned `'paid'` is not widened to `string`. */
@@ -14,19 +16,33 @@ export type FoldHandlers<Events extends EventSchemas, State> =
   | { readonly [Type in keyof Events]?: FoldHandler<State, OutputOf<Events[Type]>> }
   | FoldHandler<State, OutputOf<Events[keyof Events]>>;
 
-export interface FoldOptions<Events extends EventSchemas, State, Old = unknown> extends Omit<
-  ViewOptions<NonNullable<NoInfer<State>>, Old>,
-  'topic'
-> {
+export interface FoldOptions<
+  Events extends EventSchemas,
+  State,
+  Old = unknown,
+  Lookups extends string = string,
+  Sorted extends string = string,
+> extends Omit<ViewOptions<NonNullable<NoInfer<State>>, Old>, 'topic' | 'indexes' | 'sorted'> {
+  /** Lookups by name, as in `ViewOptions`. */
+  readonly indexes?: Readonly<Record<Lookups, IndexFunction<NonNullable<NoInfer<State>>>>>;
+  /** Orders by name, as in `ViewOptions`. */
+  readonly sorted?: Readonly<Record<Sorted, SortFunction<NonNullable<NoInfer<State>>>>>;
   /** The state that the handlers get for a key that has none yet. It is JSON, and may be null. */
   readonly initial: State;
   readonly on: FoldHandlers<Events, NoInfer<State>>;
 }
 
 /** A projection that `fold` has made. It is registered like a `@View` class. */
-export interface Fold<State = unknown, Events extends EventSchemas = EventSchemas> extends ViewType {
+export interface Fold<
+  State = unknown,
+  Events extends EventSchemas = EventSchemas,
+  Lookups extends string = string,
+  Sorted extends string = string,
+> extends ViewType {
   readonly topic: EventTopic<Events>;
   readonly initial: State;
+  /** Carries the names of the indexes as a type, and is never set. */
+  readonly indexNames?: IndexNames<Lookups, Sorted>;
 }
 
 /** The type of the states of a projection that `fold` has made. */
@@ -54,10 +70,16 @@ export const foldProblem = ({ initial, on }: { readonly initial?: unknown; reado
  * Makes a projection of a declared topic's events, with one state for each key. The types of the handlers follow from the topic and from
  * `initial`. @throws TidelineError `bad-option`
  */
-export const fold = <Events extends EventSchemas, State, Old = unknown>(
+export const fold = <
+  Events extends EventSchemas,
+  State,
+  Old = unknown,
+  Lookups extends string = string,
+  Sorted extends string = string,
+>(
   topic: EventTopic<Events>,
-  given: FoldOptions<Events, State, Old>,
-): Fold<State, Events> => {
+  given: FoldOptions<Events, State, Old, Lookups, Sorted>,
+): Fold<State, Events, Lookups, Sorted> => {
   const isOfEvents = isDeclaredTopic(topic) && topic.kind === 'events';
   const problem = isOfEvents ? foldProblem(given) : 'fold takes a topic that declares events';
   if (problem !== null) throw new TidelineError('bad-option', `view ${given.name}: ${problem}`);
