@@ -82,7 +82,7 @@ import { KeyRounds } from './rounds/key-rounds.js';
 import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
 import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
-import { TypedView, type ComputedView, type ViewOfRows } from './typed-view.js';
+import { ComputedView, TypedView, type ViewOfRows } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
 
@@ -358,8 +358,10 @@ export class TidelineClient {
   view(view: string | ViewOfRows<unknown> | ViewType | Fold): TypedView<unknown> {
     if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);
     if (isView(view))
-      return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new TypedView(this, nameOfView(view));
-    return new TypedView(this, isDerivedView(view) ? (view as ViewOfRows<unknown>).name : (view as string));
+      return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new ComputedView(this, nameOfView(view));
+    return isDerivedView(view)
+      ? new ComputedView(this, (view as ViewOfRows<unknown>).name)
+      : new TypedView(this, view as string);
   }
 
   /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */

@@ -197,7 +197,7 @@ export const viewsKnowTheirIndexes = async (client: TidelineClient, name: string
     states,
   ];
   const declared: [DerivedView<{ n: number }>, typeof list, Fold<number, typeof log.events>] = [list, other, sums];
-  const alike: (typeof view)[] = [client.view(other)];
+  const alike: (typeof view)[] = [client.view(other), client.view<{ n: number }>('by-name')];
   for (const each of [list, other]) await client.view(each).get('k');
   client.view(declared[0]).lookup('any', 1);
   return [handles, declared, alike];

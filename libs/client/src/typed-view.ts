@@ -108,37 +108,51 @@ export class TypedView<Value, Input = Value> {
 }
 
 /** A projection or a derived view. Only its sources change it, so it takes no writes. The compiler checks the names of its indexes. */
-export interface ComputedView<Value, Lookups extends string = string, Sorted extends string = string> extends TypedView<
+export class ComputedView<Value, Lookups extends string = string, Sorted extends string = string> extends TypedView<
   Value,
   never
 > {
-  /** It does not compile: write to the view's source. */
-  del(key: never, options?: DeleteOptions): Promise<Written>;
-  /** As for any typed view. */
-  entries<Lookup extends string = never, Order extends string = never>(
+  /** A call does not compile: write to the view's source. */
+  override del(key: never, options?: DeleteOptions): Promise<Written> {
+    return super.del(key, options);
+  }
+
+  /** Iterates over all entries, like `TypedView.entries`. */
+  override entries<Lookup extends string = never, Order extends string = never>(
     options?: ScanOptions & {
       readonly index?: { readonly name: IndexName<Lookup, Lookups> };
       readonly range?: { readonly index: IndexName<Order, Sorted> };
     },
-  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
-  /** As for any typed view. */
-  page<Lookup extends string = never, Order extends string = never>(
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
+    return super.entries(options);
+  }
+
+  /** Reads one page, like `TypedView.page`. */
+  override page<Lookup extends string = never, Order extends string = never>(
     options?: PageOptions & {
       readonly index?: { readonly name: IndexName<Lookup, Lookups> };
       readonly sorted?: IndexName<Order, Sorted>;
     },
-  ): Promise<Page<TypedEntry<Value>>>;
-  /** As for any typed view. */
-  lookup<Lookup extends string>(
+  ): Promise<Page<TypedEntry<Value>>> {
+    return super.page(options);
+  }
+
+  /** Iterates over the entries that have this value in one of the view's `indexes`. */
+  override lookup<Lookup extends string>(
     index: IndexName<Lookup, Lookups>,
     value: string | number | boolean,
     options?: Omit<ScanOptions, 'index' | 'prefix' | 'range'>,
-  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
-  /** As for any typed view. */
-  range<Order extends string>(
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
+    return super.lookup(index, value, options);
+  }
+
+  /** Iterates over entries in one of the view's `sorted` orders, like `TypedView.range`. */
+  override range<Order extends string>(
     index: IndexName<Order, Sorted>,
     options?: RangeOptions,
-  ): AsyncGenerator<TypedEntry<Value>, void, undefined>;
+  ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
+    return super.range(index, options);
+  }
 }
 
 /** A derived view. It is described by its members, so that `@tideline/client` also takes those that `tideline/views` declares. */

@@ -5,7 +5,7 @@ import { checkIsRecord } from '../argument-checks.js';
 import { atCaller } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
 import { encodeValue, type EventOf } from '../topic-records.js';
-import { TypedView, type ComputedView, type ViewClient } from '../typed-view.js';
+import { ComputedView, type ViewClient } from '../typed-view.js';
 import { LATEST, callSynchronous, type KeyRounds, type RoundOptions, type RoundResult } from './key-rounds.js';
 import type { Subject, Turn } from './key-rounds.js';
 
@@ -35,18 +35,13 @@ const subjectOf = (owner: Fold, { name, topic, rekeyed }: ProjectionDefinition, 
   },
 });
 
-type ComputedViewClass = new <Value, Lookups extends string, Sorted extends string>(
-  client: ViewClient,
-  name: string,
-) => ComputedView<Value, Lookups, Sorted>;
-
 /** A projection that `fold` has made. */
 export class FoldedStates<
   State,
   Events extends EventSchemas,
   Lookups extends string = string,
   Sorted extends string = string,
-> extends (TypedView as ComputedViewClass)<NonNullable<State>, Lookups, Sorted> {
+> extends ComputedView<NonNullable<State>, Lookups, Sorted> {
   private readonly definition: ProjectionDefinition;
 
   constructor(
