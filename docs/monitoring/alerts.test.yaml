@@ -270,3 +270,18 @@ tests:
               description: '`tideline view dead-letters per.day` lists them. Correct them, or replay or discard the events.'
       - { eval_time: 18m, alertname: TidelineProblem, exp_alerts: [] }
       - { eval_time: 23m, alertname: TidelineDeadLetters, exp_alerts: [] }
+
+  - name: a group that is stuck at one record, however small its lag
+    interval: 1m
+    input_series:
+      - series: 'tideline_consumergroup_stuck_partitions{job="t", instance="a", group="bills", topic="orders"}'
+        values: '0 1 0 1x5'
+    alert_rule_test:
+      - { alertname: TidelineGroupStuck, eval_time: 4m, exp_alerts: [] }
+      - alertname: TidelineGroupStuck
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: t, group: bills, topic: orders, severity: warning }
+            exp_annotations:
+              summary: Group bills is stuck in topic orders
+              description: '`tideline group describe` shows the record and the error.'

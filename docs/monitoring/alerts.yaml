@@ -100,6 +100,14 @@ groups:
         annotations:
           summary: 'Group {{ $labels.group }} is {{ $value | humanize }} records of {{ $labels.topic }} behind, and does not catch up'
 
+      - alert: TidelineGroupStuck
+        expr: max by (job, group, topic) (tideline_consumergroup_stuck_partitions) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.group }} is stuck in topic {{ $labels.topic }}'
+          description: '`tideline group describe` shows the record and the error.'
+
       - alert: TidelineEntryNearlyFull
         expr: sum by (job, view) (increase(tideline_view_nearly_full_total[1h])) > 0
         labels: { severity: warning }

@@ -56,6 +56,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
   writeTimeoutMs: options.requestTimeoutMs,
   readTimeoutMs: options.requestTimeoutMs,
   transactionTimeoutMsMax: options.transactionTimeoutMax,
+  groupStuckMs: options.groupStuckAfter,
 });
 
 /** The gateway serves all client protocols over a command log and views, which may be in this process or in others. */

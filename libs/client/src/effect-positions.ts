@@ -1,7 +1,6 @@
 import { LEVEL_OF, TidelineError, hiddenKey, isTidelineError, partitionOf } from '#kernel';
 import { isDeclaredTopic, nameOfTopic, type DeclaredTopic } from '#views';
 import type { Transaction, TransactionResult } from './client-requests.js';
-import type { TailRecord } from './record-tail.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
 import { encodeTransaction, type TopicTransaction } from './topic-records.js';
@@ -35,10 +34,17 @@ interface Position {
   readonly visible: PositionEntry;
   /** The hidden key whose owner is the visible one, so that both have the same partition and access rules. */
   readonly hidden: PositionEntry;
+  /** The view's partition, as `VIEW/PARTITION`. */
+  readonly target: string;
   /** The view's count of partitions, by which the keys were chosen. */
   readonly partitions: number;
   /** Offset of the last record whose effect has been applied; 0 if none. */
   consumed: number;
+}
+
+interface Place {
+  readonly partition: number;
+  readonly offset: number;
 }
 
 interface Parts {
@@ -59,6 +65,7 @@ const unchanged = ({ key, writtenAt }: PositionEntry) =>
 /** Caches the positions of one consumer, and stores the new position in the same transaction as each effect. */
 export class EffectPositions {
   private readonly known = new Map<string, Position>();
+  private readonly letters = new Map<string, EffectPositions>();
   /** Whether the group's present generation may have a member that reads only visible positions. */
   hasEarlierMembers = true;
 
@@ -67,7 +74,17 @@ export class EffectPositions {
     private readonly group: string,
   ) {}
 
-  transactionOf(record: TailRecord, topic: string): RecordTransaction {
+  /** Returns the positions in one log of dead letters. No member of an earlier release gets those. */
+  ofLetters(log: string): EffectPositions {
+    let positions = this.letters.get(log);
+    if (!positions)
+      this.letters.set(log, (positions = new EffectPositions(this.parts, `${this.group}/letters/${log}`)));
+    positions.hasEarlierMembers = false;
+    return positions;
+  }
+
+  /** `applied` has the partitions of views in which the record has had its effect, and gains those of this attempt. */
+  transactionOf(record: Place, topic: string, applied = new Set<string>()): RecordTransaction {
     const used = new Set<Position>();
     return async (target, given) => {
       const view = nameOfTopic(target);
@@ -79,8 +96,11 @@ export class EffectPositions {
         if (used.has(position))
           throw new TidelineError('bad-request', 'a record has one transaction for each partition of a view');
         used.add(position);
+        if (applied.has(position.target)) return null;
         try {
-          return await this.apply(record.offset, view, position, transaction);
+          const result = await this.apply(record.offset, view, position, transaction);
+          applied.add(position.target);
+          return result;
         } catch (error) {
           // A split has parted the position from the effect.
           const { partitions } = await this.parts.router.topic(view);
@@ -135,12 +155,7 @@ export class EffectPositions {
     return this.knowsHiddenKeys ? [visible, hidden] : [visible];
   }
 
-  private async positionFor(
-    record: TailRecord,
-    topic: string,
-    view: string,
-    { commands }: Transaction,
-  ): Promise<Position> {
+  private async positionFor(record: Place, topic: string, view: string, { commands }: Transaction): Promise<Position> {
     const { partitions, splits = [] } = await this.parts.router.topic(view);
     const [first] = commands;
     const target = first?.key ? partitionOf(toBuffer(keyBytes(first.key)), partitions.length) : 0;
@@ -155,7 +170,7 @@ export class EffectPositions {
     for (const count of counts) {
       const key = keyIn(position === undefined ? prefix : `${prefix}/of-${count}`, target % count, count);
       const [visible, hidden] = [key, hiddenKey('position', key)].map((each) => ({ key: each, writtenAt: null }));
-      position = { visible, hidden, partitions: count, consumed: position?.consumed ?? 0 };
+      position = { visible, hidden, target: `${view}/${target}`, partitions: count, consumed: position?.consumed ?? 0 };
       await this.refresh(view, position);
     }
     this.known.set(name, position!);

@@ -5,8 +5,10 @@ import { isTidelineError, toTidelineError, type Clock } from '#kernel';
 import { isObservable, lastValueFrom } from 'rxjs';
 import { MEMBER_ID_ENDING, asEvent, gatewayServiceV1, type GroupAssignment } from '#wire';
 import { EffectPositions, type RecordTransaction } from './effect-positions.js';
-import { HandlerFailures, pauseUnlessAborted, type FailureOptions } from './handler-failures.js';
+import { FailureReports } from './failure-reports.js';
+import { HandlerFailures, pauseUnlessAborted, type Delivery, type FailureOptions } from './handler-failures.js';
 import type { TailRecord } from './record-tail.js';
+import { ReplayedLetters } from './replayed-letters.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
 import { RecordAttempt, type ConsumingTransaction } from './transactions/record-attempt.js';
@@ -82,7 +84,10 @@ interface Round {
 export class GroupConsumer {
   private readonly member = randomUUID() + MEMBER_ID_ENDING;
   private readonly positions: EffectPositions;
+  private readonly reports: FailureReports;
   private readonly failures: HandlerFailures;
+  /** Null without a dead-letter topic. */
+  private readonly letters: ReplayedLetters | null;
   private failure: { readonly error: unknown } | null = null;
 
   constructor(
@@ -92,7 +97,13 @@ export class GroupConsumer {
     private readonly handle: RecordHandler,
   ) {
     this.positions = new EffectPositions(parts, options.group);
-    this.failures = new HandlerFailures(parts, topic, options);
+    this.reports = new FailureReports(parts.router);
+    this.failures = new HandlerFailures({ ...parts, reports: this.reports }, topic, options);
+    const { group, deadLetterTopic, logger = console } = options;
+    this.letters =
+      deadLetterTopic === undefined
+        ? null
+        : new ReplayedLetters(parts.router, { group, topic, deadLetterTopic }, logger);
   }
 
   /** Resolves when the signal aborts or the client is closed. Rejects with the handler's error, or with a non-retriable error. */
@@ -113,6 +124,7 @@ export class GroupConsumer {
     } finally {
       round?.ending.abort();
       await round?.ended;
+      await this.reports.close();
       if (!this.parts.router.isClosed) await this.leave();
     }
     if (this.failure) throw this.failure.error;
@@ -152,14 +164,15 @@ export class GroupConsumer {
     const done = new Map<number, number>();
     const stop = (): void => ending.abort();
     this.options.signal?.addEventListener('abort', stop, { once: true });
-    const readers = partitions.map((partition) =>
-      this.read(partition, ending.signal, done).catch((error: unknown) => {
-        // A handler that throws after its signal has aborted has not failed.
-        if (!ending.signal.aborted) this.failure ??= { error };
-        ending.abort();
-      }),
-    );
-    const ended = Promise.all([...readers, once(ending.signal, 'abort')]).finally(() =>
+    const failed = (error: unknown): void => {
+      // A handler that throws after its signal has aborted has not failed.
+      if (!ending.signal.aborted) this.failure ??= { error };
+      ending.abort();
+    };
+    const own = partitions.map(({ partition }) => partition);
+    const replay = this.letters?.run(own, ending.signal, (delivery) => this.settle(delivery, ending.signal), failed);
+    const readers = partitions.map((partition) => this.read(partition, ending.signal, done).catch(failed));
+    const ended = Promise.all([...readers, replay, once(ending.signal, 'abort')]).finally(() =>
       this.options.signal?.removeEventListener('abort', stop),
     );
     return { generation, ending, ended, done };
@@ -176,8 +189,9 @@ export class GroupConsumer {
     for (;;) {
       try {
         for await (const record of client.tail(topic, { partition, from, signal, effects: this.options.effects })) {
-          const event = asEvent(record);
-          if (!(await this.failures.settle(event, signal, () => this.attempt(event, signal)))) return;
+          const settle = (): Promise<boolean> =>
+            this.settle({ record: asEvent(record), letter: null, applied: new Set() }, signal);
+          if (!(await (this.letters?.inTurn(partition, signal, settle) ?? settle()))) return;
           done.set(partition, (from = record.offset + 1));
           if (signal.aborted) return;
         }
@@ -195,11 +209,23 @@ export class GroupConsumer {
     }
   }
 
+  private settle(delivery: Delivery, signal: AbortSignal): Promise<boolean> {
+    return this.failures.settle(delivery, signal, () => this.attempt(delivery, signal));
+  }
+
   /** Calls the handler, and waits for its transaction even if the handler has not. */
-  private async attempt(record: TailRecord, signal: AbortSignal): Promise<void> {
+  private async attempt({ record, letter, applied }: Delivery, signal: AbortSignal): Promise<void> {
     const { topic, handle } = this;
-    const consumed = { group: this.options.group, topic, partition: record.partition, offset: record.offset };
-    const attempt = new RecordAttempt(this.parts.transactions, consumed, this.positions.transactionOf(record, topic));
+    const place = { group: this.options.group, topic, partition: record.partition, offset: record.offset };
+    // The group is past a dead letter's record, so the letters have positions of their own.
+    const consumed = letter === null ? place : { ...place, offset: letter.offset, letterLog: letter.log };
+    const positions = letter === null ? this.positions : this.positions.ofLetters(letter.log);
+    const attempt = new RecordAttempt(
+      this.parts.transactions,
+      consumed,
+      positions.transactionOf(consumed, topic, applied),
+      applied,
+    );
     try {
       const result = await handle(record, { topic, signal, transaction: attempt.transaction });
       if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });

@@ -19,7 +19,8 @@ export const exactJson = (text: string): unknown =>
   );
 
 /** Serializes a result of `exactJson`, with every digit of its numbers. */
-export const exactText = (value: unknown): string => JSON.stringify(value).replace(MARKED_IN_JSON, '$1');
+export const exactText = (value: unknown, indent = 0): string =>
+  JSON.stringify(value, null, indent).replace(MARKED_IN_JSON, '$1');
 
 /** Returns a scalar from `exactJson` as it was written. */
 export const scalarText = (value: string | number | boolean): string =>

@@ -111,6 +111,8 @@ export const LEVEL_OF = {
   stoppingNodes: 6,
   /** 0.5.0: the switch to the rules of the boundary around users' functions, and records that make a view skip an event. */
   boundary: 7,
+  /** 0.5.0: the failures, stalls and replayed dead letters of consumer groups, and the calls of consumers about them. */
+  groupFailures: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

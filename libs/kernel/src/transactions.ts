@@ -41,7 +41,8 @@ export interface OpenTransaction extends Pick<
 /** Characters that a terminal or a page would obey, or would not show. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
 
-const shellWord = (text: string): string => {
+/** Returns the text as one printable word of a shell. */
+export const shellWord = (text: string): string => {
   if (/^[\w.:@%+,/-]+$/.test(text)) return text;
   if (!UNPRINTABLE.test(text)) return `'${text.replaceAll("'", String.raw`'\''`)}'`;
   const escaped = [...Buffer.from(text)].map((byte) => {

@@ -138,6 +138,10 @@ export const METRICS = {
     "end offset of the partition minus the group's committed offset; exported by the group coordinator",
     ['group', 'topic', 'partition'],
   ),
+  tideline_consumergroup_stuck_partitions: gauge(
+    "partitions in which the group's handler keeps failing or its members commit nothing; exported by the group coordinator",
+    ['group', 'topic'],
+  ),
   tideline_tail_subscribers: gauge('open tail and watch streams', ['kind']),
 };
 

@@ -30,12 +30,15 @@ export { scriptServiceV1, type ScriptIdentity, type ScriptRunRequest } from './m
 export * from './messages/roster-service-v1.js';
 export {
   MEMBER_ID_ENDING,
+  levelOfMember,
   groupServiceV1,
   isEarlierMember,
   type GroupAssignment,
   type GroupJoinRequest,
   encodeTransactionRequest,
 } from './messages/group-service-v1.js';
+export { FAILURE_CHARS_MAX, type FailureReport, type ReplayedLetter } from './messages/group-failures-v1.js';
+export { DEAD_LETTER_PREFIX, deadLetterOriginOf } from './dead-letter.js';
 export {
   logServiceV1,
   type Appended,

@@ -6,6 +6,7 @@ import { registerMayStopCommand } from './may-stop.js';
 import { countText, printObject, printRows, sizeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
+import { terminalText } from '../terminal-text.js';
 import { splitText } from './split.js';
 
 /** The answer lacks these members if it comes from 0.1.0. */
@@ -113,7 +114,7 @@ lists under problems.`,
       if (status.regions?.length) printRows(format, regionRows(status));
       if (status.lastBackupAt !== undefined) console.log(backupText(status.lastBackupAt));
       for (const split of status.splits ?? []) console.log(splitText(split));
-      for (const { detail } of status.problems) console.log(detail);
+      for (const { detail } of status.problems) console.log(terminalText(detail, '\n'));
     });
 
   registerMayStopCommand(cluster);

@@ -1,14 +1,36 @@
 import type { Command } from 'commander';
-import type { GroupList, GroupProgress } from '#api';
-import { printObject, printRows } from '../output.js';
-import { askRest, restJson } from '../rest.js';
+import type { GroupList, GroupProgress, PartitionProgress, Replayed } from '#api';
+import { exactJson, exactText } from '#kernel';
+import { countText, printObject, printRows } from '../output.js';
+import { askRest, restJson, valueText } from '../rest.js';
 import { asWrite, formatOf } from '../session.js';
+import { terminalText } from '../terminal-text.js';
 
 const pathOf = (group: string): string => `/v1/groups/${encodeURIComponent(group)}`;
 
+const printSetback = ({ topic, partition, stuckSince, failure }: PartitionProgress): void => {
+  if (stuckSince === undefined && failure === undefined) return;
+  const state = `\n${topic}/${partition} ${stuckSince === undefined ? 'is tried again' : `is stuck since ${stuckSince}`}`;
+  if (failure === undefined) return console.log(`${state}: records wait, and the member commits nothing`);
+  const { offset, attempts, stopped, lastAttemptAt, error, stack = '', record } = failure;
+  console.log(`${state}${stopped ? ', and the last attempt has stopped the consumer' : ''}`);
+  printObject('table', {
+    offset,
+    attempts,
+    'last attempt': lastAttemptAt,
+    error: error ?? `[only for readers of ${topic}]`,
+    ...(stack.includes('\n    at ') && { thrown: /\n {4}(at .*)/.exec(stack)![1] }),
+    ...(record && {
+      key: record.keyBase64 === undefined ? record.key : `base64 ${record.keyBase64}`,
+      type: record.type,
+      value: valueText(record),
+    }),
+  });
+};
+
 const printProgress = (command: Command, group: GroupProgress): void => {
   const format = formatOf(command);
-  if (format === 'json') return printObject(format, { ...group });
+  if (format === 'json') return console.log(terminalText(exactText(group, 2), '\n'));
   const clients = new Map(group.members.map((member) => [member.id, `${member.clientId} on ${member.clientHost}`]));
   console.log(`group ${group.group} is ${group.state}, members: ${group.members.length}`);
   printRows(
@@ -22,11 +44,16 @@ const printProgress = (command: Command, group: GroupProgress): void => {
       member: member === null ? '-' : (clients.get(member) ?? member),
     })),
   );
+  for (const { topic, deadLetterTopic, waiting } of group.deadLetters ?? [])
+    console.log(
+      `dead letters of ${topic} go to ${deadLetterTopic}${waiting > 0 ? `; replayed and not yet handled: ${waiting}` : ''}`,
+    );
+  for (const place of group.partitions) printSetback(place);
 };
 
-/** `tideline group list|describe|reset|delete`. */
+/** `tideline group list|describe|replay|reset|delete`. */
 export const registerGroupCommands = (program: Command): void => {
-  const group = program.command('group').description('consumer groups: list, describe, reset, delete');
+  const group = program.command('group').description('consumer groups: list, describe, replay, reset, delete');
 
   group
     .command('list')
@@ -41,11 +68,31 @@ export const registerGroupCommands = (program: Command): void => {
 
   group
     .command('describe')
-    .description("show a group's members, and its committed offset and lag in each partition")
+    .description(
+      "show a group's members, its committed offset and lag in each partition, and the records at which it is stuck",
+    )
     .argument('<group>')
     .action(async (name: string, _options: unknown, command: Command) =>
-      printProgress(command, await restJson<GroupProgress>(command, 'GET', pathOf(name))),
+      printProgress(command, exactJson(await (await askRest(command, 'GET', pathOf(name))).text()) as GroupProgress),
     );
+
+  group
+    .command('replay')
+    .description('give a group its dead letters again; no other reader gets them, and none is given twice')
+    .argument('<group>')
+    .option('--topic <topic>', 'replay only the records of this topic')
+    .action(async (name: string, { topic }: { topic?: string }, command: Command) => {
+      let replayed = 0;
+      for (let cursor: string | null = ''; cursor !== null;) {
+        const query = new URLSearchParams({ ...(topic !== undefined && { topic }), ...(cursor !== '' && { cursor }) });
+        const path = `${pathOf(name)}/dead-letters/replay?${query.toString()}`;
+        const page: Replayed = await asWrite(restJson<Replayed>(command, 'POST', path));
+        replayed += page.replayed;
+        ({ cursor } = page);
+      }
+      if (formatOf(command) === 'json') printObject('json', { replayed });
+      else console.log(`group ${name} gets ${countText(replayed, 'dead letter')} again`);
+    });
 
   group
     .command('reset')

@@ -23,6 +23,17 @@ export const positionOf = (committed: TopicOffset | null): number | null =>
 /** The most bytes of metadata that a client may commit with an offset. */
 export const METADATA_BYTES_MAX = 4_096;
 
+const LETTERS_MARK = '~';
+
+/**
+ * Returns the name under which a group's transactions keep their position in the dead letters of a partition. The group's own offset
+ * cannot serve, since it is past every such record. @throws TidelineError `bad-request`
+ */
+export const placeOfLetters = ({ topicId, partition }: PartitionOfTopic, letterLog: string): PartitionOfTopic => {
+  if (!/^[^/]{1,300}$/.test(letterLog)) throw new TidelineError('bad-request', 'this is no log of dead letters');
+  return { topicId: topicId + LETTERS_MARK + letterLog, partition };
+};
+
 /** Committed offsets by topic name. They are stored by topic id, so a deleted topic's offsets do not apply to its successor. */
 export class GroupOffsets {
   constructor(
@@ -32,7 +43,7 @@ export class GroupOffsets {
 
   /** Returns all offsets that the group has committed for topics that still exist. */
   async of(group: string): Promise<readonly TopicOffset[]> {
-    const committed = await this.store.offsets(group);
+    const committed = (await this.store.offsets(group)).filter(({ topicId }) => !topicId.includes(LETTERS_MARK));
     const hasUnknownTopic = committed.some(({ topicId }) => this.topics.withId(topicId) === undefined);
     if (hasUnknownTopic) await this.topics.describe(SYSTEM_USER);
     return committed.flatMap(({ topicId, partition, offset, metadata }) => {
@@ -63,6 +74,12 @@ export class GroupOffsets {
           : { ...place, offset: birth.fence + 1, metadata: '' };
       }),
     );
+  }
+
+  /** Returns the offset after the last dead letter of a log whose transaction has committed, or null. */
+  async inLetters(group: string, place: TopicPartition, letterLog: string): Promise<number | null> {
+    const name = partitionName(placeOfLetters(await this.placeOf(place), letterLog));
+    return (await this.store.offsets(group)).find((each) => partitionName(each) === name)?.offset ?? null;
   }
 
   /**

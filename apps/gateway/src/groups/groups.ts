@@ -1,8 +1,10 @@
-import type { GroupProgress, GroupSummary, PartitionProgress } from '#api';
+import type { Cluster, GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import type { GroupCalls } from '#command-log';
-import { TidelineError, asOffset, firstOffsetOf, type Offset } from '#kernel';
+import { GROUPS_TOPIC, NO_NODE, TidelineError, asOffset, firstOffsetOf, waitAtMost, type Offset } from '#kernel';
 import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
+import type { FailureReport } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
+import type { ClusterLevel } from '../service/cluster-level.js';
 import type { RecordReader } from '../service/records/record-reader.js';
 import type { RecordsEnd } from '../service/records/records-end.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
@@ -11,18 +13,24 @@ import { assignedTo } from './assignments.js';
 import { GroupLeadership, type LeadershipParts } from './group-leadership.js';
 import { GroupOffsets, positionOf, type TopicOffset, type TopicPartition } from './group-offsets.js';
 import { HeldChildren } from './held-children.js';
-import { ViewGroupStore } from './view-group-store.js';
+import { ReplayQueue } from './replay-queue.js';
+import { Setbacks, type Setback } from './setbacks.js';
+import { problemsOf, stillHolds, stuckMembersOf } from './stuck-partitions.js';
+import { ViewGroupStore, partitionName } from './view-group-store.js';
 import { TopicConsumers, type MemberCalls } from './topic-consumers.js';
 
 export interface GroupsParts extends LeadershipParts {
   readonly topics: TopicDirectory;
   readonly records: RecordReader;
   readonly recordsEnd: RecordsEnd;
+  readonly level: ClusterLevel;
   /** Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
 }
 
 const GROUP_NAME_BYTES_MAX = 255;
+/** The longest time that the cluster's status waits for the groups. */
+const PROBLEMS_WAIT_MS = 2_000;
 
 /** The start and the end of each partition that a request has asked for, by `TOPIC/PARTITION`. */
 type Extents = Map<string, Promise<readonly [start: number, end: Offset | null]>>;
@@ -34,6 +42,8 @@ type Extents = Map<string, Promise<readonly [start: number, end: Offset | null]>
 export class Groups {
   readonly offsets: GroupOffsets;
   readonly store: ViewGroupStore;
+  readonly setbacks: Setbacks;
+  readonly replays: ReplayQueue;
   readonly leadership: GroupLeadership;
   /** Null if the log is not a Tideline cluster. */
   readonly coordinator: GroupCoordinator | null = null;
@@ -42,11 +52,14 @@ export class Groups {
   readonly children: HeldChildren;
   /** The coordinator's side of members' calls. Null if there is no coordinator. */
   readonly consumers: MemberCalls | null = null;
+  private knownProblems: Cluster['problems'] = [];
 
   constructor(private readonly parts: GroupsParts) {
     const { system, topics, time, calls } = parts;
     this.store = new ViewGroupStore(system);
     this.offsets = new GroupOffsets(this.store, topics);
+    this.setbacks = new Setbacks(parts);
+    this.replays = new ReplayQueue(system);
     this.children = new HeldChildren(parts.records);
     const leadership = (this.leadership = new GroupLeadership(parts));
     if (calls === undefined) return;
@@ -78,35 +91,72 @@ export class Groups {
     return groups.map(({ group, record }) => ({ ...summaryOf(group, record), members: record.members.length }));
   }
 
-  /** Lists the groups with the progress of those that the user may use. A partition is asked once, however many groups read it. */
+  /** Lists the groups with the progress of those that the user may use. */
   async listWithPartitions(user: User): Promise<readonly GroupSummary[]> {
     user.enter();
+    const described = await this.describeAll(user, await this.setbacks.list());
+    return described.map(({ group, state, protocol, members, partitions }) => ({
+      group,
+      state,
+      protocol,
+      members: members.length,
+      ...(user.may('read', group) && { partitions }),
+    }));
+  }
+
+  /** Describes the groups that the user may know of. A partition is asked once, however many groups read it. */
+  async describeAll(user: User, setbacks: readonly Setback[]): Promise<readonly GroupProgress[]> {
     const groups = (await this.store.list()).filter(({ group }) => user.mayKnow(group));
     const extents: Extents = new Map();
-    return Promise.all(
-      groups.map(async ({ group, record }) => {
-        const summary = { ...summaryOf(group, record), members: record.members.length };
-        if (!user.may('read', group)) return summary;
-        const members = record.members.map(({ id, assignment }) => ({
-          id,
-          partitions: assignedTo(record, assignment),
-        }));
-        return { ...summary, partitions: await this.progress(user, await this.offsets.of(group), members, extents) };
-      }),
-    );
+    return Promise.all(groups.map(({ group, record }) => this.progress(user, { group, record }, setbacks, extents)));
   }
 
   /** @throws (rejects) TidelineError `unknown-group` · `forbidden` */
   async describe(user: User, group: string): Promise<GroupProgress> {
     this.allow(user, group);
     const { record } = await this.existing(group);
-    const members = record.members.map(({ id, instanceId, clientId, clientHost, assignment }) => {
-      const partitions = assignedTo(record, assignment).filter(({ topic }) => user.mayKnow(topic));
-      return { id, instanceId, clientId, clientHost, partitions };
-    });
-    const partitions = await this.progress(user, await this.offsets.of(group), members);
-    const lag = partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0);
-    return { ...summaryOf(group, record), generation: record.generation, members, partitions, lag };
+    const [setbacks, { sources }] = await Promise.all([this.setbacks.list(group), this.replays.stateOf(group)]);
+    const deadLetters = await Promise.all(
+      sources
+        .filter(({ topic, deadLetterTopic }) => user.mayKnow(topic) && user.mayKnow(deadLetterTopic))
+        .map(async (source) => {
+          const { topic, deadLetterTopic } = source;
+          return { topic, deadLetterTopic, waiting: await this.replays.count(group, source) };
+        }),
+    );
+    return {
+      ...(await this.progress(user, { group, record }, setbacks)),
+      ...(deadLetters.length > 0 && { deadLetters }),
+    };
+  }
+
+  /** Returns a problem for each stuck group. The cluster's status must answer in an outage too, and then has the last known ones. */
+  async problems(): Promise<Cluster['problems']> {
+    const { system, time } = this.parts;
+    if (system.topics.known(GROUPS_TOPIC) === null) return [];
+    const find = async (): Promise<void> => {
+      const setbacks = await this.setbacks.list();
+      const extents: Extents = new Map();
+      const described = [...new Set(setbacks.map(({ group }) => group))].map(async (group) => {
+        const { record, version } = await this.store.read(group);
+        return version > 0 ? problemsOf(await this.progress(SYSTEM_USER, { group, record }, setbacks, extents)) : [];
+      });
+      this.knownProblems = (await Promise.all(described)).flat();
+    };
+    if (system.groups.leader.node !== NO_NODE)
+      await waitAtMost(
+        time.scheduler,
+        PROBLEMS_WAIT_MS,
+        find().catch(() => undefined),
+      );
+    return this.knownProblems;
+  }
+
+  /** @throws (rejects) TidelineError `forbidden` · `unknown-topic` · `unknown-partition` · `unsupported-version` */
+  async reportFailure(user: User, report: FailureReport): Promise<void> {
+    user.allowAll('read', report.topic);
+    await this.membersOf(user, report.group);
+    await this.setbacks.noteFailure(await this.offsets.placeOf(report), report);
   }
 
   /** Sets the offsets of an empty group, creating the group if needed. @throws (rejects) `group-not-empty` · `unknown-topic` … */
@@ -116,6 +166,8 @@ export class Groups {
     const commits = await this.offsets.commitsOf(offsets);
     const { record, version } = await this.empty(group);
     await this.store.change(group, version, { record, commits });
+    const isReset = (it: Setback): boolean => commits.some((commit) => partitionName(commit) === partitionName(it));
+    await this.setbacks.remove((await this.setbacks.list(group)).filter(isReset));
   }
 
   /** Deletes offsets of an empty group. @throws (rejects) TidelineError `forbidden` · `unknown-group` · `group-not-empty` */
@@ -135,6 +187,8 @@ export class Groups {
     if ((await this.offsets.of(group)).some(({ topic }) => !user.may('read', topic)))
       throw new TidelineError('forbidden', `group ${group} has offsets in a topic that this user may not read`);
     await this.store.remove(group, (await this.empty(group)).version);
+    await this.setbacks.remove(await this.setbacks.list(group));
+    if ((await this.replays.stateOf(group)).version > 0) await this.replays.forget(group);
   }
 
   close(): void {
@@ -143,7 +197,8 @@ export class Groups {
     this.added?.close();
   }
 
-  private async existing(group: string): Promise<StoredGroup> {
+  /** @throws (rejects) TidelineError `unknown-group` */
+  async existing(group: string): Promise<StoredGroup> {
     const stored = await this.store.read(group);
     if (stored.version > 0) return stored;
     throw new TidelineError('unknown-group', `there is no consumer group ${group}`);
@@ -158,36 +213,58 @@ export class Groups {
 
   private async progress(
     user: User,
-    committed: readonly TopicOffset[],
-    members: readonly { readonly id: string; readonly partitions: readonly TopicPartition[] }[],
+    { group, record }: { readonly group: string; readonly record: GroupRecord },
+    setbacks: readonly Setback[],
     extents: Extents = new Map(),
-  ): Promise<readonly PartitionProgress[]> {
-    const found = new Map<string, TopicPartition & { offset: number | null; member: string | null }>();
+  ): Promise<GroupProgress> {
+    const members = record.members.map(({ id, instanceId, clientId, clientHost, assignment }) => {
+      const partitions = assignedTo(record, assignment).filter(({ topic }) => user.mayKnow(topic));
+      return { id, instanceId, clientId, clientHost, partitions };
+    });
+    const found = new Map<
+      string,
+      TopicPartition & { offset: number | null; member: string | null; noted: Setback[] }
+    >();
     const at = ({ topic, partition }: TopicPartition) => {
       const name = `${topic}/${partition}`;
       let place = found.get(name);
-      if (!place) found.set(name, (place = { topic, partition, offset: null, member: null }));
+      if (!place) found.set(name, (place = { topic, partition, offset: null, member: null, noted: [] }));
       return place;
     };
-    for (const each of committed) at(each).offset = positionOf(each);
+    for (const each of await this.offsets.of(group)) at(each).offset = positionOf(each);
     for (const { id, partitions } of members) for (const each of partitions) at(each).member = id;
+    for (const each of setbacks) {
+      const topic = each.group === group ? this.parts.topics.withId(each.topicId) : undefined;
+      if (topic !== undefined) at({ topic: topic.name, partition: each.partition }).noted.push(each);
+    }
     const shown = [...found.values()]
       .filter(({ topic }) => user.mayKnow(topic))
       .toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));
-    return Promise.all(
-      shown.map(async ({ offset, ...place }) => {
+    const partitions = await Promise.all(
+      shown.map(async ({ offset, noted, ...place }): Promise<PartitionProgress> => {
         const name = `${place.topic}/${place.partition}`;
         if (!extents.has(name)) extents.set(name, Promise.all([this.startOf(place), this.endOf(place)]));
         const [start, endOffset] = await extents.get(name)!;
         const next = offset === null ? null : Math.max(offset, start);
         const lag = next === null || endOffset === null ? null : Math.max(0, endOffset - next);
-        return { ...place, committedOffset: offset, endOffset, lag };
+        const holding = noted.filter((each) =>
+          stillHolds(each, { committedOffset: offset, hasMembers: members.length > 0 }),
+        );
+        return {
+          ...place,
+          committedOffset: offset,
+          endOffset,
+          lag,
+          ...stuckMembersOf(holding, user.mayRead(place.topic)),
+        };
       }),
     );
+    const lag = partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0);
+    return { ...summaryOf(group, record), generation: record.generation, members, partitions, lag };
   }
 
   /** Returns the offset below which the partition has nothing left to read. */
-  private async startOf(place: TopicPartition): Promise<number> {
+  async startOf(place: TopicPartition): Promise<number> {
     const { records, topics } = this.parts;
     const earliest = await records.earliest(SYSTEM_USER, place, { effects: true }).catch(() => 0);
     return Math.max(earliest, firstOffsetOf(topics.known(place.topic) ?? {}, place.partition));

@@ -39,20 +39,33 @@ const inputValue =
   'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
 
 const groupPartitions = array(
-  object({
-    topic: string,
-    partition: integer,
-    committedOffset: {
-      ...orNull(integer),
-      description: 'Next offset that the group reads; null if it has committed none',
+  object(
+    {
+      topic: string,
+      partition: integer,
+      committedOffset: {
+        ...orNull(integer),
+        description: 'Next offset that the group reads; null if it has committed none',
+      },
+      endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
+      lag: {
+        ...orNull(integer),
+        description: 'The offsets from committedOffset to endOffset, without those of deleted records',
+      },
+      member: orNull(string),
     },
-    endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
-    lag: {
-      ...orNull(integer),
-      description: 'The offsets from committedOffset to endOffset, without those of deleted records',
+    {
+      stuckSince: { ...time, description: 'Present while the group is stuck in this partition' },
+      failure: {
+        ...object(
+          { ...integers('offset', 'attempts'), stopped: boolean, lastAttemptAt: time },
+          { ...all(string, 'error', 'stack'), record: ref('Record') },
+        ),
+        description:
+          'The record at which a handler has thrown. The error, its stack and the record need the right to read the topic',
+      },
     },
-    member: orNull(string),
-  }),
+  ),
 );
 
 export const components = {
@@ -213,20 +226,29 @@ export const components = {
     },
     { partitions: { ...groupPartitions, description: 'Present if asked for, and if the user may use the group' } },
   ),
-  GroupProgress: object({
-    group: string,
-    state: Type.Enum(['empty', 'rebalancing', 'stable']),
-    protocol: orNull(string),
-    ...integers('generation', 'lag'),
-    members: array(
-      object({
-        ...all(string, 'id', 'clientId', 'clientHost'),
-        instanceId: orNull(string),
-        partitions: array(object({ topic: string, partition: integer })),
-      }),
-    ),
-    partitions: groupPartitions,
-  }),
+  GroupProgress: object(
+    {
+      group: string,
+      state: Type.Enum(['empty', 'rebalancing', 'stable']),
+      protocol: orNull(string),
+      ...integers('generation', 'lag'),
+      members: array(
+        object({
+          ...all(string, 'id', 'clientId', 'clientHost'),
+          instanceId: orNull(string),
+          partitions: array(object({ topic: string, partition: integer })),
+        }),
+      ),
+      partitions: groupPartitions,
+    },
+    {
+      deadLetters: {
+        ...array(object({ ...all(string, 'topic', 'deadLetterTopic'), waiting: integer })),
+        description:
+          "The dead-letter topic of each of the group's topics, and the replayed letters that it has not handled yet",
+      },
+    },
+  ),
   DeadLetter: object(
     { ...place, ...all(string, 'position', 'error'), type: orNull(string), attempts: integer },
     {

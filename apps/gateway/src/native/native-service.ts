@@ -160,11 +160,15 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         return (await groups.membersOf(user, request.group)).commit(request);
       },
       leaveGroup: async (request) => (await groups.membersOf(user, request.group)).leave(request),
-      committedOffset: async ({ group, ...place }) => {
+      committedOffset: async ({ group, letterLog, ...place }) => {
         groups.allow(user, group);
         user.allowAll('read', place.topic);
+        if (letterLog !== undefined) return groups.offsets.inLetters(group, place, letterLog);
         return positionOf((await groups.offsets.at(group, [place]))[0]);
       },
+      reportFailure: (report) => groups.reportFailure(user, report),
+      replayPartitions: (request) => services.replays.partitions(user, request),
+      nextReplay: (request) => services.replays.next(user, request),
       tail: ({ topic, partition, topicGroup, from, raw, effects }, producer) => {
         const id = topicGroup > 0 ? topics.idOf(topicGroup) : undefined;
         const target = { topic, partition, ...(id !== undefined && { id }) };

@@ -23,11 +23,15 @@ const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
 /** Operations that describe the cluster and manage its nodes. */
-export const clusterOperations = ({ administration, topics, ownNode }: GatewayServices) => {
+export const clusterOperations = ({ administration, groups, topics, ownNode }: GatewayServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
-    const [status, more] = await Promise.all([statusOf(cluster), administration.projectionProblems()]);
-    const json = statusToJson({ ...status, problems: [...status.problems, ...more] }, cluster.describe());
+    const [status, ...more] = await Promise.all([
+      statusOf(cluster),
+      administration.projectionProblems(),
+      groups.problems(),
+    ]);
+    const json = statusToJson({ ...status, problems: [...status.problems, ...more.flat()] }, cluster.describe());
     return { json: disclosedJson(json, user.mayRead) };
   };
   const change = async (user: User, text: string, wish: 'stay' | 'drain' | 'remove' | 'replace'): Promise<Answer> => {

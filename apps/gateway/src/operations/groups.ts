@@ -2,15 +2,17 @@ import { Type } from 'typebox';
 import type { GroupList } from '#api';
 import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
+import { withFailedRecords } from '../groups/failed-records.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
-import { array, done, json, object, ref } from '../json/answer-schemas.js';
-import { flag, parameters, wholeNumber } from '../json/request-schema.js';
+import { array, done, integer, json, object, pageOf, ref } from '../json/answer-schemas.js';
+import { flag, parameters, text, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
-/** Operations that describe, reset and delete consumer groups. */
-export const groupOperations = ({ groups, records, recordsEnd, topics }: GatewayServices) => {
+/** Operations that describe, reset and delete consumer groups, and replay their dead letters. */
+export const groupOperations = (services: GatewayServices) => {
+  const { groups, records, recordsEnd, replays, topics } = services;
   const offsetOf = async (user: User, place: TopicPartition, start: StreamStart): Promise<number> => {
     if (start.kind === 'earliest') return records.earliest(user, place);
     return start.kind === 'latest' ? recordsEnd.of(user, place) : records.startOffset(place, start);
@@ -34,9 +36,31 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       summary: "Returns a consumer group's members, and its committed offset and lag in each partition",
       description:
         '`lag` counts offsets, which have gaps, so it can slightly exceed the number of records. ' +
+        'A partition has `stuckSince` when a handler has failed twice at one record or has stopped its consumer, or when members commit nothing for `--group-stuck-after` while records wait. ' +
         'A group without members is deleted after 7 days.',
       answers: { 200: json('The group', ref('GroupProgress')) },
-      run: async ({ group }, { user }) => ({ json: await groups.describe(user, group) }),
+      run: async ({ group }, { user }) => ({
+        json: await withFailedRecords(services, await groups.describe(user, group)),
+      }),
+    }),
+    operation({
+      id: 'replayGroup',
+      route: 'POST /v1/groups/:group/dead-letters/replay',
+      summary: 'Gives a consumer group its dead letters again, and no other reader of their topics',
+      description:
+        'Each letter is queued once, however often this is called; a record that fails again becomes a new letter. ' +
+        'The letters stay in their topic, and wait until a consumer with the same `deadLetterTopic` has their partition. ' +
+        'At most 40,000 wait for one group. ' +
+        'It needs `read` on the group and its topics, and `read` and `write` on their dead-letter topics. ' +
+        "A group with a member that is Kafka's client, or of a release before 0.5.0, is refused.",
+      query: parameters({
+        topic: text('Replay only the records of this topic; by default those of all'),
+        cursor: text('The cursor of the previous answer'),
+      }),
+      answers: {
+        200: json('The letters queued within one second; continue until cursor is null', pageOf({ replayed: integer })),
+      },
+      run: async ({ group, ...asked }, { user }) => ({ json: await replays.replay(user, group, asked) }),
     }),
     operation({
       id: 'resetGroup',

@@ -4,7 +4,7 @@ import { TidelineError } from '#kernel';
 import { ProblemFilter, PLATFORM, type Platform } from '#platform';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Access } from '../access/access.js';
-import { GroupLagCache } from '../groups/group-lag.js';
+import { GroupWatch } from '../groups/group-watch.js';
 import { GatewayServices } from '../service/gateway-services.js';
 import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { UserAdministration } from '../access/user-administration.js';
@@ -55,15 +55,24 @@ export class HttpEndpoint implements OnModuleInit {
         registerStreamRoutes(scope, services);
         registerLoginRoutes(scope, this.access, options);
       });
-    const lag = new GroupLagCache(services.groups, services.time);
+    const watch = new GroupWatch(services);
+    watch.start();
+    stop.at('services', () => watch.close());
     const collectors = [
       metrics.collect('tideline_tail_subscribers', (gauge) => {
         gauge.set({ kind: 'gateway' }, services.streams.count);
       }),
       metrics.collect('tideline_consumergroup_lag', (gauge) => {
-        for (const { group, partitions } of lag.read())
+        for (const { group, partitions } of watch.read())
           for (const { topic, partition, lag: offsets } of partitions)
             if (offsets !== null) gauge.set({ group, topic, partition: String(partition) }, offsets);
+      }),
+      metrics.collect('tideline_consumergroup_stuck_partitions', (gauge) => {
+        for (const { group, partitions } of watch.read())
+          for (const topic of new Set(partitions.map((each) => each.topic))) {
+            const stuck = partitions.filter((each) => each.topic === topic && each.stuckSince !== undefined);
+            gauge.set({ group, topic }, stuck.length);
+          }
       }),
     ];
     for (const remove of collectors) stop.at('services', remove);

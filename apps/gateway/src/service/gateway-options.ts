@@ -52,6 +52,10 @@ export interface GatewayLimits {
   readonly scriptMsMax: number;
   /** The longest timeout that a Kafka producer may give its transactions. */
   readonly transactionTimeoutMsMax: number;
+  /** A group is stuck when its members commit nothing for this long in a partition where records wait. */
+  readonly groupStuckMs: number;
+  /** Replayed dead letters that wait for one group. Their names must fit one collection, also with the longest name of a topic. */
+  readonly waitingLettersMax: number;
 }
 
 export const DEFAULT_LIMITS: GatewayLimits = {
@@ -78,6 +82,8 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   searchMs: 1_000,
   scriptMsMax: 5_000,
   transactionTimeoutMsMax: PRODUCER_LIMITS.timeoutMsMax,
+  groupStuckMs: 45_000,
+  waitingLettersMax: 40_000,
 };
 
 export interface GatewayTime {

@@ -18,6 +18,7 @@ import { Admission, EXCEPTIONS } from './writes/admission.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
 import { UNLIMITED_MEMORY, type HostMemory } from './writes/host-memory.js';
 import type { MisplacedKeys } from './writes/misplaced-keys.js';
+import { DeadLetterReplays } from '../groups/dead-letter-replays.js';
 import { Groups } from '../groups/groups.js';
 import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
@@ -121,6 +122,7 @@ export class GatewayServices {
   readonly system: SystemServices;
   readonly peers: GatewayPeers;
   readonly groups: Groups;
+  readonly replays: DeadLetterReplays;
   readonly transactions: Transactions;
   readonly transactor: Transactor;
   /** The coordinator's side of the calls that log nodes offer. Null if the log is not a Tideline cluster. */
@@ -205,8 +207,9 @@ export class GatewayServices {
     };
     const { topics, records, recordsEnd, system } = this;
     this.peers = new GatewayPeers(ports, this.time, ids);
-    const groupParts = { system, topics, records, recordsEnd, peers: this.peers, time: this.time };
+    const groupParts = { system, topics, records, recordsEnd, level, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
+    this.replays = new DeadLetterReplays(this);
     const { leadership, consumers } = this.groups;
     const coordinated = { ...ports, ...parts, system, calls: ports.groups };
     this.transactions = new Transactions({ ...coordinated, leadership, groups: this.groups.store });

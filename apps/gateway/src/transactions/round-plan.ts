@@ -4,6 +4,7 @@ import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups
 import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf } from '#kernel';
 import { otherKeysOf } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
+import { placeOfLetters } from '../groups/group-offsets.js';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
 
 /** A part has the conditions and records of one request in one partition. */
@@ -77,7 +78,8 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
     const message = `a transaction reads and writes at most ${limit} partitions, and this one has ${parts.size}`;
     throw new TidelineError('request-too-large', message, { details: { limit } });
   }
-  const source = consumed && sourceOf(topicOf(consumed.topic), consumed.partition);
+  const read = consumed && sourceOf(topicOf(consumed.topic), consumed.partition);
+  const source = consumed?.letterLog === undefined ? read : placeOfLetters(read!, consumed.letterLog);
   // A topic's name has no space, so this is the name of no entry.
   const offset = source === null ? [] : [` ${placeName(source)}/${consumed!.group}`];
   return {

@@ -18,6 +18,8 @@ export interface ConsumedRecord {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
+  /** Present for a dead letter that is given again. `offset` is then the letter's offset in this log. */
+  readonly letterLog?: string;
 }
 
 /** Writes to any keys and topics, which all take effect if the conditions hold, and otherwise none does. */

@@ -72,7 +72,8 @@ export class Transactor {
         if (!isTidelineError(error, 'cross-partition') || error.outcome !== 'rejected')
           throw withFailedKey(error, request.conditions);
       }
-    if (request.consumed !== null) await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
+    if (request.consumed !== null && request.consumed.letterLog === undefined)
+      await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
     return this.inRound(user, request, allowed, topics, { calls, leftMs });
   }
 

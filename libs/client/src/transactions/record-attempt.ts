@@ -14,6 +14,9 @@ export type ConsumingTransaction = <Result>(
   options?: TransactionOptions,
 ) => Promise<Result | null>;
 
+/** The name of the transaction with a function among those that are applied. */
+const APPLIED = 'transaction';
+
 const refusal = (message: string): Promise<never> => Promise.reject(new TidelineError('bad-request', message));
 
 /**
@@ -29,6 +32,8 @@ export class RecordAttempt {
     private readonly transactions: Pick<Transactions, 'run'>,
     private readonly consumed: Consumed,
     private readonly inOnePartition: RecordTransaction,
+    /** The record's transactions that have taken effect, in this attempt or an earlier one. */
+    private readonly applied: Set<string>,
   ) {}
 
   readonly transaction = ((first: never, second: never): Promise<unknown> => {
@@ -50,13 +55,14 @@ export class RecordAttempt {
 
   private async run(work: TransactionFunction<unknown>, options?: TransactionOptions): Promise<unknown> {
     try {
-      const result = await this.transactions.run(work, options, this.consumed);
+      const result = await (this.applied.has(APPLIED) ? null : this.transactions.run(work, options, this.consumed));
       this.isCommitted = true;
       return result;
     } catch (error) {
       this.isCommitted = (error as TidelineError | null)?.details?.['committed'] === true;
       throw error;
     } finally {
+      if (this.isCommitted) this.applied.add(APPLIED);
       this.running = null;
     }
   }

@@ -441,6 +441,12 @@ export const OPTION_TABLE = {
     15 * MINUTE_MS,
     'maximum transaction.timeout.ms of a Kafka producer',
   ),
+  'group-stuck-after': limit(
+    EDGE,
+    kind.durationMs({ min: 100, max: 7 * DAY_MS }),
+    45_000,
+    'time without a commit after which a consumer group with members and lag is a problem; keep it above their commit interval',
+  ),
 } as const satisfies Record<string, OptionSpec<unknown>>;
 
 export type OptionName = keyof typeof OPTION_TABLE;

@@ -35,9 +35,10 @@ import {
 } from './cluster-description-v1.js';
 import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
+import { groupFailuresV1 } from './group-failures-v1.js';
 import { groupServiceV1 } from './group-service-v1.js';
 import { placedEntry, projections, sortedRange } from './projection-service-v1.js';
-import { groupPartition, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
+import { groupPartition, letterLog, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } from './view-service-v1.js';
 
 /** The service that a gateway offers native clients, version 1: topics and views by name, any partition, any leader. */
@@ -184,7 +185,8 @@ export const gatewayServiceV1 = {
   commitOffsets: { ...groupServiceV1.commit, method: 0x0432 },
   leaveGroup: { ...groupServiceV1.leave, method: 0x0433 },
   /** The offset at which a group continues in a partition; null if it has none. */
-  committedOffset: requestCall(0x0434, message(groupPartition), optional(u64)),
+  committedOffset: requestCall(0x0434, joined(message(groupPartition), letterLog), optional(u64)),
+  ...groupFailuresV1,
   /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
   tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),

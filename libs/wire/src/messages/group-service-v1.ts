@@ -22,9 +22,16 @@ import { transactionOutcome, transactionRequest } from './transaction-request-v1
  * answer `not-leader`. A member joins and gets its partitions in one call. Kafka's clients use the same groups.
  */
 
-/** Members of releases before 0.4.0 have a bare UUID as their id. Later ones add this ending, and Kafka's clients have a prefix. */
-export const MEMBER_ID_ENDING = `-${LEVEL_OF.hiddenKeys}`;
-export const isEarlierMember = (id: string): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id);
+/** Members of releases before 0.4.0 have a bare UUID as their id. Later ones add their level, and Kafka's clients have a prefix. */
+export const MEMBER_ID_ENDING = `-${LEVEL_OF.groupFailures}`;
+
+/** Returns the level in a member's id, which is 0 before 0.4.0, or null for a Kafka client. */
+export const levelOfMember = (id: string): number | null => {
+  const found = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?:-(\d{1,3}))?$/.exec(id);
+  return found && Number(found[1] ?? 0);
+};
+
+export const isEarlierMember = (id: string): boolean => levelOfMember(id) === 0;
 
 const member = {
   group: text,

@@ -1,4 +1,19 @@
-import { bool, bytes, list, message, offset, optional, text, u32, u64, varint, type Codec } from '../codec.js';
+import { LEVEL_OF } from '#kernel';
+import {
+  bool,
+  bytes,
+  joined,
+  list,
+  message,
+  offset,
+  optional,
+  optionalField,
+  text,
+  u32,
+  u64,
+  varint,
+  type Codec,
+} from '../codec.js';
 import { decodeCondition, encodeCondition, type EntryCondition } from '../op-v1.js';
 import type { RecordInput } from '../record-batch-v1.js';
 import { result } from './entry-v1.js';
@@ -24,7 +39,7 @@ const recordFields = message({
 });
 
 /** Unlike a batch, it keeps an absent timestamp absent, so that a repeated request has the same records. */
-const record: Codec<RecordInput> = {
+export const record: Codec<RecordInput> = {
   bytesMin: recordFields.bytesMin,
   write: (writer, { key = null, value = null, headers = [], ttlMs = null, type = null, op = null, timestamp = null }) =>
     recordFields.write(writer, { key, value, headers, ttlMs, type, op, timestamp }),
@@ -42,10 +57,13 @@ const record: Codec<RecordInput> = {
 
 export const groupPartition = { group: text, topic: text, partition: varint };
 
+/** The log of a dead letter that is given again, as `nextReplay` names it. The offset is then the letter's. */
+export const letterLog = optionalField(LEVEL_OF.groupFailures, 'letterLog', text);
+
 export const transactionRequest = message({
   conditions: list(message({ topic: text, key: bytes, condition })),
   writes: list(message({ topic: text, record })),
-  consumed: optional(message({ ...groupPartition, offset: u64 })),
+  consumed: optional(joined(message({ ...groupPartition, offset: u64 }), letterLog)),
   idempotencyKey: optional(text),
   retryForMs: optional(u32),
 });
