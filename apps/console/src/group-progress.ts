@@ -29,3 +29,12 @@ export const byTopic = (partitions: readonly PartitionProgress[]): Map<string, P
   }
   return topics;
 };
+
+export const STUCK_HINT =
+  'The consumers are stopped, are slow, or fail on a record. If the group’s page shows no error, the application’s log has the cause.';
+
+/** Returns the partitions in which a group is stuck, those with a known error first. */
+export const stuckAmong = (partitions: readonly PartitionProgress[]): PartitionProgress[] =>
+  partitions
+    .filter(({ stuckSince }) => stuckSince !== undefined)
+    .toSorted((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined));

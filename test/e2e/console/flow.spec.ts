@@ -115,7 +115,7 @@ withBrowser('the flow of the data', () => {
       async () => (await cells.allTextContents()).slice(0, 3),
       [`${lag}`, `carts lag 0customers lag ${lag}`, 'no members'],
     );
-    await page.getByText(/Records wait for billing\. .*@OnRecord/).waitFor();
+    await page.getByText(/Records wait for billing\. .*fail on a record/).waitFor();
   });
 
   test("says that it is measuring a group's rate until it has one", async () => {

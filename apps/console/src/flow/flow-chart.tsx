@@ -1,18 +1,21 @@
 import { signal } from '@preact/signals';
-import type { JSX } from 'preact';
-import { useMemo } from 'preact/hooks';
+import type { JSX, RefObject } from 'preact';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { cluster, offsetRates, problems, topics, views } from '../cluster-state';
 import { graphOf, type Box } from './graph';
 import { ArrowHead, Boxes, Picture, type RateOf } from './picture';
 import { Rates, positionsOfGroups } from './rates';
+import { RedBoxes } from './red-boxes';
 import { around, partsOf } from './subgraphs';
 import { ErrorNotice } from '../parts/basics';
 import { go, link, linkWith, route } from '../route';
-import { stuckGroups, useGroups } from '../pages/groups';
+import { useGroups } from '../pages/groups';
 import '../style/flow.css';
 
 /** A part with more boxes is listed, since its layout would block the page for seconds. */
 const DRAWN_BOXES_MAX = 400;
+/** The picture is laid out again when the window has changed by this many pixels. */
+const WIDTH_STEP = 20;
 
 /** A narrow screen would hide most of the picture, so it begins with the list. The width is also in small-screens.css. */
 const narrowScreen = matchMedia('(max-width: 600px)');
@@ -36,7 +39,22 @@ const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
   </>
 );
 
+/** Returns a reference for an element, and that element's width in pixels. */
+const useWidth = (): readonly [RefObject<HTMLDivElement>, number] => {
+  const element = useRef<HTMLDivElement>(null);
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const measure = (): void => setWidth(Math.floor(element.current!.clientWidth / WIDTH_STEP) * WIDTH_STEP);
+    const observer = new ResizeObserver(measure);
+    observer.observe(element.current!);
+    measure();
+    return () => observer.disconnect();
+  }, []);
+  return [element, width];
+};
+
 export const FlowChart = (): JSX.Element => {
+  const [bar, width] = useWidth();
   const groups = useGroups();
   const groupRates = useMemo(() => new Rates(), []);
   useMemo(
@@ -49,14 +67,13 @@ export const FlowChart = (): JSX.Element => {
     Boolean,
   );
   // A picture that was drawn before all lists had come would move when they come.
-  const isLoaded = topics.value && (views.value ?? failed.views) && (groups.data ?? groups.problem);
+  const isLoaded = width > 0 && topics.value && (views.value ?? failed.views) && (groups.data ?? groups.problem);
   const graph = around(
     graphOf({
       topics: topics.value ?? [],
       views: views.value ?? [],
       groups: groups.data ?? [],
       problems: cluster.value?.problems ?? [],
-      stuck: stuckGroups,
     }),
     text,
   );
@@ -66,10 +83,9 @@ export const FlowChart = (): JSX.Element => {
   const { query } = route.value;
   const isList = query.has('list') || (isNarrow.value && !query.has('picture'));
   const troubles = graph.boxes.flatMap((box) => box.troubles);
-  const redCount = graph.boxes.filter((box) => box.troubles.some(({ is }) => is === 'bad')).length;
   return (
     <>
-      <div class="bar flow-bar">
+      <div class="bar flow-bar" ref={bar}>
         <input
           type="search"
           data-filter
@@ -87,11 +103,7 @@ export const FlowChart = (): JSX.Element => {
         >
           {isList ? 'As a picture' : 'As a list'}
         </button>
-        {isLoaded && redCount > 0 && (
-          <button type="button" class="danger" onClick={() => document.getElementById('flow-problems')?.focus()}>
-            {redCount === 1 ? '1 red box' : `${redCount} red boxes`}
-          </button>
-        )}
+        {isLoaded && <RedBoxes of={graph.boxes} isList={isList} />}
       </div>
       <ErrorNotice problem={failed.topics ?? failed.views ?? groups.problem}>
         <p>The {failedLists.join(' and the ')} are missing from the picture, or out of date.</p>
@@ -112,11 +124,12 @@ export const FlowChart = (): JSX.Element => {
         <>
           <ArrowHead />
           {parts.length > 0 && (
-            <div class="scroll" tabIndex={0} role="region" aria-label="Flow">
+            <div class="scroll parts" tabIndex={0} role="region" aria-label="Flow">
               {parts.map((part) => {
                 const key = part.boxes[0].id;
                 if (isList) return <Boxes key={key} of={part} rateOf={rateOf} />;
-                if (part.boxes.length <= DRAWN_BOXES_MAX) return <Picture key={key} of={part} rateOf={rateOf} />;
+                if (part.boxes.length <= DRAWN_BOXES_MAX)
+                  return <Picture key={key} of={part} rateOf={rateOf} room={{ width, isShared: parts.length > 1 }} />;
                 return (
                   <div key={key}>
                     <p class="muted">This part is too large to draw. Type a name to see its flow.</p>

@@ -170,8 +170,13 @@ describe('the graph', () => {
   test('names a group with members that does not move, and the likely cause', () => {
     const groups = [group('mailer', [place('x', 0, 2)], 1)];
     expect(graph({ groups }).boxes[0].troubles).toEqual([]);
-    expect(graph({ groups, stuck: new Set(['mailer']) }).boxes[0].troubles).toEqual([
-      { is: 'bad', title: 'not moving', detail: expect.stringContaining('@OnRecord') },
+    const stalled = { ...place('x', 0, 2), stuckSince: '2026-03-01T09:00:00Z' };
+    const failure = { offset: 4, attempts: 2, stopped: true, lastAttemptAt: stalled.stuckSince, error: 'no address' };
+    expect(graph({ groups: [group('mailer', [stalled], 1)] }).boxes[0].troubles).toEqual([
+      { is: 'bad', title: 'stuck', detail: expect.stringContaining('commits nothing in x') },
+    ]);
+    expect(graph({ groups: [group('mailer', [{ ...stalled, failure }], 0)] }).boxes[0].troubles).toEqual([
+      { is: 'bad', title: 'stuck', detail: '2 attempts at x, partition 0, offset 4: no address' },
     ]);
   });
 
@@ -195,21 +200,28 @@ test('the layout places any graph without overlap, also with circles, parallel a
   const name = fc.constantFrom(...NAMES);
   const arrow = fc.record<Arrow>({ from: name, to: name, label: fc.constantFrom(null, 'lookup', 'publishTo') });
   fc.assert(
-    fc.property(fc.uniqueArray(arrow, { selector: arrowId, maxLength: 20, size: 'max' }), (arrows) => {
-      const boxes = NAMES.map((id) => ({ id, kind: 'topic' as const, name: id, path: [], lag: null, troubles: [] }));
-      const { width, height, corners, lines } = layoutOf({ boxes, arrows }, size);
-      const places = [...corners.values()];
-      expect(places).toHaveLength(NAMES.length);
-      const isInside = ({ x, y }: { x: number; y: number }): boolean =>
-        x >= 0 && y >= 0 && x + size.width <= width && y + size.height <= height;
-      expect(places.filter((corner) => !isInside(corner))).toEqual([]);
-      const overlaps = places.filter((a) =>
-        places.some((b) => a !== b && Math.abs(a.x - b.x) < size.width && Math.abs(a.y - b.y) < size.height),
-      );
-      expect(overlaps).toEqual([]);
-      for (const each of arrows) expect(lines.get(arrowId(each))!.path).toMatch(/^M[-\d.,C ]+$/);
-    }),
-    { numRuns: 50 },
+    fc.property(
+      fc.uniqueArray(arrow, { selector: arrowId, maxLength: 20, size: 'max' }),
+      fc.nat(3000),
+      (arrows, room) => {
+        const boxes = NAMES.map((id) => ({ id, kind: 'topic' as const, name: id, path: [], lag: null, troubles: [] }));
+        const { width, height, boxWidth, corners, lines } = layoutOf({ boxes, arrows }, size, {
+          width: room,
+          isShared: false,
+        });
+        const places = [...corners.values()];
+        expect(places).toHaveLength(NAMES.length);
+        const isInside = ({ x, y }: { x: number; y: number }): boolean =>
+          x >= 0 && y >= 0 && x + boxWidth <= width && y + size.height <= height;
+        expect(places.filter((corner) => !isInside(corner))).toEqual([]);
+        const overlaps = places.filter((a) =>
+          places.some((b) => a !== b && Math.abs(a.x - b.x) < boxWidth && Math.abs(a.y - b.y) < size.height),
+        );
+        expect(overlaps).toEqual([]);
+        for (const each of arrows) expect(lines.get(arrowId(each))!.path).toMatch(/^M[-\d.,C ]+$/);
+      },
+    ),
+    { numRuns: 25 },
   );
 });
 

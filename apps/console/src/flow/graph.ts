@@ -35,8 +35,6 @@ export interface Lists {
   readonly views: readonly View[];
   readonly groups: readonly GroupSummary[];
   readonly problems: Cluster['problems'];
-  /** The names of the groups whose committed offsets stay while records wait. */
-  readonly stuck?: Pick<ReadonlySet<string>, 'has'>;
 }
 
 export const topicId = (name: string): string => `topic ${name}`;
@@ -90,13 +88,13 @@ const viewBox = (view: View, { topics, problems }: Surroundings): Box => ({
   troubles: troublesOfView(view, problems),
 });
 
-const groupBox = (group: GroupSummary, isStuck: boolean): Box => ({
+const groupBox = (group: GroupSummary): Box => ({
   id: groupId(group.group),
   kind: 'consumer group',
   name: group.group,
   path: ['groups', group.group],
   lag: groupLagOf(group.partitions ?? []),
-  troubles: troublesOfGroup(group, isStuck),
+  troubles: troublesOfGroup(group),
 });
 
 const arrowsOfView = ({ view, topic, derived, stream }: View, tableId: (name: string) => string): Arrow[] => {
@@ -119,14 +117,14 @@ const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
  * Builds the graph. Its order does not depend on the order of the lists, so that the picture stays still.
  * An arrow is left out if one of its ends does not exist, or the user may not see it.
  */
-export const graphOf = ({ topics, views, groups, problems, stuck }: Lists): Graph => {
+export const graphOf = ({ topics, views, groups, problems }: Lists): Graph => {
   const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
   const computed = views.filter(({ kind }) => kind !== 'map');
   const surroundings = { topics: new Map(topics.map((topic) => [topic.name, topic])), problems };
   const boxes = [
     ...topics.map((topic) => topicBox(topic, maps.get(topic.name), surroundings)),
     ...computed.map((view) => viewBox(view, surroundings)),
-    ...groups.map((group) => groupBox(group, stuck?.has(group.group) ?? false)),
+    ...groups.map(groupBox),
   ];
   const ids = new Set(boxes.map(({ id }) => id));
   const tableId = (name: string): string => (ids.has(viewId(name)) ? viewId(name) : topicId(name));

@@ -10,12 +10,24 @@ export interface Size {
 
 /** The places of a graph's boxes and arrows, in pixels. */
 export interface Layout extends Size {
+  readonly boxWidth: number;
   /** The upper left corner of each box, by its id, in the order of the flow. */
   readonly corners: ReadonlyMap<string, Point>;
   /** The SVG path of each arrow and the middle of its label, by its id. */
   readonly lines: ReadonlyMap<string, { readonly path: string; readonly middle: Point | null }>;
 }
 
+/** The width of the page, in pixels. */
+export interface Room {
+  readonly width: number;
+  /** Whether the page has other pictures, which may stand beside this one. */
+  readonly isShared: boolean;
+}
+
+const COLUMN_GAP = 60;
+/** A column with more boxes gives some to the columns on its right. */
+const COLUMN_BOXES_MAX = 6;
+const BOX_WIDTH_MAX = 280;
 const LABEL: Size = { width: 68, height: 30 };
 /** Leaves room for the trouble that hangs below a box. */
 const MARGIN = 14;
@@ -30,16 +42,21 @@ const pathOf = ([first, ...rest]: readonly Point[]): string => {
   return `M${first.x},${first.y}${curves.join('')}`;
 };
 
-/** Lays a graph out from left to right. The result depends on no name's length and no figure. */
-export const layoutOf = ({ boxes, arrows }: Graph, box: Size): Layout => {
+interface Spacing {
+  readonly gap: number;
+  /** The least number of columns that the arrows to a box cross, by its id. The default is 1. */
+  readonly reach: ReadonlyMap<string, number>;
+}
+
+const place = ({ boxes, arrows }: Graph, box: Size, { gap, reach }: Spacing): Layout => {
   const graph = new Layered<GraphLabel, NodeLabel, EdgeLabel>({ multigraph: true });
-  graph.setGraph({ rankdir: 'LR', nodesep: 22, ranksep: 60, edgesep: 16, marginx: 2, marginy: MARGIN });
+  graph.setGraph({ rankdir: 'LR', nodesep: 22, ranksep: gap, edgesep: 8, marginx: 2, marginy: MARGIN });
   // The library keeps names as members of objects, so it gets numbers in the place of users' names.
   const names = new Map(boxes.map(({ id }, i) => [id, `n${i}`]));
   for (const name of names.values()) graph.setNode(name, { ...box });
   const edges = arrows.map(({ from, to, label }, i) => {
     const edge = { v: names.get(from)!, w: names.get(to)!, name: `e${i}` };
-    graph.setEdge(edge, label === null ? {} : { ...LABEL, labelpos: 'c' });
+    graph.setEdge(edge, { minlen: reach.get(to) ?? 1, ...(label !== null && { ...LABEL, labelpos: 'c' }) });
     return edge;
   });
   layout(graph, { useDynamic: false });
@@ -63,5 +80,37 @@ export const layoutOf = ({ boxes, arrows }: Graph, box: Size): Layout => {
     .map(([id, name]) => [id, { x: centreOf(name).x - box.width / 2, y: centreOf(name).y - box.height / 2 }] as const)
     .sort(([, a], [, b]) => a.x - b.x || a.y - b.y);
   const { width = 0, height = 0 } = graph.graph();
-  return { width, height, corners: new Map(corners), lines: new Map(lines) };
+  return { width, height, boxWidth: box.width, corners: new Map(corners), lines: new Map(lines) };
+};
+
+const columnsOf = ({ corners }: Layout): number[] => [...new Set([...corners.values()].map(({ x }) => x))];
+
+/** Spreads the boxes from which no arrow leads over the columns on their right, if their own column is tall. */
+const reachOf = ({ arrows }: Graph, plain: Layout, spareColumns: number): Map<string, number> => {
+  const sources = new Set(arrows.map(({ from }) => from));
+  const columns = columnsOf(plain);
+  const reach = new Map<string, number>();
+  for (const [column, x] of columns.entries()) {
+    const ids = [...plain.corners].flatMap(([id, corner]) => (corner.x === x ? [id] : []));
+    const spread = Math.min(Math.ceil(ids.length / COLUMN_BOXES_MAX), columns.length - column + spareColumns);
+    for (const [i, id] of ids.filter((each) => !sources.has(each)).entries()) reach.set(id, 1 + (i % spread));
+  }
+  return reach;
+};
+
+/** Lays a graph out from left to right, across the room's width. The result depends on no name's length and no figure. */
+export const layoutOf = (graph: Graph, box: Size, room: Room): Layout => {
+  const plain = place(graph, box, { gap: COLUMN_GAP, reach: new Map() });
+  if (plain.width > room.width) return plain;
+  const reach = reachOf(graph, plain, Math.floor((room.width - plain.width) / (box.width + COLUMN_GAP)));
+  const spread = [...reach.values()].some((each) => each > 1) ? place(graph, box, { gap: COLUMN_GAP, reach }) : plain;
+  const isBetter = spread.height < plain.height && spread.width <= room.width;
+  const chosen = isBetter ? spread : plain;
+  if (room.isShared && chosen.width < room.width / 2) return chosen;
+  const columns = columnsOf(chosen).length;
+  const spare = room.width - chosen.width;
+  const width = Math.min(BOX_WIDTH_MAX, box.width + Math.floor(spare / (2 * columns - 1)));
+  const gap = COLUMN_GAP + Math.floor((spare - columns * (width - box.width)) / Math.max(1, columns - 1));
+  const wide = place(graph, { ...box, width }, { gap, reach: isBetter ? reach : new Map() });
+  return wide.width <= room.width ? wide : chosen;
 };

@@ -4,14 +4,16 @@ import { countText, figureText } from '../display';
 import { State } from '../parts/basics';
 import { link } from '../route';
 import { arrowId, type Arrow, type Box, type Graph } from './graph';
-import { layoutOf, type Point, type Size } from './layout';
+import { layoutOf, type Point, type Room, type Size } from './layout';
 
-/** The size is fixed, so that no figure and no trouble moves a box. It is also in flow.css. */
+/** The least size. No figure and no trouble changes a box's size, so none moves a box. It is also in flow.css. */
 const BOX: Size = { width: 172, height: 70 };
 
 /** Offsets per second. It is `measuring` until a second sample has come, and null if the offsets are unknown. */
 type Rate = number | 'measuring' | null;
 export type RateOf = (id: string) => Rate;
+
+export const elementIdOf = (id: string): string => `box-${encodeURIComponent(id)}`;
 
 const placed = ({ x, y }: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` });
 
@@ -43,20 +45,27 @@ const figuresText = (lag: Box['lag'], rate: Rate): string => {
 };
 
 const BoxItem = ({
-  box: { kind, name, path, lag, troubles },
+  box: { id, kind, name, path, lag, troubles },
   rate,
   neighbours,
   corner,
+  width,
 }: {
   box: Box;
   rate: Rate;
   neighbours: string | undefined;
   corner?: Point;
+  width?: number;
 }): JSX.Element => {
   const worst = troubles.at(0);
   const figures = figuresText(lag, rate);
   return (
-    <li class={`box ${worst?.is ?? ''}`} data-kind={kind} style={corner && placed(corner)}>
+    <li
+      id={elementIdOf(id)}
+      class={`box ${worst?.is ?? ''}`}
+      data-kind={kind}
+      style={corner && { ...placed(corner), width: `${width}px` }}
+    >
       <a data-row href={link(path)} title={name}>
         <small>{kind}</small> <bdi>{name}</bdi>
       </a>
@@ -94,9 +103,12 @@ export const ArrowHead = (): JSX.Element => (
 );
 
 /** Draws a connected graph. The boxes are a list of links in the order of the flow, and screen readers get the arrows in words. */
-export const Picture = ({ of: graph, rateOf }: { of: Graph; rateOf: RateOf }): JSX.Element => {
+export const Picture = ({ of: graph, rateOf, room }: { of: Graph; rateOf: RateOf; room: Room }): JSX.Element => {
   const shape = graph.arrows.map(arrowId).join();
-  const { width, height, corners, lines } = useMemo(() => layoutOf(graph, BOX), [shape]);
+  const { width, height, boxWidth, corners, lines } = useMemo(
+    () => layoutOf(graph, BOX, room),
+    [shape, room.width, room.isShared],
+  );
   const boxes = new Map(graph.boxes.map((box) => [box.id, box]));
   const texts = neighbourTexts(graph);
   return (
@@ -119,7 +131,14 @@ export const Picture = ({ of: graph, rateOf }: { of: Graph; rateOf: RateOf }): J
       })}
       <ul>
         {[...corners].map(([id, corner]) => (
-          <BoxItem key={id} box={boxes.get(id)!} rate={rateOf(id)} neighbours={texts.get(id)} corner={corner} />
+          <BoxItem
+            key={id}
+            box={boxes.get(id)!}
+            rate={rateOf(id)}
+            neighbours={texts.get(id)}
+            corner={corner}
+            width={boxWidth}
+          />
         ))}
       </ul>
     </div>

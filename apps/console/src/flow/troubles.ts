@@ -1,7 +1,6 @@
 import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { countOf } from '../counts';
-import { groupLagOf } from '../group-progress';
-import { STUCK_HINT } from '../stuck-groups';
+import { STUCK_HINT, groupLagOf, stuckAmong } from '../group-progress';
 
 /** Something that keeps data from flowing, or from being complete. */
 export interface Trouble {
@@ -62,12 +61,17 @@ export const troublesOfTopic = ({ partitions, nextPartitions }: Topic): Trouble[
   return troubles;
 };
 
-export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary, isStuck: boolean): Trouble[] => {
+export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary): Trouble[] => {
   const { offsets } = groupLagOf(partitions);
-  if (offsets && (isStuck || state === 'empty'))
-    return [
-      bad(state === 'empty' ? 'no members' : 'not moving', `its lag is ${countOf(offsets, 'offset')}. ${STUCK_HINT}`),
-    ];
+  const stuck = stuckAmong(partitions).at(0);
+  if (stuck?.failure) {
+    const { offset, attempts, error } = stuck.failure;
+    const where = `${countOf(attempts, 'attempt')} at ${stuck.topic}, partition ${stuck.partition}, offset ${offset}`;
+    return [bad('stuck', error === undefined ? where : `${where}: ${error}`)];
+  }
+  if (stuck) return [bad('stuck', `it commits nothing in ${stuck.topic}, partition ${stuck.partition}. ${STUCK_HINT}`)];
+  if (offsets && state === 'empty')
+    return [bad('no members', `its lag is ${countOf(offsets, 'offset')}. ${STUCK_HINT}`)];
   if (state === 'rebalancing') return [busy('rebalancing')];
   return state === 'empty' ? [busy('no members')] : [];
 };

@@ -4,34 +4,27 @@ import type { GroupList, GroupProgress, GroupSummary, PartitionProgress } from '
 import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
 import { countText, numberText } from '../counts';
-import { byTopic, groupLagOf, groupLagText } from '../group-progress';
+import { STUCK_HINT, byTopic, groupLagOf, groupLagText, stuckAmong } from '../group-progress';
 import { useLoaded, type Loaded } from '../loaded';
 import { Confirm, State, ErrorNotice, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
-import { STUCK_HINT, StuckGroups } from '../stuck-groups';
+import { DeadLetters, Failures } from './group-failures';
 import { OffsetDialog } from './offset-dialog';
 
 const REFRESH_MS = 2000;
 const STATES = { empty: 'busy', rebalancing: 'busy', stable: 'good' } as const;
 const NAMES = { empty: 'no members', rebalancing: 'rebalancing', stable: 'stable' } as const;
 
-/** It outlives a page, so that the next page need not watch the groups anew. */
-export const stuckGroups = new StuckGroups();
+type Listed = Pick<GroupSummary, 'group' | 'state' | 'partitions'>;
 
-/** Explains the lag of those groups that do not reduce it. A group without members does not have to be watched first. */
-const NotMoving = ({
-  of: groups,
-}: {
-  of: readonly Pick<GroupSummary, 'group' | 'state' | 'partitions'>[];
-}): JSX.Element | null => {
-  const names = groups
-    .filter(
-      ({ group, state, partitions = [] }) =>
-        stuckGroups.has(group) || (state === 'empty' && groupLagOf(partitions).offsets),
-    )
-    .map(({ group }) => group);
+const isNotMoving = ({ state, partitions = [] }: Listed): boolean =>
+  stuckAmong(partitions).length > 0 || (state === 'empty' && Boolean(groupLagOf(partitions).offsets));
+
+/** Explains the lag of those groups that do not reduce it. */
+const NotMoving = ({ of: groups }: { of: readonly Listed[] }): JSX.Element | null => {
+  const names = groups.filter(isNotMoving).map(({ group }) => group);
   return names.length === 0 ? null : (
     <p class="notice bad">
       <b>Not moving</b> Records wait for <bdi>{names.join(', ')}</bdi>. {STUCK_HINT}
@@ -39,15 +32,18 @@ const NotMoving = ({
   );
 };
 
+const GroupState = ({ of: { state, partitions = [] } }: { of: Listed }): JSX.Element =>
+  stuckAmong(partitions).length > 0 ? (
+    <State is="bad">{state === 'empty' ? 'stuck, no members' : 'stuck'}</State>
+  ) : (
+    <State is={STATES[state]}>{NAMES[state]}</State>
+  );
+
 /** Keeps the list of groups loaded, with their offsets. */
 export const useGroups = (): Loaded<readonly GroupSummary[]> =>
   useLoaded(
     'groups',
-    async (signal) => {
-      const { groups } = (await getJson<GroupList>('/v1/groups?partitions=true', signal)).data;
-      stuckGroups.add(groups, performance.now());
-      return groups;
-    },
+    async (signal) => (await getJson<GroupList>('/v1/groups?partitions=true', signal)).data.groups,
     REFRESH_MS,
   );
 
@@ -93,7 +89,7 @@ export const Groups = (): JSX.Element => {
                 <GroupTopics of={partitions} />
               </td>
               <td>
-                <State is={STATES[state]}>{NAMES[state]}</State>
+                <GroupState of={{ group, state, partitions }} />
               </td>
               <td class="number">{countText(members)}</td>
               <td>{protocol ?? '–'}</td>
@@ -147,11 +143,7 @@ const Reset = ({ path, topics, onDone }: { path: string; topics: readonly string
 
 export const GroupPage = ({ name }: { name: string }): JSX.Element => {
   const path = `/v1/groups/${encodeURIComponent(name)}`;
-  const load = async (signal: AbortSignal): Promise<GroupProgress> => {
-    const { data: progress } = await getJson<GroupProgress>(path, signal);
-    stuckGroups.add([progress], performance.now());
-    return progress;
-  };
+  const load = async (signal: AbortSignal): Promise<GroupProgress> => (await getJson<GroupProgress>(path, signal)).data;
   const { data, problem, reload } = useLoaded(path, load, REFRESH_MS);
   const [setting, setSetting] = useState<PartitionProgress | null>(null);
   const members = new Map(data?.members.map((member) => [member.id, `${member.clientId} on ${member.clientHost}`]));
@@ -166,10 +158,13 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
       {data && (
         <>
           <p>
-            <State is={STATES[data.state]}>{NAMES[data.state]}</State> · current lag{' '}
-            {groupLagText(groupLagOf(data.partitions))}
+            <GroupState of={data} /> · current lag {groupLagText(groupLagOf(data.partitions))}
           </p>
-          <NotMoving of={[data]} />
+          {!data.partitions.some(({ failure }) => failure) && <NotMoving of={[data]} />}
+          <Failures of={data.partitions} />
+          {data.deadLetters?.map((source) => (
+            <DeadLetters key={source.topic} path={path} of={source} onDone={reload} />
+          ))}
           <Charts of={groupCharts(name)} />
           {data.state !== 'empty' ? (
             <p class="muted">To set an offset or skip a record, stop the group’s consumers first.</p>

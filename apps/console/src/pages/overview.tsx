@@ -89,6 +89,13 @@ export const Overview = (): JSX.Element => {
     return value === null ? '–' : figureText(value);
   };
   const entries = views.value?.reduce((sum, view) => sum + (view.entries ?? 0), 0);
+  // Sample orders must not get into an application's topics. The entry of the other first step is no data of an application.
+  const isEmpty =
+    topics.value !== null &&
+    list.every(({ name }) => ['default', 'orders', EXPIRING_SAMPLE.view].includes(name)) &&
+    views.value?.every(
+      ({ view, kind, entries: count = 0 }) => kind === 'map' && count <= (view === EXPIRING_SAMPLE.view ? 1 : 0),
+    );
   const viewOf = (name: string) => views.value?.find(({ view, kind }) => view === name && kind === 'map');
   return (
     <>
@@ -129,13 +136,15 @@ export const Overview = (): JSX.Element => {
         >
           Write an entry that expires in 30 s
         </button>
-        <button
-          type="button"
-          disabled={write.busy}
-          onClick={firstStep('300 sample orders', writeSampleOrders, link(['topics', 'orders']))}
-        >
-          Load sample orders
-        </button>
+        {isEmpty && (
+          <button
+            type="button"
+            disabled={write.busy}
+            onClick={firstStep('300 sample orders', writeSampleOrders, link(['topics', 'orders']))}
+          >
+            Load sample orders
+          </button>
+        )}
         <button type="button" onClick={() => setConnecting(true)}>
           Connect from code
         </button>

@@ -4,9 +4,11 @@ import { unreachableSince } from '../api';
 import { checks, cluster, problems, views, type Check } from '../cluster-state';
 import { countOf } from '../counts';
 import { troublesOfView } from '../flow/troubles';
+import { stuckAmong } from '../group-progress';
 import { distinctProblems } from '../left-out';
 import { State } from '../parts/basics';
 import { link } from '../route';
+import { useGroups } from './groups';
 
 const TROUBLES_SHOWN = 3;
 
@@ -35,8 +37,9 @@ const Verdict = ({
   </div>
 );
 
-/** Shows the node's checks. It is green only if the views are known to be complete, and the cluster reports no problem. */
+/** Shows the node's checks. It is green only if the views are known to be complete, no group is stuck, and the cluster reports no problem. */
 export const Readiness = (): JSX.Element | null => {
+  const groups = useGroups();
   if (unreachableSince.value !== null) return <Verdict is="bad" title="No answer" />;
   if (!checks.value) return null;
   const failed = checks.value.filter(({ ok }) => !ok);
@@ -60,16 +63,26 @@ export const Readiness = (): JSX.Element | null => {
       </Verdict>
     );
   if (views.value === null) return null;
-  const troubles = views.value.flatMap((view) =>
-    troublesOfView(view, ofCluster).flatMap((trouble) =>
-      trouble.is === 'bad' ? [{ ...trouble, view: view.view }] : [],
+  const troubles = [
+    ...(groups.data ?? [])
+      .filter(({ partitions = [] }) => stuckAmong(partitions).length > 0)
+      .map(({ group }) => ({ text: `${group}: stuck`, path: ['groups', group] })),
+    ...views.value.flatMap((view) =>
+      troublesOfView(view, ofCluster)
+        .filter(({ is }) => is === 'bad')
+        .map(({ title, isListed }) => ({
+          text: `${view.view}: ${title}`,
+          path: isListed ? ['views', view.view, 'dead-letters'] : ['flow'],
+        })),
     ),
-  );
+  ];
   if (troubles.length + ofCluster.length > 0)
     return (
       <Verdict is="bad" title="Ready, with problems">
-        {troubles.slice(0, TROUBLES_SHOWN).map(({ view, title, isListed }, i) => (
-          <a key={i} href={isListed ? link(['views', view, 'dead-letters']) : link(['flow'])}>{`${view}: ${title}`}</a>
+        {troubles.slice(0, TROUBLES_SHOWN).map(({ text, path }, i) => (
+          <a key={i} href={link(path)}>
+            {text}
+          </a>
         ))}
         {troubles.length > TROUBLES_SHOWN && (
           <a href={link(['flow'])}>{`${troubles.length - TROUBLES_SHOWN} more in Flow`}</a>
