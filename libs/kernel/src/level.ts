@@ -113,6 +113,8 @@ export const LEVEL_OF = {
   boundary: 7,
   /** 0.5.0: the failures, stalls and replayed dead letters of consumer groups, and the calls of consumers about them. */
   groupFailures: 7,
+  /** 0.5.0: transactions that a failing command rejects: their mark, their stored refusals, and the call that tries writes in a view. */
+  allOrNothing: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -252,6 +252,10 @@ export class FoldingViews implements ViewQuery {
     return Promise.reject(new TidelineError('bad-request', 'there are no data types here'));
   }
 
+  tryWrites(): Promise<never> {
+    return this.readCommands();
+  }
+
   scanHashes(): Promise<never> {
     return Promise.reject(new TidelineError('bad-request', 'there are no hashes here'));
   }

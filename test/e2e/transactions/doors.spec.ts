@@ -94,6 +94,18 @@ describe.each(DOORS)('a transaction over %s', (name, door) => {
     expect(await stored(ann, bob)).toEqual(['7', '-5']);
   });
 
+  test('with allOrNothing, writes nothing if a command fails, and a repeat gets that answer', async () => {
+    const [ann, bob] = keysApart(2);
+    await node.client.set('accounts', bob, '0.5');
+    const body = { commands: [add(ann, -5), add(bob, 5)], allOrNothing: true };
+    const refusal = { code: 'not-an-integer', outcome: 'rejected', details: { key: bob, command: 'incrby' } };
+    await expect(door(node, { ...body, idempotencyKey: ann })).rejects.toMatchObject(refusal);
+    await node.client.set('accounts', bob, '1');
+    await expect(door(node, { ...body, idempotencyKey: ann })).rejects.toMatchObject(refusal);
+    expect(await stored(ann, bob)).toEqual([null, '1']);
+    expect((await door(node, body)).results).toMatchObject([{ result: -5 }, { result: 6 }]);
+  });
+
   test('writes entries that expire, and a condition sees them expired', async () => {
     const [ann, bob] = keysApart(2);
     await door(node, { commands: [{ ...put(ann, '1'), ttlMs: 60_000 }, put(bob, '2')] });

@@ -21,6 +21,7 @@ export interface Body {
   readonly commands?: readonly Command[];
   readonly consumed?: { group: string; topic: string; partition: number; offset: number };
   readonly idempotencyKey?: string;
+  readonly allOrNothing?: boolean;
 }
 
 export interface Login {

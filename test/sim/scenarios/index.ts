@@ -37,7 +37,12 @@ import {
 } from './stage.js';
 import { TRANSACTION_ORDER } from './transaction-order.js';
 import { TRANSACTION_STALLS } from './transaction-stalls.js';
-import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_RESTORES, TRANSACTION_STEPS } from './transactions.js';
+import {
+  TRANSACTIONS_UNDER_FAULTS,
+  TRANSACTION_COMMANDS,
+  TRANSACTION_RESTORES,
+  TRANSACTION_STEPS,
+} from './transactions.js';
 
 /**
  * Runs with scripted faults. The roles of the nodes, the clients' operations and all timing still come from the seed.
@@ -57,6 +62,7 @@ export const SCENARIOS = {
   'stream-late-fence': STREAM_LATE_FENCE,
   'stream-faults': STREAMS_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
+  'transaction-commands': TRANSACTION_COMMANDS,
   'transaction-stalls': TRANSACTION_STALLS,
   'transaction-order': TRANSACTION_ORDER,
   'transaction-restores': TRANSACTION_RESTORES,

@@ -1,5 +1,6 @@
 import type { Script } from '../run.js';
 import type { Swarm } from '../swarm.js';
+import { COUNTERS } from '../transactions/failing-commands.js';
 import { withAutomaticPlacement } from './stage.js';
 
 /** Little else happens, so that the time goes to the transactions. */
@@ -38,6 +39,19 @@ export const TRANSACTION_STEPS: Script = {
   play(world) {
     world.transactions!.actAtRandom(STEPS_MS);
     world.run(STEPS_MS);
+  },
+};
+
+/** Plain writes make the commands of transactions fail, while coordinators fail and the topic is split. */
+export const TRANSACTION_COMMANDS: Script = {
+  swarm,
+  play(world) {
+    const transactions = world.transactions!;
+    transactions.startFailingCommands();
+    transactions.actAtRandom(STEPS_MS);
+    world.run(STEPS_MS / 2);
+    if (world.swarm.everyMs.clockJump === 0) transactions.topics.split(COUNTERS);
+    world.run(STEPS_MS / 2);
   },
 };
 

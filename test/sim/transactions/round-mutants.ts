@@ -15,8 +15,19 @@ export const ROUND_MUTANTS = {
   'rounds-overlap': [{ file: `${ROUNDS}/round-queue.js`, find: 'written.has(name)', replace: 'false' }],
   'successor-forgets-round': [{ file: `${ROUNDS}/rounds.js`, find: 'await this.decisions.resume()', replace: '[]' }],
   'round-forgets-answers': [{ file: `${ROUNDS}/round.js`, find: 'answers[i] ??', replace: 'null ??' }],
+  /** Commands are tried only before the round's records are appended, so a plain write can come between. */
+  'commands-tried-once': [
+    { file: `${ROUNDS}/round.js`, find: 'tried?.has(parts[i])', replace: '!own && tried?.has(parts[i])' },
+  ],
+  /** A late copy of a request commits after its client was told that a command has failed. */
+  'commands-refusal-forgotten': [
+    { file: `${ROUNDS}/round-decisions.js`, find: "'command' in details", replace: 'false' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 export const ROUND_SCENARIO_OF: Readonly<Record<string, string>> = Object.fromEntries(
-  Object.keys(ROUND_MUTANTS).map((name) => [name, 'transaction-steps']),
+  Object.keys(ROUND_MUTANTS).map((name) => [
+    name,
+    name.startsWith('commands-') ? 'transaction-commands' : 'transaction-steps',
+  ]),
 );

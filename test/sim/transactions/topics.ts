@@ -27,6 +27,7 @@ const SPECS: readonly TopicSpec[] = [
 
 /** The topics in which transactions write, and the operator who creates and splits them. */
 export class TransactionTopics {
+  private readonly specs = [...SPECS];
   private readonly counts = new Map(SPECS.map(({ name, partitions }) => [name, partitions!]));
   private readonly known = new Map<string, TopicEntry>();
 
@@ -39,7 +40,7 @@ export class TransactionTopics {
   }
 
   get exist(): boolean {
-    return this.known.size === SPECS.length;
+    return this.known.size === this.specs.length;
   }
 
   /** Whether all topics have the partitions that are wanted. */
@@ -59,6 +60,12 @@ export class TransactionTopics {
     return lists.reduce((longest, list) => (list.length > longest.length ? list : longest));
   }
 
+  /** Creates a topic that only one scenario needs. */
+  add(spec: TopicSpec): void {
+    this.specs.push(spec);
+    this.counts.set(spec.name, spec.partitions!);
+  }
+
   /** Doubles a topic's partitions. */
   split(name: string): void {
     this.world.trace.note(`topic ${name} is to be split`);
@@ -72,7 +79,7 @@ export class TransactionTopics {
     const topics = machine?.controller?.metadata.topics;
     // The initial topics must be created first, since the checkers derive their group numbers from their order.
     if (topics?.has(EVENTS) !== true) return;
-    for (const spec of SPECS) {
+    for (const spec of this.specs) {
       const topic = topics.get(spec.name);
       if (topic === undefined) {
         machine!.leader!.createTopic(spec).catch(() => undefined);

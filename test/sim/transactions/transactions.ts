@@ -10,6 +10,7 @@ import type { World } from '../world.js';
 import { COPIERS, copy, pay, type Application } from './applications.js';
 import { Caller, orNull } from './caller.js';
 import { CoordinatorFaults } from './coordinator-faults.js';
+import { FailingCommands } from './failing-commands.js';
 import { KafkaProducer, TIMEOUT_MS_MAX } from './kafka-producer.js';
 import { TransactionReader } from './reader.js';
 import { Restores } from './restores.js';
@@ -47,6 +48,7 @@ export class Transactions {
   /** Once this is true, timeouts are long enough for the slowest network. */
   isPatient = false;
   isOver = false;
+  private commands: FailingCommands | null = null;
   private commits = 0;
   private aborts = 0;
   private strays = 0;
@@ -116,6 +118,11 @@ export class Transactions {
   /** Returns a process that a scenario drives itself. */
   producer(transactionalId: string, replace = (): void => undefined): KafkaProducer {
     return new KafkaProducer(this, transactionalId, OWNER, this.rng.fork(), replace);
+  }
+
+  startFailingCommands(): void {
+    this.commands = new FailingCommands(this, this.rng.fork());
+    this.commands.start(OWNER);
   }
 
   restores(): Restores {
@@ -218,6 +225,7 @@ export class Transactions {
     for (const { metadata } of offsets) this.whole.saw('the last reader of offsets', metadata, 75);
     this.whole.end();
     this.finish('the check of rounds', this.rounds.check(caller));
+    this.commands?.check();
     this.copies.end(offsets);
     this.finish('a read of the view', this.reader.checkView(caller));
   }

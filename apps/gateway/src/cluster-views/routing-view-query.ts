@@ -129,6 +129,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly getOrRemoved = this.read('getOrRemoved');
   readonly getMany = this.read('getMany');
   readonly readCommands = this.read('readCommands');
+  readonly tryWrites = this.read('tryWrites');
   readonly scan = this.read('scan');
   readonly scanHashes = this.read('scanHashes');
   readonly results = this.read('results');

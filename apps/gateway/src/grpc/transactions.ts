@@ -1,5 +1,5 @@
 import { reject } from '../json/request-schema.js';
-import { consumedSchema, topicWritesOf } from '../json/transaction-body.js';
+import { consumedSchema, topicWritesOf, transactionMembers } from '../json/transaction-body.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import { keyConditionOf, writeFields, type GivenCondition } from './entries.js';
@@ -20,6 +20,7 @@ export const transactionMethods = ({ transactor, limits }: GatewayServices): Met
     conditions: listOf<{ readonly topic?: string; readonly condition?: GivenCondition }>(),
     commands: listOf<{ readonly topic?: string; readonly record?: GivenRecord }>(),
     consumed: consumedSchema,
+    allOrNothing: transactionMembers.allOrNothing,
     idempotencyKey: writeFields.idempotencyKey,
   });
   return {
@@ -37,6 +38,7 @@ export const transactionMethods = ({ transactor, limits }: GatewayServices): Met
         consumed: given.consumed ?? null,
         idempotencyKey: checkIdempotencyKey(given.idempotencyKey, 'idempotencyKey'),
         retryForMs: null,
+        allOrNothing: given.allOrNothing ?? false,
       });
       const results = writes.map(({ result, ...place }) => ({
         ...place,

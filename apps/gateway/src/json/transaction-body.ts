@@ -36,6 +36,12 @@ export const transactionMembers = {
     }),
   ),
   consumed: consumedSchema,
+  allOrNothing: Type.Optional(
+    Type.Boolean({
+      description:
+        'If true, a command that fails on its entry rejects the transaction with its error, and nothing is written',
+    }),
+  ),
 };
 
 /** Converts the writes of any protocol's transaction, which may have none. @throws (rejects) as `recordsOf` */
@@ -50,7 +56,7 @@ export const topicWritesOf = async <Item extends { readonly topic: string }>(
 
 /** @throws (rejects) TidelineError `bad-request` · `key-too-large` · `record-too-large` */
 export const transactionRequestOf = async (
-  { conditions = [], commands = [], consumed }: Given<typeof transactionMembers>,
+  { conditions = [], commands = [], consumed, allOrNothing = false }: Given<typeof transactionMembers>,
   idempotencyKey: string | null,
   limits: GatewayLimits,
 ): Promise<TransactionRequest> => ({
@@ -59,4 +65,5 @@ export const transactionRequestOf = async (
   consumed: consumed ?? null,
   idempotencyKey,
   retryForMs: null,
+  allOrNothing,
 });

@@ -16,7 +16,7 @@ export const transactionOperations = ({ writes, transactor, limits }: GatewaySer
       'Writes to any keys and topics atomically if all conditions hold; without commands it checks that they hold at one moment',
     description:
       'If a condition fails, nothing is written, and the 412 names its key. ' +
-      'A command that fails on its entry has `ok: false`, and the others still apply. A topic without a view takes no conditions.',
+      'A command that fails on its entry has `ok: false`, and the others still apply, unless `allOrNothing` is set. A topic without a view takes no conditions.',
     body: parameters(transactionMembers),
     takes: ['idempotencyKey'],
     answers: {

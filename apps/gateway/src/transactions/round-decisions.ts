@@ -5,6 +5,7 @@ import {
   TidelineError,
   asOffset,
   IDEMPOTENCY_KEY_MS,
+  type ErrorCode,
   type Offset,
   type TransactionMarker,
 } from '#kernel';
@@ -28,10 +29,13 @@ export interface Decision extends RoundName {
   readonly offset: Offset;
 }
 
-/** A request's digest, and then the partition and offset of each of its writes, or the error of its failed condition. */
+/** Without a code, a condition has failed. */
+type StoredRefusal = Pick<TidelineError, 'message' | 'details'> & { readonly code?: ErrorCode };
+
+/** A request's digest, and then the partition and offset of each of its writes, or the error of its failed condition or command. */
 type StoredAnswer = readonly [
   digest: string,
-  end: readonly (readonly [partition: number, offset: number])[] | Pick<TidelineError, 'message' | 'details'>,
+  end: readonly (readonly [partition: number, offset: number])[] | StoredRefusal,
 ];
 
 const answerEntry = ({ request, digest }: Entrant, end: StoredAnswer[1]): NonNullable<StoreWrite['puts']>[number] => ({
@@ -82,7 +86,11 @@ export class RoundDecisions {
       if (entry === null) return null;
       const [storedDigest, end] = JSON.parse(entry.value.toString()) as StoredAnswer;
       if (storedDigest !== digest) return keyConflict();
-      if ('message' in end) return new TidelineError('condition-failed', end.message, { details: end.details });
+      if ('message' in end)
+        return new TidelineError(end.code ?? 'condition-failed', end.message, {
+          outcome: 'rejected',
+          details: end.details,
+        });
       const writes = end.map(([partition, offset], i) => ({
         topic: request.writes[i].topic,
         partition,
@@ -113,12 +121,16 @@ export class RoundDecisions {
 
   /**
    * Resolves when no copy of these requests can commit while their conditions fail, since no successor runs one. If a caller has chosen the
-   * key itself, the failure is stored as its answer. @throws (rejects) as `CoordinatorTerm.write`
+   * key itself, the failure is stored as its answer. So is a command's, since a late copy might find the entry mended.
+   * @throws (rejects) as `CoordinatorTerm.write`
    */
   async refuse(failed: ReadonlyMap<Entrant, TidelineError>): Promise<void> {
     const puts = [...failed]
-      .filter(([{ request }]) => request.idempotencyKey !== null && request.retryForMs === null)
-      .map(([entrant, { message, details }]) => answerEntry(entrant, { message, details }));
+      .filter(
+        ([{ request }, { details }]) =>
+          request.idempotencyKey !== null && (request.retryForMs === null || 'command' in details),
+      )
+      .map(([entrant, { code, message, details }]) => answerEntry(entrant, { code, message, details }));
     await (puts.length > 0 ? this.write({ puts }) : this.term.confirm());
   }
 

@@ -2,15 +2,15 @@ import { viewOffsetOf, type AppendResult, type CommandLog, type Target } from '#
 import type { TransactionPlace } from '#groups';
 import { COMMANDS_MAX, TidelineError, waitsFor, asOffset, newCountIn, pause, type TransactionMarker } from '#kernel';
 import type { ReadPoint, ViewQuery } from '#views';
-import { CHECK_IF, encodeCondition, encodeRound } from '#wire';
+import { CHECK_IF, encodeCondition, encodeRound, type RecordInput } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import { rejectionOf } from '../service/records/commands.js';
 import type { PlannedPart } from './round-plan.js';
-import { conditionFailed } from './transaction-checks.js';
+import { commandFailed, conditionFailed } from './transaction-checks.js';
 
 export interface RoundPartitionsParts {
   readonly log: CommandLog;
-  readonly views: Pick<ViewQuery, 'readCommands' | 'readCommandsNow'>;
+  readonly views: Pick<ViewQuery, 'readCommands' | 'readCommandsNow' | 'tryWrites'>;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
 }
@@ -42,7 +42,7 @@ export class RoundPartitions {
     const pages: PlannedPart[][] = [];
     let room = 0;
     for (const part of parts) {
-      if (part.conditions.length > room) {
+      if (pages.length === 0 || part.conditions.length > room) {
         pages.push([]);
         room = COMMANDS_MAX;
       }
@@ -50,6 +50,31 @@ export class RoundPartitions {
       pages.at(-1)!.push(part);
     }
     return (await Promise.all(pages.map((page) => this.checkPage(page, at, timeoutMs)))).flat();
+  }
+
+  /**
+   * Tries the records of the parts in their order. Returns the parts that need a trial and do not pass it. One that also fails without the
+   * others has its error. Any other has null, because the earlier parts may never commit.
+   */
+  async tryCommands(
+    parts: readonly PlannedPart[],
+    at: ReadPoint,
+    timeoutMs: number,
+  ): Promise<ReadonlyMap<PlannedPart, TidelineError | null>> {
+    const { topic, partition } = parts[0].place;
+    const failuresOf = async (runs: readonly RecordInput[][]) =>
+      (await this.parts.views.tryWrites({ view: topic, partition, at, runs, timeoutMs })).failures;
+    const owners = parts.flatMap((part) => part.records.map(() => part));
+    const [inOrder] = await failuresOf([parts.flatMap(({ records }) => records)]);
+    const failing = [...new Set(inOrder.map(({ index }) => owners[index]))].filter(({ needsTrial }) => needsTrial);
+    if (failing.length === 0) return new Map();
+    const alone = parts.length === 1 ? [inOrder] : await failuresOf(failing.map(({ records }) => records));
+    return new Map(
+      failing.map((part, i) => {
+        const first = alone[i].at(0);
+        return [part, first ? commandFailed({ topic, record: part.records[first.index] }, first) : null];
+      }),
+    );
   }
 
   append(
@@ -85,6 +110,7 @@ export class RoundPartitions {
     const commands = parts.flatMap(({ conditions }) =>
       conditions.map(({ key, condition }) => ({ key, name: CHECK_IF, args: [encodeCondition(condition)] })),
     );
+    if (commands.length === 0) return parts.map(() => null);
     const asked = { view: parts[0].place.topic, partition: parts[0].place.partition, commands, at };
     const { results } = views.readCommandsNow?.(asked) ?? (await views.readCommands({ ...asked, timeoutMs }));
     let next = 0;

@@ -16,6 +16,8 @@ export interface PlannedPart {
   readonly records: RecordInput[];
   /** The index of each record among the request's writes. */
   readonly indexes: number[];
+  /** Whether the part has a command whose failure rejects the request. */
+  needsTrial: boolean;
 }
 
 export interface RoundPlan {
@@ -60,7 +62,11 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
   const partAt = ({ name: topic, id: topicId, partitions }: LogTopic, partition: number): PlannedPart => {
     const place = { topic, topicId, partition };
     let part = parts.get(placeName(place));
-    if (!part) parts.set(placeName(place), (part = { place, partitions, conditions: [], records: [], indexes: [] }));
+    if (!part)
+      parts.set(
+        placeName(place),
+        (part = { place, partitions, conditions: [], records: [], indexes: [], needsTrial: false }),
+      );
     return part;
   };
   for (const condition of conditions) {
@@ -72,6 +78,7 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
     const part = partAt(topic, partitionOfRecord(record, topic.partitions, idempotencyKey));
     part.records.push(record);
     part.indexes.push(index);
+    part.needsTrial ||= request.allOrNothing === true && record.op !== undefined;
   }
   if (parts.size > TRANSACTION_PARTITIONS_MAX) {
     const limit = TRANSACTION_PARTITIONS_MAX;

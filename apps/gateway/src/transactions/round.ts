@@ -35,9 +35,11 @@ type Outcomes = ReadonlyMap<Entrant, TransactionOutcome>;
 /** The appends of a round, by the names of their partitions. */
 type Appends = ReadonlyMap<string, AppendResult>;
 
-/** The requests whose conditions do not hold, and the partitions that have not told. */
+/** The requests whose conditions do not hold or whose commands fail, and the partitions that have not told. */
 interface Findings {
   readonly failed: Map<Entrant, TidelineError>;
+  /** The requests with a command that fails only behind other requests of the round. */
+  readonly hindered: readonly Entrant[];
   readonly silent: readonly (readonly [Share, TidelineError])[];
 }
 
@@ -48,7 +50,7 @@ interface Findings {
  *                  └────────────┴─ a failure ─► abort markers; the requests that are not to blame wait for another round
  *
  * A view stops before the round's open records, so the second check sees exactly the state that they follow. The first check only keeps
- * aborts rare.
+ * aborts rare. A check reads the conditions, and tries the commands of the requests that are `allOrNothing`.
  */
 export class Round {
   /** The requests that are neither answered nor waiting again. */
@@ -115,10 +117,13 @@ export class Round {
     this.dismiss(findings);
     const { size } = this.entrants;
     const appends = new Map<string, AppendResult>();
-    const unwritten = await this.inEach('records', async ({ name, place, parts }) => {
-      this.written.set(name, place);
-      appends.set(name, await partitions.append(parts, this.name, this.stepMs));
-    });
+    const unwritten = await this.inEach(
+      ({ records }) => records.length > 0,
+      async ({ name, place, parts }) => {
+        this.written.set(name, place);
+        appends.set(name, await partitions.append(parts, this.name, this.stepMs));
+      },
+    );
     for (const [share, error] of unwritten) this.setAside(share, error, false);
     if (unwritten.length === 0 && appends.size > 0) this.dismiss(await this.check(appends));
     if (this.entrants.size === size) return this.outcomesOf(appends);
@@ -149,27 +154,39 @@ export class Round {
     });
   }
 
-  /** Reads the conditions just before the round's records where it has some, and elsewhere at present. */
+  /** Checks each partition just before the round's records where it has some, and elsewhere at present. */
   private async check(appends: Appends): Promise<Findings> {
     const { partitions } = this.parts;
     const failed = new Map<Entrant, TidelineError>();
-    const silent = await this.inEach('conditions', async ({ name, place, entrants, parts }) => {
+    const unfit = new Map<Entrant, TidelineError | null>();
+    const isChecked = ({ conditions, needsTrial }: PlannedPart): boolean => conditions.length > 0 || needsTrial;
+    const silent = await this.inEach(isChecked, async ({ name, place, entrants, parts }) => {
       const own = appends.get(name);
       const at = own ? partitions.before(own) : await partitions.present(place, this.stepMs);
-      const failures = await partitions.check(parts, at, this.stepMs);
-      for (const [i, error] of failures.entries()) if (error !== null) failed.set(entrants[i], error);
+      const [failures, tried] = await Promise.all([
+        partitions.check(parts, at, this.stepMs),
+        parts.some(({ needsTrial }) => needsTrial) ? partitions.tryCommands(parts, at, this.stepMs) : null,
+      ]);
+      for (const [i, entrant] of entrants.entries()) {
+        if (failures[i] !== null) failed.set(entrant, failures[i]);
+        if (tried?.has(parts[i])) unfit.set(entrant, unfit.get(entrant) ?? tried.get(parts[i])!);
+      }
     });
-    return { failed, silent };
+    // A caller whose reads have changed may choose other commands, so a command's error counts only if all conditions hold.
+    for (const [{ entrants }] of silent) for (const entrant of entrants) unfit.delete(entrant);
+    for (const [entrant, error] of unfit) if (error !== null && !failed.has(entrant)) failed.set(entrant, error);
+    return { failed, hindered: [...unfit.keys()].filter((entrant) => !failed.has(entrant)), silent };
   }
 
   /** The round does not wait for the answers of those that leave it. */
-  private dismiss({ failed, silent }: Findings): void {
+  private dismiss({ failed, hindered, silent }: Findings): void {
     const refused = new Map([...failed].filter(([entrant]) => this.entrants.delete(entrant)));
     if (refused.size > 0)
       this.parts.decisions.refuse(refused).then(
         () => refused.forEach((error, entrant) => entrant.reject(error)),
         (thrown: unknown) => refused.forEach((_error, entrant) => entrant.reject(notRun(toTidelineError(thrown)))),
       );
+    if (hindered.length > 0) this.again(hindered, null);
     for (const [share, error] of silent) this.setAside(share, error, true);
   }
 
@@ -215,15 +232,14 @@ export class Round {
     return outcomes;
   }
 
-  /** Runs a step at once in all partitions where requests have records, or conditions. Returns those in which it has failed. */
+  /** Runs a step at once in all partitions that have a wanted part. Returns those in which it has failed. */
   private async inEach(
-    wanted: 'records' | 'conditions',
+    isWanted: (part: PlannedPart) => boolean,
     step: (share: Share) => Promise<void>,
   ): Promise<(readonly [Share, TidelineError])[]> {
     const shares = new Map<string, Share>();
     for (const entrant of this.entrants)
       for (const [name, part] of entrant.plan.parts) {
-        if (part[wanted].length === 0) continue;
         let share = shares.get(name);
         if (!share) shares.set(name, (share = { name, place: part.place, entrants: [], parts: [] }));
         share.entrants.push(entrant);
@@ -231,7 +247,9 @@ export class Round {
       }
     const failures: (readonly [Share, TidelineError])[] = [];
     await Promise.all(
-      [...shares.values()].map((share) => step(share).catch((error) => failures.push([share, toTidelineError(error)]))),
+      [...shares.values()]
+        .filter(({ parts }) => parts.some(isWanted))
+        .map((share) => step(share).catch((error) => failures.push([share, toTidelineError(error)]))),
     );
     return failures;
   }

@@ -1,12 +1,12 @@
-import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, isTidelineError } from '#kernel';
+import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, isErrorCode, isTidelineError } from '#kernel';
 import { isReadCommand, failedConditionText } from '#views';
-import { decodeOp } from '#wire';
+import { decodeOp, nameOfOp } from '#wire';
 import type { User } from '../access/user.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { checkCommand } from '../service/records/commands.js';
 import { checkKey } from '../service/records/record-json.js';
 import { bytesOf } from './round-plan.js';
-import type { TopicCondition, TransactionRequest } from './transaction-request.js';
+import type { TopicCondition, TopicWrite, TransactionRequest } from './transaction-request.js';
 
 const tooLarge = (what: string, limit: number): TidelineError =>
   new TidelineError('request-too-large', `a transaction has at most ${limit} ${what}`, { details: { limit } });
@@ -45,6 +45,22 @@ export const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: num
   new TidelineError('condition-failed', `in topic ${topic}, ${failedConditionText(key)}`, {
     details: { topic, key: key.toString(), entryOffset },
   });
+
+export const commandFailed = (
+  { topic, record }: TopicWrite,
+  { code, message }: { readonly code: string; readonly message: string },
+): TidelineError => {
+  const [command, key] = [nameOfOp(record.op!), Buffer.from(record.key!).toString()];
+  const what = `${command} on key ${JSON.stringify(key.slice(0, 64))} of topic ${topic}`;
+  return new TidelineError(
+    isErrorCode(code) ? code : 'bad-request',
+    `nothing is written, because ${what} fails: ${message}`,
+    {
+      outcome: 'rejected',
+      details: { topic, key, command },
+    },
+  );
+};
 
 /** Gives the rejection of a guard the details of a round's. Only its message tells the key, and long keys may have the same one. */
 export const withFailedKey = (error: unknown, conditions: readonly TopicCondition[]): unknown => {

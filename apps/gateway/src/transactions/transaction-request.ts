@@ -30,6 +30,8 @@ export interface TransactionRequest {
   readonly idempotencyKey: string | null;
   /** How long the caller may repeat the request, if it has made up the key itself. Null: the key is remembered as long as any other. */
   readonly retryForMs: number | null;
+  /** If true, a command that fails on its entry rejects the transaction. Otherwise the other writes still take effect. */
+  readonly allOrNothing?: boolean;
 }
 
 export interface WriteOutcome {

@@ -16,7 +16,7 @@ import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { ConsumedRecords } from './consumed-records.js';
 import { planOf, topicNamesOf } from './round-plan.js';
-import { checkTransaction, withFailedKey } from './transaction-checks.js';
+import { checkTransaction, commandFailed, withFailedKey } from './transaction-checks.js';
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
 
 export interface TransactorParts {
@@ -59,6 +59,7 @@ export class Transactor {
         "transactions across partitions need Tideline's own log, not a Kafka's",
       );
     level.assert(LEVEL_OF.transactions, 'transactions across partitions');
+    if (request.allOrNothing) level.assert(LEVEL_OF.allOrNothing, 'transactions that a failing command rejects');
     if (request.consumed !== null) groups.allow(user, request.consumed.group);
     const allowed = request.writes.map(({ topic, record }) =>
       admission.allow(user, topic, recordsOfCommand(record as EntryCommand)),
@@ -98,6 +99,7 @@ export class Transactor {
     const answer = await this.parts.writes.transaction(user, topic, { conditions, commands }, idempotencyKey, {
       timeoutMs,
     });
+    if (request.allOrNothing && answer.results[0]?.ok === false) throw commandFailed(writes[0], answer.results[0]);
     let offset = answer.firstOffset - 1;
     const outcomes = commands.map(({ op }, i): WriteOutcome => {
       offset += 1 + (op ? recordsOfOtherKeys(decodeOp(op)).length : 0);
@@ -197,6 +199,8 @@ export class Transactor {
 const mayTakeOneBatch = (user: User, request: TransactionRequest, topics: ReadonlyMap<string, LogTopic>): boolean => {
   const { conditions, writes, consumed, idempotencyKey } = request;
   if (topics.size > 1 || writes.length === 0 || consumed !== null) return false;
+  // A batch cannot take back its other records when a command fails.
+  if (request.allOrNothing && writes.length > 1 && writes.some(({ record }) => record.op)) return false;
   const [{ name, view, partitions, splits }] = topics.values();
   const keys = [...conditions.map(({ key }) => key), ...writes.map(({ record }) => record.key)];
   if (view.kind === 'none' || !keys.every((key) => key) || !user.mayWriteAnything(name)) return false;

@@ -118,6 +118,13 @@ export class ViewReader implements ViewQuery {
     return hosted === null || this.parts.pace.isSpent ? null : this.parts.pace.built(answersAt(hosted, request));
   }
 
+  tryWrites(request: RequestOf<'tryWrites'>): ReturnType<ViewQuery['tryWrites']> {
+    return this.read(request, ({ view, position }) => ({
+      failures: request.runs.map((records) => view.tryWrites(records, request.at.time ?? view.logTime)),
+      position,
+    }));
+  }
+
   copiesNow(request: RequestOf<'copiesNow'>): CopiedStates | null {
     const hosted = this.readyFor(request);
     return hosted && copiesAt(hosted, request);

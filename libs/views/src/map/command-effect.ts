@@ -2,7 +2,6 @@ import { asLogTime, asOffset, assert } from '#kernel';
 import { type Op, type RecordCursor, type Result } from '#wire';
 import {
   type CommandEffect,
-  type CommandInput,
   type CommandRecord,
   type CommandState,
   type DataType,
@@ -52,7 +51,7 @@ export const effectOf = (
   target: CommandTarget,
   failed: (error: unknown) => void,
 ): CommandEffect =>
-  run(found, op, record, target, failed, ([state], args) => {
+  runCommand(found, op, record, sourceOf(target), failed, ([state], args) => {
     const { command } = found;
     if ('apply' in command) return checkEffect(command.apply(state, args, record, op), state !== null, found, op);
     const answer = readWith(found, op, [state], args, { key: record.key, time: record.logTime });
@@ -66,8 +65,17 @@ export const effectsOf = (
   record: CommandRecord,
   target: CommandTarget,
   failed: (error: unknown) => void,
+): MultiKeyEffect | Rejection => effectsOn(found, op, record, sourceOf(target), failed);
+
+/** Like `effectsOf`, for entries that need not be a view's. */
+export const effectsOn = (
+  found: FoundCommand,
+  op: Op,
+  record: CommandRecord,
+  source: CommandEntrySource,
+  failed: (error: unknown) => void,
 ): MultiKeyEffect | Rejection =>
-  run(found, op, record, target, failed, (states, args) => {
+  runCommand(found, op, record, source, failed, (states, args) => {
     const { command } = found;
     const at = { key: record.key, time: record.logTime };
     if (!('applyAll' in command)) {
@@ -93,7 +101,9 @@ export const answerOf = (
   target: CommandTarget,
   failed: (error: unknown) => void,
 ): Result | Rejection =>
-  run(found, op, { key: at.key, value: null }, target, failed, (states, args) => readWith(found, op, states, args, at));
+  runCommand(found, op, { key: at.key, value: null }, sourceOf(target), failed, (states, args) =>
+    readWith(found, op, states, args, at),
+  );
 
 const readWith = (
   { command }: FoundCommand,
@@ -107,16 +117,9 @@ const readWith = (
   return reject('bad-request', `${op.name} writes, and so it has to be a record`);
 };
 
-const run = <Answer>(
-  found: FoundCommand,
-  op: Op,
-  record: CommandInput,
-  target: CommandTarget,
-  failed: (error: unknown) => void,
-  work: (states: readonly (CommandState | null)[], args: readonly Buffer[]) => Answer,
-): Answer | Rejection => {
+const sourceOf = (target: CommandTarget): CommandEntrySource => {
   const { live, names } = target;
-  const source: CommandEntrySource = {
+  return {
     dataType: live === null ? null : live.dataType < 0 ? '' : names[live.dataType],
     states: (type, otherKeys) => {
       const stateOf = (entry: StoredEntry | null): CommandState | null =>
@@ -126,7 +129,6 @@ const run = <Answer>(
       return states;
     },
   };
-  return runCommand(found, op, record, source, failed, work);
 };
 
 /** The bytes of an entry with a chunk of its own never change, so results may refer to them. Smaller values are copied. */

@@ -39,7 +39,7 @@ export class EntryWriter {
   /** Visible entries that were removed after their expiry, since the process started. */
   expiredCount = 0;
   /** Null if the view has no size limit. */
-  private readonly limit: SizeLimit | null = null;
+  readonly limit: SizeLimit | null = null;
   /** The entries of a projection all have one content type, which is encoded once. */
   private lastContentType = { name: '', bytes: Buffer.alloc(0) };
 

@@ -29,6 +29,7 @@ import {
   writeNothingFound,
   type SplitCounts,
   type EntryToArchive,
+  type RecordInput,
 } from '#wire';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ArchiveBatchLimits, Removals } from '../removal/removals.js';
@@ -50,6 +51,7 @@ import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
 import { ViewRetention } from './view-retention.js';
 import { ViewShares, type SharePlan } from './view-shares.js';
+import type { TrialFailure } from './write-trial.js';
 
 /** All options but the callbacks and `dataTypes` determine the state, and must be the same on every host and across restarts. */
 export type MapViewOptions = ViewStateOptions & EntryWriterOptions & RecordCommandsOptions;
@@ -407,6 +409,11 @@ export class MapView {
   /** See `RecordCommands.answers`. */
   readCommands(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
     return this.commands.answers(commands, time);
+  }
+
+  /** Returns the commands that would fail if the records came next, at `time`. See `WriteTrial`. */
+  tryWrites(records: readonly RecordInput[], time: LogTime): TrialFailure[] {
+    return this.commands.failuresOf(records, asLogTime(Math.max(time, this.logTime)));
   }
 
   /** Returns the entries that are live at `time`, for a script's commands to run on. They are read-only and never change. */

@@ -12,6 +12,7 @@ import {
   resultBytes,
   type Op,
   type RecordCursor,
+  type RecordInput,
 } from '#wire';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ApplyResult, KeyCommand } from '../state/view-query.js';
@@ -38,6 +39,7 @@ import {
 } from './command-effect.js';
 import type { EntryWriter } from './entry-writer.js';
 import { isAt, placeOf, type RecordPlace } from './record-place.js';
+import { WriteTrial, type TrialFailure } from './write-trial.js';
 
 /** Bytes of results in one answer. Commands beyond the limit are rejected, except for the first, and must be sent again. */
 const RESULTS_TOGETHER_BYTES_MAX = 16 * 1024 * 1024;
@@ -341,6 +343,14 @@ export class RecordCommands {
       const live = this.state.read(key, time);
       return live === null ? null : commandState({ readsInPlace: true }, live, target);
     });
+  }
+
+  /** See `WriteTrial`. */
+  failuresOf(records: readonly RecordInput[], time: LogTime): TrialFailure[] {
+    const { state, commands } = this;
+    const { limit, defaultTtlMs } = this.writer;
+    const stateOf = (key: Buffer): CommandState | null => this.states([key], time)[0];
+    return new WriteTrial({ state, commands, limit, defaultTtlMs, stateOf }, time).run(records);
   }
 
   private answer(command: KeyCommand, time: LogTime): ApplyResult {

@@ -89,6 +89,12 @@ export class UseOrder {
     return segment.offsets[segment.head];
   }
 
+  /** Iterates over the offsets and hashes, the least recently used first. The order must not change meanwhile. */
+  *uses(): Generator<readonly [offset: number, hash: number]> {
+    for (const { offsets, hashes, head, count } of this.segments)
+      for (let at = head; at < count; at++) if (offsets[at] > 0) yield [offsets[at], hashes[at]];
+  }
+
   /** Key hash of the entry that `first` returned. */
   firstHash = 0;
 

@@ -19,8 +19,12 @@ export class SizeLimit {
   ) {}
 
   get exceeded(): boolean {
+    return this.isExceededBy(this.entries, this.bytesCounted);
+  }
+
+  isExceededBy(entries: number, bytes: number): boolean {
     // A single entry stays, whatever its size.
-    return (this.entries > this.entriesMax || this.bytesCounted > this.bytesMax) && this.entries > 1;
+    return (entries > this.entriesMax || bytes > this.bytesMax) && entries > 1;
   }
 
   /** Adds an entry that was just written or touched, as the most recently used. */

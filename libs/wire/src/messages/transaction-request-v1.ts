@@ -60,13 +60,16 @@ export const groupPartition = { group: text, topic: text, partition: varint };
 /** The log of a dead letter that is given again, as `nextReplay` names it. The offset is then the letter's. */
 export const letterLog = optionalField(LEVEL_OF.groupFailures, 'letterLog', text);
 
-export const transactionRequest = message({
-  conditions: list(message({ topic: text, key: bytes, condition })),
-  writes: list(message({ topic: text, record })),
-  consumed: optional(joined(message({ ...groupPartition, offset: u64 }), letterLog)),
-  idempotencyKey: optional(text),
-  retryForMs: optional(u32),
-});
+export const transactionRequest = joined(
+  message({
+    conditions: list(message({ topic: text, key: bytes, condition })),
+    writes: list(message({ topic: text, record })),
+    consumed: optional(joined(message({ ...groupPartition, offset: u64 }), letterLog)),
+    idempotencyKey: optional(text),
+    retryForMs: optional(u32),
+  }),
+  optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool),
+);
 
 export const transactionOutcome = message({
   isSkipped: bool,

@@ -22,6 +22,7 @@ import {
 import { offsetBlocks } from '../offset-set.js';
 import { requestCall, streamCall } from '../service-call.js';
 import { entry, position, result, statedPartitions, viewRead, watchEvents } from './entry-v1.js';
+import { record } from './transaction-request-v1.js';
 
 /** The materializer service, version 1. */
 
@@ -190,6 +191,12 @@ export const viewServiceV1 = {
   ),
   /** Answers all commands at the same position, each with its result or error. Commands that write get `bad-request`. */
   readCommands: requestCall(0x0308, message({ ...viewRead, commands: keyCommands }), commandResults),
+  /** Returns for each run of records the commands that would fail if that run came next in the log. It changes nothing. Level 7. */
+  tryWrites: requestCall(
+    0x030f,
+    message({ ...viewRead, runs: list(list(record)) }),
+    message({ failures: list(list(message({ index: varint, code: text, message: text }))), position }),
+  ),
   stats: requestCall(0x0304, nothing, list(viewStats)),
   /** Returns archived entries in order of expiry, without those still waiting to be archived. Empty for a view without an archive. */
   archive: requestCall(0x0305, archiveRequest, archivePage),

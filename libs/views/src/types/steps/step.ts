@@ -77,7 +77,7 @@ export const takeStep = (
   const own = { key: record.key, value, offset: record.offset, logTime: record.logTime, expiresAt };
   if (decoded === null) {
     const effect: CommandEffect = value === null ? { effect: 'delete' } : { effect: 'put', value };
-    return changed(entry, effect, own, { dataType: '', contentType: contentType ?? null });
+    return afterEffect(entry, effect, own, { dataType: '', contentType: contentType ?? null });
   }
   const { name } = decoded;
   const found = commands.find(name);
@@ -94,11 +94,11 @@ export const takeStep = (
   const { type } = found;
   const isOwn = entriesOf(type) === 'own';
   const made = { dataType: isOwn ? type.name : '', contentType: contentType ?? type.contentType ?? undefined };
-  return changed(entry, effect, own, made);
+  return afterEffect(entry, effect, own, made);
 };
 
 /** Returns the entry after an effect, as a map view would have it. `made` has defaults for fields that the effect omits. */
-const changed = (
+export const afterEffect = (
   { state, expiresByDefault }: SteppedEntry,
   effect: CommandEffect,
   { offset, logTime, expiresAt }: CommandRecord,
