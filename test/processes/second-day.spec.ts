@@ -1,8 +1,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
+import { THIS_PROGRAM } from '#kernel';
 import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
@@ -225,7 +227,7 @@ const upgrade = async (
     node.start();
     await ready(node);
   }
-  await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === 6);
+  await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === THIS_PROGRAM.level);
 };
 
 const testWithRelease = RELEASE === undefined ? test.skip : test;
@@ -257,6 +259,41 @@ for (const [version, variable] of [
     },
     TEST_MS,
   );
+
+const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
+
+(RELEASE_040 === undefined ? test.skip : test)(
+  "in a rolling upgrade from 0.4.0 transactions with commands take effect once, and a failing command then rejects this client's",
+  async () => {
+    machines = await separateMachines();
+    machines.dist = join(RELEASE_040!, 'dist/image');
+    const nodes = await startThree();
+    const released = (await import(pathToFileURL(join(RELEASE_040!, 'dist/libs/client/src/index.js')).href)) as {
+      readonly TidelineClient: typeof TidelineClient;
+    };
+    const addresses = nodes.map(({ nativeAddress }) => nativeAddress);
+    const clients = [await connect(...nodes), await released.TidelineClient.connect({ addresses })];
+    const transfer = (client: TidelineClient, from: string, to: string) =>
+      client.transaction((tx) => [tx.command('default', from, 'decr'), tx.command('default', to, 'incr')]);
+    const failures = () =>
+      Promise.all(clients.map((client) => transfer(client, 'lost', 'text').catch(({ outcome }) => outcome as string)));
+    const numberOf = async (key: string) => Number((await clients[0].get('default', key))?.text());
+    try {
+      await clients[0].set('default', 'text', 'a');
+      expect(await failures()).toEqual(['unknown', 'unknown']);
+      let [transfers, isUpgrading] = [0, true];
+      const loads = clients.map(async (client) => {
+        for (; isUpgrading; transfers++) await transfer(client, 'ann', 'bob');
+      });
+      await Promise.all([...loads, upgrade(nodes).finally(() => (isUpgrading = false))]);
+      expect(await failures()).toEqual(['rejected', 'unknown']);
+      expect(await Promise.all(['ann', 'bob', 'lost'].map(numberOf))).toEqual([-transfers, transfers, -3]);
+    } finally {
+      await clients[1].close();
+    }
+  },
+  TEST_MS,
+);
 
 const VISITS = `
   import { count, countDistinct, events, sum } from 'tideline/views';
@@ -360,7 +397,7 @@ testWithRelease(
     node.start();
     await ready(node);
     expect(await home()).toEqual({ page: 'home', visits: 201, users: 200, cents: 201 });
-    await untilTrue('the level to rise', async () => (await statusOf(node)).level === 6);
+    await untilTrue('the level to rise', async () => (await statusOf(node)).level === THIS_PROGRAM.level);
     await visit(100, null);
     await untilTrue('the events with null to count', async () => {
       await tideline(node, 'view', 'replay', 'visits', '--all');

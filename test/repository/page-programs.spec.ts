@@ -1,15 +1,26 @@
 import { formatWithOptions } from 'node:util';
-import { expect, test } from '@jest/globals';
+import { afterAll, expect, test } from '@jest/globals';
+import * as api from '@opentelemetry/api';
+import * as sdk from '@opentelemetry/sdk-trace-node';
 import { transformSync } from 'esbuild';
 import * as zod from 'zod';
 import * as views from '#views/package';
 import * as testing from '../../apps/package/src/testing.js';
 import { PROGRAM_PAGES, programOf, promisedLinesOf } from './page-program.js';
 
-const PACKAGES: Record<string, unknown> = { 'tideline/views': views, 'tideline/testing': testing, zod };
+const PACKAGES: Record<string, unknown> = {
+  'tideline/views': views,
+  'tideline/testing': testing,
+  zod,
+  '@opentelemetry/api': api,
+  '@opentelemetry/sdk-trace-node': sdk,
+};
+
+// The page on tracing registers an SDK for the whole process.
+afterAll(() => [api.trace, api.context, api.propagation].forEach((each) => each.disable()));
 
 // `test/packages` checks the types of these programs.
-test.each(PROGRAM_PAGES)('the examples of docs/%s.md print what their comments say', async (page) => {
+test.each([...PROGRAM_PAGES, 'tracing'])('the examples of docs/%s.md print what their comments say', async (page) => {
   const program = programOf(page);
   const body = program
     .replaceAll(/^export |, type \w+(?=.* from ')/gm, '')

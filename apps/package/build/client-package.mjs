@@ -81,12 +81,13 @@ await bundleTypes(['index', 'nest'], out);
 // The ES module's types re-export the CommonJS ones, because a copy would be a quarter of the package.
 for (const name of ['index', 'nest']) writeFileSync(join(out, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
 
-const { version, license, engines, dependencies } = ownManifest;
+const { version, license, engines, dependencies, peerDependencies } = ownManifest;
 const NEST = ['@nestjs/common', '@nestjs/core', '@nestjs/microservices'];
 const entryPoint = (name) => ({
   import: { types: `./${name}.d.ts`, default: `./${name}.js` },
   require: { types: `./${name}.d.cts`, default: `./${name}.cjs` },
 });
+const TRACING = '@opentelemetry/api';
 const manifest = {
   name: '@tideline/client',
   version,
@@ -101,9 +102,10 @@ const manifest = {
   dependencies: { rxjs: dependencies.rxjs },
   peerDependencies: {
     ...Object.fromEntries(NEST.map((name) => [name, '^10.0.0 || ^11.0.0 || ^12.0.0'])),
+    [TRACING]: peerDependencies[TRACING],
     rxjs: dependencies.rxjs,
   },
-  peerDependenciesMeta: Object.fromEntries(NEST.map((name) => [name, { optional: true }])),
+  peerDependenciesMeta: Object.fromEntries([...NEST, TRACING].map((name) => [name, { optional: true }])),
 };
 writeFileSync(join(out, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
 copyFileSync(join(root, 'LICENSE'), join(out, 'LICENSE'));

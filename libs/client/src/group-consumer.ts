@@ -11,6 +11,7 @@ import type { TailRecord } from './record-tail.js';
 import { ReplayedLetters } from './replayed-letters.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
+import { inProcessSpan, inTraceOf } from './tracing.js';
 import { RecordAttempt, type ConsumingTransaction } from './transactions/record-attempt.js';
 import type { Transactions } from './transactions/transactions.js';
 
@@ -210,7 +211,10 @@ export class GroupConsumer {
   }
 
   private settle(delivery: Delivery, signal: AbortSignal): Promise<boolean> {
-    return this.failures.settle(delivery, signal, () => this.attempt(delivery, signal));
+    const { record } = delivery;
+    const source = { topic: this.topic, group: this.options.group };
+    const attempt = (): Promise<void> => inProcessSpan(source, record, () => this.attempt(delivery, signal));
+    return inTraceOf(record, () => this.failures.settle(delivery, signal, attempt));
   }
 
   /** Calls the handler, and waits for its transaction even if the handler has not. */

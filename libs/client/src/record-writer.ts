@@ -20,6 +20,7 @@ import {
   RecordUser,
   decodeOp,
   encodeBatch,
+  encodeIdempotentAs,
   encodeIdempotentBatch,
   gatewayServiceV1,
   partitionOfIdempotencyKey,
@@ -53,10 +54,12 @@ import {
   type RequestPart,
   type SettledPart,
 } from './producer/idempotent-parts.js';
-import { batchesWithin, contentBytes, recordBytes, recordBytesMaxOf } from './producer/record-limits.js';
+import { batchesWithin, contentBytes, headerBytes, recordBytes, recordBytesMaxOf } from './producer/record-limits.js';
 import { recordInput, transactionRecords } from './record-inputs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
+import { hasRoom, withTrace } from './trace-headers.js';
+import { sendSpan, type SendSpan } from './tracing.js';
 import { WriteLookUps } from './write-look-ups.js';
 
 const MISPLACED_IN_APPEND = [...CONDITIONS, 'ttl', 'ttlMs'] as const;
@@ -96,12 +99,20 @@ class SeenOffsets {
   }
 }
 
+/** A write under an idempotency key. */
+interface Once {
+  readonly idempotencyKey: string;
+  readonly span: SendSpan | null;
+}
+
 export interface RecordWriterOptions {
   readonly producer: BatchingProducer<GatewayAppendResponse>;
   readonly router: GatewayRouter;
   readonly pool: GatewayPool;
   readonly clock: Clock;
   readonly timeoutMs: number;
+  /** Called for the record of each `set`, `del` and `command`. */
+  readonly onWrite: (topic: string, key: Uint8Array) => void;
 }
 
 /** The writes of a TidelineClient: chooses the partition of each record, signs it, and remembers the offset that it got. */
@@ -111,13 +122,15 @@ export class RecordWriter {
   private readonly pool: GatewayPool;
   private readonly clock: Clock;
   private readonly timeoutMs: number;
+  private readonly onWrite: RecordWriterOptions['onWrite'];
   readonly seen: SeenOffsets;
   /** The look-ups of what the last description lacked, by `topic` or `topic/partition`. */
   private readonly lookUps = new WriteLookUps();
   /** Counts the records without a key, which go to the partitions in turn. */
   private keylessRecords = 0;
 
-  constructor({ producer, router, pool, clock, timeoutMs }: RecordWriterOptions) {
+  constructor({ producer, router, pool, clock, timeoutMs, onWrite }: RecordWriterOptions) {
+    this.onWrite = onWrite;
     this.producer = producer;
     this.router = router;
     this.pool = pool;
@@ -130,10 +143,11 @@ export class RecordWriter {
     topic: string,
     records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions,
+    span: SendSpan | null,
   ): Promise<readonly AppendedRange[]> {
     // With a known topic nothing is awaited before the records are queued, so calls keep their order.
     const description = this.writableNow(topic);
-    if (description === undefined) return this.afterLookUp(topic, () => this.append(topic, records, options));
+    if (description === undefined) return this.afterLookUp(topic, () => this.append(topic, records, options, span));
     const inputs = (Array.isArray(records) ? (records as readonly RecordToAppend[]) : [records as RecordToAppend]).map(
       recordInput,
     );
@@ -145,11 +159,14 @@ export class RecordWriter {
     const { length } = description.partitions;
     if (only !== undefined && !(Number.isInteger(only) && only >= 0)) throw unknownPartition(topic, only, length);
     if (only !== undefined && (only >= length || this.lookUps.has(`${topic}/${only}`)))
-      return this.afterLookUp(topic, () => this.append(topic, records, options), only);
+      return this.afterLookUp(topic, () => this.append(topic, records, options, span), only);
     const signed = inputs.map((record) => this.prepare(record));
-    if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
+    if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only, span });
     const keyless = only ?? this.partitionFor(null, length);
-    const parts = partsByPartition(signed, ({ key }) => only ?? (key ? this.partitionFor(key, length) : keyless));
+    const parts = partsByPartition(
+      this.traced(signed, span),
+      ({ key }) => only ?? (key ? this.partitionFor(key, length) : keyless),
+    );
     return (
       await Promise.all(
         parts.map(({ partition, records: part }) => this.appendInBatches({ topic, partition }, part, acks)),
@@ -231,11 +248,7 @@ export class RecordWriter {
   private async appendOnce(
     topic: string,
     records: readonly RecordInput[],
-    {
-      acks,
-      idempotencyKey,
-      only,
-    }: { readonly acks: ProducerAcks; readonly idempotencyKey: string; readonly only: number | undefined },
+    { acks, idempotencyKey, only, span }: Once & { readonly acks: ProducerAcks; readonly only: number | undefined },
   ): Promise<AppendedRange[]> {
     for (const record of records) recordBytes(record);
     const place = ({ key }: RecordInput, partitions: number): number => {
@@ -249,6 +262,7 @@ export class RecordWriter {
       acks: acks === 'applied' ? 'applied' : 'quorum',
       idempotencyKey,
       place,
+      span,
     });
     return parts.map((part) => {
       const { firstOffset, lastOffset } = answerOfPart(part);
@@ -264,14 +278,31 @@ export class RecordWriter {
       acks,
       idempotencyKey,
       place,
-    }: { readonly acks: BatchAcks; readonly idempotencyKey: string } & Pick<IdempotentWrite<unknown>, 'place'>,
+      span,
+    }: Once & { readonly acks: BatchAcks } & Pick<IdempotentWrite<unknown>, 'place'>,
   ): Promise<SettledPart<GatewayAppendResponse>[]> {
     const { router, clock, timeoutMs } = this;
     const append = async (part: RequestPart, partitions: number): Promise<GatewayAppendResponse> => {
-      const batch = encodeIdempotentBatch(part.records, idempotencyKey, clock.wallMs());
+      const batch = this.encodeOnce(part.records, { idempotencyKey, span });
       return router.append({ topic, partition: part.partition }, batch, { acks, timeoutMs, partitions });
     };
     return appendIdempotently(records, { layout: () => this.layoutOf(topic), place, append }, clock.wallMs());
+  }
+
+  /** A caller's retry has another span or none, and must be recognised all the same. */
+  private encodeOnce(plain: readonly RecordInput[], { idempotencyKey, span }: Once): Buffer {
+    const nowMs = this.clock.wallMs();
+    const bytesMax = recordBytesMaxOf(this.router.description);
+    const records =
+      span !== null && hasRoom(plain.at(-1)!, headerBytes(span.headers), bytesMax) ? this.traced(plain, span) : plain;
+    return records.every((record, i) => record === plain[i])
+      ? encodeIdempotentBatch(plain, idempotencyKey, nowMs)
+      : encodeIdempotentAs(records, plain, idempotencyKey, nowMs);
+  }
+
+  /** Returns the records with the headers of their call's span. */
+  traced(records: readonly RecordInput[], span: SendSpan | null): readonly RecordInput[] {
+    return span === null ? records : withTrace(records, span.headers, recordBytesMaxOf(this.router.description));
   }
 
   /** @throws TidelineError `unknown-topic` */
@@ -292,15 +323,22 @@ export class RecordWriter {
     const partition = options.partition ?? this.partitionFor(record.key, description.partitions.length);
     const target = { topic, partition };
     const context = callerContext();
-    this.producer.send(target, this.prepare(record), options.acks ?? 'quorum', (error, receipt, index) => {
-      if (error) context.runInAsyncScope(done, null, error, null);
-      else context.runInAsyncScope(done, null, null, this.written(target, receipt!, index));
-    });
+    const span = sendSpan(topic);
+    try {
+      this.producer.send(target, this.prepare(record, span), options.acks ?? 'quorum', (error, receipt, index) => {
+        span?.end(error);
+        if (error) context.runInAsyncScope(done, null, error, null);
+        else context.runInAsyncScope(done, null, null, this.written(target, receipt!, index));
+      });
+    } catch (error) {
+      span?.end(error);
+      throw error;
+    }
   }
 
-  async transaction(view: string, transaction: Transaction): Promise<TransactionResult> {
+  async transaction(view: string, transaction: Transaction, span: SendSpan | null): Promise<TransactionResult> {
     const topic = this.writableNow(view);
-    if (topic === undefined) return this.afterLookUp(view, () => this.transaction(view, transaction));
+    if (topic === undefined) return this.afterLookUp(view, () => this.transaction(view, transaction, span));
     const { idempotencyKey } = transaction;
     const { records: given, guards, keys } = transactionRecords(transaction);
     const records = given.map((record) => this.prepare(record));
@@ -310,10 +348,16 @@ export class RecordWriter {
       return only;
     };
     const { partition, firstOffset, results } = await (idempotencyKey === undefined
-      ? this.appendTogether({ topic: view, partition: partitionUnder(topic.partitions.length) }, records)
-      : this.sendOnce(view, records, { acks: 'applied', idempotencyKey, place: placeTogether(partitionUnder) }).then(
-          ([part]) => ({ ...answerOfPart(part), partition: part.partition }),
-        ));
+      ? this.appendTogether(
+          { topic: view, partition: partitionUnder(topic.partitions.length) },
+          this.traced(records, span),
+        )
+      : this.sendOnce(view, records, {
+          acks: 'applied',
+          idempotencyKey,
+          span,
+          place: placeTogether(partitionUnder),
+        }).then(([part]) => ({ ...answerOfPart(part), partition: part.partition })));
     const lastOffset = firstOffset + records.length - 1;
     this.seen.note({ topic: view, partition }, lastOffset);
     if (guards > 0 && !results[0].ok) throw commandError(results[0]);
@@ -367,14 +411,27 @@ export class RecordWriter {
     build: () => RecordInput,
     answer: (written: Written, result: Result | null) => Answer,
   ): Promise<Answer> {
+    const span = sendSpan(view);
+    const submitted = this.queue(view, acks, build, answer, span);
+    return span?.until(submitted) ?? submitted;
+  }
+
+  private queue<Answer>(
+    view: string,
+    acks: ProducerAcks,
+    build: () => RecordInput,
+    answer: (written: Written, result: Result | null) => Answer,
+    span: SendSpan | null,
+  ): Promise<Answer> {
     const topic = this.writableNow(view);
-    if (topic === undefined) return this.afterLookUp(view, () => this.submit(view, acks, build, answer));
+    if (topic === undefined) return this.afterLookUp(view, () => this.queue(view, acks, build, answer, span));
     // An error thrown by `build` rejects the promise.
     return new Promise((resolve, reject) => {
       const record = build();
+      this.onWrite(view, record.key!);
       const partition = this.partitionFor(record.key, topic.partitions.length);
       const target = { topic: view, partition };
-      this.producer.send(target, this.prepare(record), acks, (error, receipt, index) => {
+      this.producer.send(target, this.prepare(record, span), acks, (error, receipt, index) => {
         if (error) {
           reject(error);
           return;
@@ -411,7 +468,7 @@ export class RecordWriter {
    * Adds the user's name, which the gateway verifies, and checks that all nodes know the record's command. A 0.1.0 gateway would append an
    * unknown command, and the nodes' views would diverge. @throws TidelineError `unsupported-version` · `record-too-large`
    */
-  private prepare(record: RecordInput): RecordInput {
+  private prepare(record: RecordInput, span: SendSpan | null = null): RecordInput {
     const { description } = this.router;
     const bytesMax = recordBytesMaxOf(description);
     const bytes = contentBytes(record);
@@ -421,7 +478,7 @@ export class RecordWriter {
       assertLevel(description, levelOfCommand(name, args), name);
       if (isLargeCommand(record)) assertLevel(description, LEVEL_OF.largeValues, 'commands of more than 1 MiB');
     }
-    const signed = RecordUser.sign(record, this.pool.user);
+    const signed = RecordUser.sign(span === null ? record : this.traced([record], span)[0], this.pool.user);
     return record.op === undefined
       ? signed
       : { ...signed, op: flaggedCommand(record.op, description?.level ?? 0, bytesMax) };

@@ -79,6 +79,7 @@ import {
 import { RecordTail, tailBatches, type TailBatches, type TailOptions, type TailRecord } from './record-tail.js';
 import { FoldedStates } from './rounds/decide.js';
 import { KeyRounds } from './rounds/key-rounds.js';
+import { sendSpan } from './tracing.js';
 import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
 import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
@@ -149,13 +150,20 @@ export class TidelineClient {
       pollMs: options.pollMs ?? 5_000,
     });
     this.producer = new BatchingProducer(this.router, { ...options.producer, timeoutMs, clock, scheduler });
-    this.writer = new RecordWriter({ producer: this.producer, router: this.router, pool: this.pool, clock, timeoutMs });
+    this.writer = new RecordWriter({
+      producer: this.producer,
+      router: this.router,
+      pool: this.pool,
+      clock,
+      timeoutMs,
+      onWrite: (topic, key) => this.transactions.noteBypass(topic, key),
+    });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
-    const parts = { client: this, router: this.router, clock, rng, timeoutMs, needLevel };
-    this.rounds = new KeyRounds(parts);
-    this.transactions = new Transactions({ ...parts, writer: this.writer, scheduler });
+    const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
+    this.transactions = new Transactions({ ...parts, scheduler });
+    this.rounds = new KeyRounds({ ...parts, beforeWrite: (topic, key) => this.transactions.refuseBypass(topic, key) });
   }
 
   /**
@@ -216,7 +224,9 @@ export class TidelineClient {
     records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions = {},
   ): Promise<readonly AppendedRange[]> {
-    return this.writer.append(topic, records, options).catch(atCallerWith(options?.idempotencyKey));
+    const span = sendSpan(topic, Array.isArray(records) ? records.length : 1);
+    const appended = this.writer.append(topic, records, options, span);
+    return (span?.until(appended) ?? appended).catch(atCallerWith(options?.idempotencyKey));
   }
 
   /**
@@ -300,7 +310,12 @@ export class TidelineClient {
 
   /**
    * Runs a function whose reads and writes, in any topics, take effect at one moment, and resolves with its result. The function runs again
-   * if what it has read has changed. If it throws, nothing is written, and the call rejects with that error.
+   * if what it has read has changed. If it throws or a command fails, nothing is written, and the call rejects with that error.
+   *
+   * A call within another transaction's function of this client joins that transaction: it resolves when its own function has returned,
+   * and its writes commit with the outer one's. If it throws, only its own writes are dropped. Inner functions run one after another, and
+   * the outer one's `tx.get` and commit wait for them, each for `timeoutMs` at most. All other writes of a client commit by themselves. So
+   * `update` and `decide` refuse to change an entry that the transaction has read, and other writes to one end it after four runs.
    *
    * A run may see entries of different moments, but its writes, result and error count only if all its reads held at one moment.
    * Transactions of one client that compete for a key take turns. An unanswered commit is repeated, and takes effect once. A plain write
@@ -312,14 +327,17 @@ export class TidelineClient {
    */
   transaction<Result>(work: TransactionFunction<Result>, options?: TransactionOptions): Promise<Result>;
   /**
-   * Applies several commands in one partition atomically, if all conditions hold.
+   * Applies several commands in one partition at one moment, if all conditions hold. As in Redis's `MULTI`, a command that fails has
+   * `ok: false` and leaves the others. It joins no other transaction.
    * Errors: as `append` · `condition-failed` (nothing has taken effect) · `cross-partition` (the keys are in different partitions)
    */
   transaction(view: string, transaction: Transaction): Promise<TransactionResult>;
   transaction(first: string | TransactionFunction<unknown>, second?: object): Promise<unknown> {
     if (typeof first === 'function') return this.transactions.run(first, second);
     const transaction = second as Transaction;
-    return this.writer.transaction(first, transaction).catch(atCallerWith(transaction?.idempotencyKey));
+    const span = sendSpan(first, transaction?.commands?.length);
+    const written = this.writer.transaction(first, transaction, span);
+    return (span?.until(written) ?? written).catch(atCallerWith(transaction?.idempotencyKey));
   }
 
   /* ---- reading ---- */
@@ -498,7 +516,8 @@ export class TidelineClient {
         throw new TidelineError(code, `deadLetterTopic: ${message}`, { details });
       });
     const { router, transactions, clock, name } = this;
-    await new GroupConsumer({ client: this, router, transactions, clock, name }, topic, options, handler).run();
+    const consumer = new GroupConsumer({ client: this, router, transactions, clock, name }, topic, options, handler);
+    await transactions.outside(() => consumer.run());
   }
 
   /** Like `tail`, but emits encoded batches, for callers that forward or decode the bytes themselves. Each item must be released. */

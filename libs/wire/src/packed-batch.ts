@@ -37,7 +37,7 @@ export const unpackedLength = (bytes: Uint8Array, at = 0): number =>
   batchIsPacked(bytes, at) ? BATCH_HEADER_BYTES + readU32(bytes, at + BATCH_HEADER_BYTES) : batchLength(bytes, at);
 
 /** Returns the four bytes that lead from one CRC-32 to another, by running its register backwards. */
-const fillerOf = (from: number, to: number): number => {
+export const fillerOf = (from: number, to: number): number => {
   let register = ~to;
   for (let bit = 0; bit < 32; bit++) register = register < 0 ? ((register ^ CRC_POLYNOMIAL) << 1) | 1 : register << 1;
   return (register ^ ~from) >>> 0;

@@ -8,8 +8,12 @@
  * number of the batch's first record + 1. The cluster's own writers have *bookmarks* (bookmark.ts).
  */
 import { createHash } from 'node:crypto';
-import { TidelineError, partitionOf, readU64, writeU64 } from '#kernel';
+import { crc32 } from 'node:zlib';
+import { TidelineError, partitionOf, readU64, writeU32, writeU64 } from '#kernel';
+import { fillerOf } from './packed-batch.js';
 import {
+  BATCH_HEADER_BYTES,
+  batchPayloadCrc,
   batchRecordCount,
   batchSequence,
   batchSessionHigh,
@@ -47,6 +51,30 @@ export const encodeIdempotentBatch = (records: readonly RecordInput[], key: stri
   // A retry must have the same payload. Timestamps are stored relative to the create time, so that is the first timestamp, if any.
   const createTime = records.find((record) => record.timestamp !== undefined)?.timestamp ?? nowMs;
   return encodeBatch(records, { createTime, session: idempotencySession(key) });
+};
+
+/** The last header of a batch whose other headers differ between its retries. Its four bytes mean nothing to readers. */
+export const FILLER_HEADER = 'tideline-filler';
+
+/**
+ * Encodes `records` so that a log takes them for a retry of `plain`, and the other way round. They differ only in headers that each attempt
+ * makes anew, such as a trace's. A filler gives their payload the checksum by which the log recognises `plain`, as in a packed batch.
+ */
+export const encodeIdempotentAs = (
+  records: readonly RecordInput[],
+  plain: readonly RecordInput[],
+  key: string,
+  nowMs: number,
+): Buffer => {
+  const filler = Buffer.alloc(4);
+  const last = records.at(-1)!;
+  const filled = records.with(records.length - 1, {
+    ...last,
+    headers: [...(last.headers ?? []), { name: FILLER_HEADER, value: filler }],
+  });
+  const before = crc32(encodeIdempotentBatch(filled, key, nowMs).subarray(BATCH_HEADER_BYTES, -filler.length));
+  writeU32(filler, 0, fillerOf(before, batchPayloadCrc(encodeIdempotentBatch(plain, key, nowMs))));
+  return encodeIdempotentBatch(filled, key, nowMs);
 };
 
 export const isIdempotencyKey = (sessionHigh: number): boolean => sessionHigh >= IDEMPOTENCY_HIGH_MIN;

@@ -75,7 +75,7 @@ describe("a transaction's function", () => {
   test('writes nothing if it throws, and its error counts only if its reads were of one moment', async () => {
     const [ann, bob] = keysApart(2);
     const setBoth = (value: string) =>
-      client.transaction((tx) => [ann, bob].forEach((key) => tx.set('accounts', key, value)));
+      client.transaction((tx) => [ann, bob].forEach((key) => tx.set('accounts', key, value)), { independent: true });
     await setBoth('1');
     const call = client.transaction(async (tx) => {
       const first = await textIn(tx, ann);
@@ -91,7 +91,7 @@ describe("a transaction's function", () => {
     const [ann, bob] = keysApart(2);
     const work = async (tx: TransactionScope): Promise<void> => {
       await tx.get('accounts', ann);
-      await client.set('accounts', ann, 'other');
+      await client.append('accounts', { key: ann, value: 'other' });
       tx.set('accounts', bob, '1');
     };
     await expect(client.transaction(work, { timeoutMs: 50 })).rejects.toMatchObject({
@@ -100,17 +100,6 @@ describe("a transaction's function", () => {
       details: { topic: 'accounts', key: ann },
     });
     expect(await stored(bob)).toEqual([null]);
-  });
-
-  test('rejects with the error of a command, and says that the rest is committed', async () => {
-    const [ann, bob] = keysApart(2);
-    const call = client.transaction((tx) => {
-      tx.set('accounts', ann, 'text');
-      tx.command('accounts', ann, 'rpush', ['a']);
-      tx.set('accounts', bob, '1');
-    });
-    await expect(call).rejects.toMatchObject({ code: 'wrong-type', details: { committed: true, key: ann } });
-    expect(await stored(ann, bob)).toEqual(['text', '1']);
   });
 
   test('takes declared topics with their types and schemas', async () => {

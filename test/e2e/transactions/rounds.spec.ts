@@ -71,11 +71,11 @@ test("at its time limit, the client's transaction names the open one, whatever i
     failureOf((tx) => ['invoices', 'mails'].forEach((topic) => tx.command(topic, 'count', 'incr'))),
   ]);
   expect([read, ...written]).toMatchObject(
-    ['rejected', 'unknown', 'unknown'].map((outcome) => ({ ...named, outcome })),
+    ['rejected', 'unknown', 'rejected'].map((outcome) => ({ ...named, outcome })),
   );
   await producer.end('abort');
   await hasty.close();
-  expect([await textOf('invoices', 'count'), await textOf('mails', 'count')]).toEqual(['1', '1']);
+  expect([await textOf('invoices', 'count'), await textOf('mails', 'count')]).toEqual([null, null]);
 });
 
 test('a repeat under an idempotency key gets the failure of its condition, although that holds by now', async () => {

@@ -4,6 +4,7 @@ import {
   TTL_MS_MAX,
   checkHeaders,
   type GatewayDescription,
+  type RecordHeader,
   type RecordInput,
   type RecordLimits,
 } from '#wire';
@@ -30,17 +31,22 @@ export const recordBytes = (record: RecordInput, limits: RecordLimits = RECORD_L
   if (op) bytes += byteLength(op, 'op');
   if (type !== undefined) bytes += Buffer.byteLength(type);
   if (headers && headers.length > 0) {
-    let headerBytes = 0;
-    for (const header of headers) {
-      headerBytes += HEADER_OVERHEAD_BYTES + Buffer.byteLength(header.name) + byteLength(header.value, 'header');
-    }
+    const ofHeaders = headerBytes(headers);
     checkHeaders(headers);
-    if (headerBytes > headerBytesMax) throw tooLarge('record-too-large', 'headers', headerBytes, headerBytesMax);
-    bytes += headerBytes;
+    if (ofHeaders > headerBytesMax) throw tooLarge('record-too-large', 'headers', ofHeaders, headerBytesMax);
+    bytes += ofHeaders;
   }
   if (bytes > recordBytesMax) throw recordTooLarge('the record', bytes, recordBytesMax);
   if (ttlMs !== undefined) checkMs(ttlMs, 'ttlMs');
   if (timestamp !== undefined) checkMs(timestamp, 'timestamp');
+  return bytes;
+};
+
+/** Returns an upper bound of the headers' encoded size. @throws TidelineError `bad-request` */
+export const headerBytes = (headers: readonly RecordHeader[]): number => {
+  let bytes = 0;
+  for (const { name, value } of headers)
+    bytes += HEADER_OVERHEAD_BYTES + Buffer.byteLength(name) + byteLength(value, 'header');
   return bytes;
 };
 

@@ -17,9 +17,11 @@ import { wrongKind } from '../argument-checks.js';
 import { callerContext } from '../caller-context.js';
 import { OwnError } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
-import { bytesOfRecord } from '../record-inputs.js';
+import { bytesOfRecord, recordInput } from '../record-inputs.js';
+import type { RecordWriter } from '../record-writer.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
 import type { TidelineClient } from '../tideline-client.js';
+import { sendSpan } from '../tracing.js';
 import type { ViewEntry } from '../values.js';
 
 /*
@@ -74,13 +76,16 @@ export interface Subject<State> {
 }
 
 export interface RoundParts {
-  readonly client: Pick<TidelineClient, 'get' | 'transaction'>;
+  readonly client: Pick<TidelineClient, 'get'>;
+  readonly writer: Pick<RecordWriter, 'transaction' | 'traced'>;
   readonly router: Pick<GatewayRouter, 'topic' | 'sleep'>;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly timeoutMs: number;
   /** Resolves once the cluster has the level. */
   needLevel(level: number, what: string): Promise<void>;
+  /** Called in the context of each call that is about to write. @throws TidelineError if the call must not */
+  beforeWrite(topic: string, key: string): void;
 }
 
 interface Call<State> {
@@ -129,7 +134,7 @@ class KeyQueue<State> {
   ) {}
 
   async round(): Promise<void> {
-    const { client, router, clock, rng } = this.parts;
+    const { client, writer, router, clock, rng } = this.parts;
     const { topic, key } = this.subject;
     const startMs = clock.monotonicMs();
     // A round that writes nothing holds at the moment of its reads, so it can answer only the calls that were made before them.
@@ -153,10 +158,14 @@ class KeyQueue<State> {
     const unchanged = entry === null ? { key, ifAbsent: true } : { key, ifOffset: entry.offset };
     try {
       // Receipts come first, so that the log ends with a record that readers get, and their lag reaches 0.
-      const { firstOffset } = await client.transaction(topic, {
-        conditions: [unchanged, ...receipts.map((receipt) => ({ key: receipt, ifAbsent: true }))],
-        commands: [...receipts.map(receiptRecord), ...commands],
-      });
+      const { firstOffset } = await writer.transaction(
+        topic,
+        {
+          conditions: [unchanged, ...receipts.map((receipt) => ({ key: receipt, ifAbsent: true }))],
+          commands: [...receipts.map(receiptRecord), ...commands],
+        },
+        null,
+      );
       this.answer(answers, firstOffset + receipts.length);
     } catch (thrown) {
       const error = toTidelineError(thrown);
@@ -241,7 +250,27 @@ export class KeyRounds {
   constructor(private readonly parts: RoundParts) {}
 
   /** Queues a call, and resolves with the state after it. `run` has the caller's async context. If it throws, the call rejects with that error. */
-  async call<State>(
+  call<State>(
+    subject: Subject<State>,
+    run: Call<State>['run'],
+    options: RoundOptions,
+  ): Promise<RoundResult & { readonly state: State }> {
+    const { topic, key } = subject;
+    const span = sendSpan(topic);
+    const runChecked = (state: State, nowMs: number): Turn<State> => {
+      const turn = run(state, nowMs);
+      if (turn.records.length > 0) this.parts.beforeWrite(topic, key);
+      if (span === null) return turn;
+      // A round has the records of many callers, so each call adds its own headers. The writer takes encoded records as they are.
+      const traced = (records: readonly RecordToAppend[] = []) =>
+        this.parts.writer.traced(records.map(recordInput), span) as readonly RecordToAppend[];
+      return { ...turn, records: traced(turn.records), after: traced(turn.after) };
+    };
+    const queued = this.enqueue(subject, runChecked, options);
+    return span?.until(queued) ?? queued;
+  }
+
+  private async enqueue<State>(
     subject: Subject<State>,
     run: Call<State>['run'],
     { idempotencyKey }: RoundOptions,

@@ -1,13 +1,14 @@
 import { TidelineError } from '#kernel';
 import type { RecordTransaction } from '../effect-positions.js';
+import type { Consumed } from './transaction-run.js';
 import type { TransactionFunction, TransactionOptions } from './transaction-scope.js';
-import type { Consumed, Transactions } from './transactions.js';
+import type { Transactions } from './transactions.js';
 
 /**
  * Runs a transaction that also commits the consumed record's offset, so its effects happen once, however often the record is delivered.
  * Resolves with the function's result, or with null if the group is past the record. A record has one such transaction. Make it the
  * handler's last step, because the record is not delivered again once it has committed. The group's offset does not go back below it until
- * the empty group is reset.
+ * the empty group is reset. Transactions within its function join it, but it cannot join one of the client.
  */
 export type ConsumingTransaction = <Result>(
   work: TransactionFunction<Result>,
@@ -29,7 +30,7 @@ export class RecordAttempt {
   private isEnded = false;
 
   constructor(
-    private readonly transactions: Pick<Transactions, 'run'>,
+    private readonly transactions: Pick<Transactions, 'run' | 'isWithin'>,
     private readonly consumed: Consumed,
     private readonly inOnePartition: RecordTransaction,
     /** The record's transactions that have taken effect, in this attempt or an earlier one. */
@@ -37,6 +38,8 @@ export class RecordAttempt {
   ) {}
 
   readonly transaction = ((first: never, second: never): Promise<unknown> => {
+    if (typeof first === 'function' && this.transactions.isWithin(this.consumed))
+      return this.transactions.run(first, { ...(second as TransactionOptions), independent: false }, this.consumed);
     if (this.running !== null || this.isCommitted)
       return refusal(
         "a record has one transaction with a function, which commits the record's offset: put all effects into it",

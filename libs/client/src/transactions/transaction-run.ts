@@ -20,6 +20,19 @@ export interface Read {
   readonly condition: EntryCondition;
 }
 
+/** A record whose offset a transaction commits for a group. */
+export interface Consumed {
+  readonly group: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface Write {
+  readonly topic: string;
+  readonly record: RecordInput;
+}
+
 export interface EntryReader {
   /** Reads an entry linearizably. */
   read(topic: string, key: Buffer): Promise<ViewEntry | null>;
@@ -27,8 +40,11 @@ export interface EntryReader {
 
 const refused = (message: string): TidelineError => new TidelineError('bad-request', message);
 
+export const calledAfterEnd = (method: string): TidelineError =>
+  refused(`tx.${method} is called after the transaction's function has ended: await all its work in it`);
+
 /** Names an entry among those of all topics. A topic's name has no slash. */
-const entryName = (topic: string, key: Uint8Array): string => `${topic}/${toBuffer(key).toString('latin1')}`;
+export const entryName = (topic: string, key: Uint8Array): string => `${topic}/${toBuffer(key).toString('latin1')}`;
 
 export const describeEntry = (topic: string, key: Uint8Array): string =>
   `key ${JSON.stringify(toBuffer(key).toString())} of topic ${topic}`;
@@ -61,20 +77,28 @@ const entryOf = ({ key, value, headers }: RecordInput): ViewEntry | null => {
 export class TransactionRun implements TransactionScope {
   /** The keys are the entries' names. */
   readonly reads = new Map<string, Read>();
-  readonly writes: { readonly topic: string; readonly record: RecordInput }[] = [];
+  writes: Write[] = [];
   /** The last record for each entry, by its name. */
   readonly written = new Map<string, RecordInput>();
+  /** The names of the entries that the function has read, and then written without `tx`. */
+  readonly bypassed = new Set<string>();
   /** The errors with which reads have failed. */
   readonly readErrors = new Set<unknown>();
   private readonly entries = new Map<string, Promise<ViewEntry | null>>();
   /** The values that typed gets have given, by their entries' names. */
   private readonly edited = new Map<string, EditedValue>();
-  private results: readonly (ApplyResultMessage | null)[] | null = null;
+  /** What deletions have removed from `edited`, in case they are taken back. */
+  private readonly forgotten = new Map<Write, EditedValue>();
+  private readonly results = new Map<Write, ApplyResultMessage | null>();
   private bytes = 0;
   private pendingGets = 0;
   private isEnded = false;
 
-  constructor(private readonly reader: EntryReader) {}
+  constructor(
+    private readonly reader: EntryReader,
+    /** The record whose offset the transaction commits. */
+    readonly consumed: Consumed | null,
+  ) {}
 
   async get(topic: GivenTopic, key: KeyInput): Promise<never> {
     this.checkOpen('get');
@@ -109,7 +133,10 @@ export class TransactionRun implements TransactionScope {
   delete(topic: GivenTopic, key: KeyInput): void {
     const name = nameOf(topic, 'delete', 'values');
     this.add('delete', name, [{ key: keyBytes(key), value: null }]);
-    this.edited.delete(entryName(name, keyBytes(key)));
+    const entry = entryName(name, keyBytes(key));
+    const edited = this.edited.get(entry);
+    if (edited !== undefined) this.forgotten.set(this.writes.at(-1)!, edited);
+    this.edited.delete(entry);
   }
 
   append(topic: GivenTopic, given: object): void {
@@ -127,11 +154,11 @@ export class TransactionRun implements TransactionScope {
     args: readonly ArgumentInput[] = [],
   ): PendingCommand<Result> {
     if (isReadCommand(name)) throw refused(`${name} only reads: a transaction reads with tx.get`);
-    const index = this.writes.length;
     this.add('command', nameOf(topic, 'command', null), [recordInput({ key: keyBytes(key), op: { name, args } })]);
+    const write = this.writes.at(-1)!;
     const resultOf = (): Result => {
-      if (this.results === null) throw refused(`the result of ${name} is known once the transaction has committed`);
-      return resultValue(this.results[index]?.value ?? null) as Result;
+      if (!this.results.has(write)) throw refused(`the result of ${name} is known once the transaction has committed`);
+      return resultValue(this.results.get(write)?.value ?? null) as Result;
     };
     return {
       get result() {
@@ -140,15 +167,32 @@ export class TransactionRun implements TransactionScope {
     };
   }
 
+  /** Removes the writes of an inner transaction that has failed. */
+  takeBack(failed: readonly Write[]): void {
+    if (failed.length === 0) return;
+    const gone = new Set(failed);
+    this.writes = this.writes.filter((write) => !gone.has(write));
+    for (const write of failed.toReversed()) {
+      this.bytes -= recordBytes(write.record);
+      const edited = this.forgotten.get(write);
+      if (edited !== undefined) this.edited.set(entryName(write.topic, write.record.key!), edited);
+    }
+    this.written.clear();
+    for (const write of this.writes) this.noteWritten(write);
+  }
+
   /** Refuses further calls. Returns false if a get is still under way. */
   end(): boolean {
     this.isEnded = true;
     return this.pendingGets === 0;
   }
 
-  /** Takes the results of the committed writes. @throws TidelineError of the first command that had no effect */
+  /**
+   * Takes the results of the committed writes.
+   * @throws TidelineError of the first command that had no effect, which only a cluster below LEVEL_OF.allOrNothing commits
+   */
   committed(results: readonly (ApplyResultMessage | null)[]): void {
-    this.results = results;
+    for (const [i, write] of this.writes.entries()) this.results.set(write, results[i]);
     const index = results.findIndex((result) => result?.ok === false);
     if (index < 0) return;
     const { topic, record } = this.writes[index];
@@ -198,15 +242,18 @@ export class TransactionRun implements TransactionScope {
     for (const given of records) {
       const record = { ...given, key: copyOf(given.key), value: copyOf(given.value) };
       this.writes.push({ topic, record });
-      if (!record.key) continue;
-      const op = record.op && decodeOp(record.op);
-      for (const key of [record.key, ...(op ? otherKeysOf(op.name, op.args) : [])])
-        this.written.set(entryName(topic, key), record);
+      this.noteWritten({ topic, record });
     }
   }
 
+  private noteWritten({ topic, record }: Write): void {
+    if (!record.key) return;
+    const op = record.op && decodeOp(record.op);
+    for (const key of [record.key, ...(op ? otherKeysOf(op.name, op.args) : [])])
+      this.written.set(entryName(topic, key), record);
+  }
+
   private checkOpen(method: string): void {
-    if (this.isEnded)
-      throw refused(`tx.${method} is called after the transaction's function has ended: await all its work in it`);
+    if (this.isEnded) throw calledAfterEnd(method);
   }
 }

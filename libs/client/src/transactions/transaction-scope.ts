@@ -9,7 +9,7 @@ export type TransactionEntry = Omit<ViewEntry, 'offset' | 'logTime' | 'expiresAt
 export type TransactionSetOptions = Pick<SetOptions, 'ttlMs' | 'contentType'>;
 
 export interface PendingCommand<Result = unknown> {
-  /** The command's result. Reading it before the transaction has committed throws `bad-request`. */
+  /** The command's result. Reading it before the transaction has committed, with any that it has joined, throws `bad-request`. */
   readonly result: Result;
 }
 
@@ -43,7 +43,8 @@ export interface TransactionScope {
 
   /**
    * Runs a writing command of a data type at the commit. It reads nothing beforehand, so concurrent commands on one key do not conflict. A
-   * command that fails on its entry does not undo the other writes: the call then rejects with its code and `details.committed`.
+   * command that fails on its entry rejects the transaction with its code, and `details` name its `topic`, `key` and `command`. While the
+   * cluster has a node of 0.4.0, the other writes take effect even so, and the error has `details.committed`.
    */
   command<Result = unknown>(
     topic: string,
@@ -59,4 +60,6 @@ export type TransactionFunction<Result> = (tx: TransactionScope) => Result | Pro
 export interface TransactionOptions {
   /** Time after which a transaction whose reads have changed is not run again, ms. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number;
+  /** Commits by itself even within the function of another transaction, and so once for each run of that. Default false: it joins. */
+  readonly independent?: boolean;
 }

@@ -5,23 +5,26 @@ import { OwnError, atCaller } from '../caller-errors.js';
 import type { RecordWriter } from '../record-writer.js';
 import { LATEST, rejected, type RoundParts } from '../rounds/key-rounds.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
-import type { ViewEntry } from '../values.js';
+import { sendSpan, type SendSpan } from '../tracing.js';
+import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
 import { KeyTurns, type Turn } from './key-turns.js';
-import { TransactionRun, describeEntry, type Read } from './transaction-run.js';
+import { Level, Nesting } from './nesting.js';
+import { TransactionRun, describeEntry, entryName, type Consumed, type Read } from './transaction-run.js';
 import type { TransactionFunction, TransactionOptions } from './transaction-scope.js';
 
-export interface TransactionParts extends RoundParts {
+export interface TransactionParts extends Omit<RoundParts, 'beforeWrite'> {
   readonly router: GatewayRouter;
   readonly writer: RecordWriter;
   readonly scheduler: Scheduler;
 }
 
-/** A record whose offset a transaction commits for a group. */
-export interface Consumed {
-  readonly group: string;
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
+/** One call of `run`. */
+interface Call<Result> {
+  readonly work: TransactionFunction<Result>;
+  readonly timeoutMs: number;
+  readonly consumed: Consumed | null;
+  /** It begins with the first request that writes. */
+  span: SendSpan | null;
 }
 
 /** Reads of a run, by their entries' names. */
@@ -36,6 +39,8 @@ const TURN_MS = 1_000;
 const TURN_RUNS = 4;
 /** The pause after a conflict is at most as long as the run, and as this: a run that has waited for a failover tells nothing about the others. */
 const PAUSE_MS_MAX = 250;
+/** A function that changes its own reads without `tx` repeats that write in each run, so it gets only this many. */
+const BYPASSING_RUNS_MAX = 4;
 
 /** @throws TidelineError `bad-option` */
 const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void => {
@@ -56,6 +61,13 @@ const blamedBy = ({ details }: TidelineError, { reads }: TransactionRun): Reads 
   return named.length > 0 ? named : [...reads];
 };
 
+const keepsBypassing = ({ topic, key }: Read, runs: number): TidelineError =>
+  new TidelineError(
+    'timeout',
+    `the transaction's own function has changed ${describeEntry(topic, key)} in ${BYPASSING_RUNS_MAX} runs, by calls of the client that commit by themselves: write it with tx`,
+    { outcome: 'rejected', details: { topic, key: key.toString(), runs, limit: BYPASSING_RUNS_MAX } },
+  );
+
 /**
  * The transactions of one client. Each is optimistic:
  *
@@ -65,11 +77,13 @@ const blamedBy = ({ details }: TidelineError, { reads }: TransactionRun): Reads 
  */
 export class Transactions {
   private readonly turns: KeyTurns;
+  private readonly nesting: Nesting;
   private readonly running = new Set<Promise<unknown>>();
   private isClosed = false;
 
   constructor(private readonly parts: TransactionParts) {
     this.turns = new KeyTurns(parts.scheduler);
+    this.nesting = new Nesting(parts.router);
   }
 
   /** Resolves with the result of the run that has committed, or with null if the group is past the consumed record. */
@@ -79,14 +93,61 @@ export class Transactions {
     consumed: Consumed | null = null,
   ): Promise<Result | null> {
     checkOptions(options);
+    const outer = options.independent ? null : this.nesting.current;
+    if (outer !== null && (consumed === null || this.isWithin(consumed))) return await outer.join(work);
+    if (outer !== null)
+      throw new TidelineError(
+        'bad-request',
+        "a record's transaction commits its offset, and so cannot join another: make it the outer one",
+      );
     if (this.isClosed) throw new TidelineError('shutting-down', 'the client is closed');
-    const running = this.untilDecided(work, options.timeoutMs ?? this.parts.timeoutMs, consumed);
+    const call: Call<Result> = { work, timeoutMs: options.timeoutMs ?? this.parts.timeoutMs, consumed, span: null };
+    const running = this.untilDecided(call);
     this.running.add(running);
     try {
-      return await running.catch(atCaller);
+      const result = await running.catch(atCaller);
+      call.span?.end(null);
+      return result;
+    } catch (error) {
+      call.span?.end(error);
+      throw error;
     } finally {
       this.running.delete(running);
+      if (this.running.size === 0) this.nesting.rest();
     }
+  }
+
+  /** Whether the caller is part of the function of this record's transaction. */
+  isWithin(consumed: Consumed): boolean {
+    return this.nesting.current?.run.consumed === consumed;
+  }
+
+  /** Calls a function that is no part of the caller's transaction, if that has one. */
+  outside<Result>(call: () => Result): Result {
+    return this.nesting.within(null, call);
+  }
+
+  /** Notes a write that is not `tx`'s. Returns the read of the caller's transaction that it makes outdated, or null. */
+  noteBypass(topic: string, key: KeyInput): Read | null {
+    const run = this.nesting.current?.run;
+    if (run === undefined) return null;
+    const name = entryName(topic, keyBytes(key));
+    const read = run.reads.get(name) ?? null;
+    if (read !== null) run.bypassed.add(name);
+    return read;
+  }
+
+  /**
+   * A change that builds on an entry's value would take effect again in each run that it causes. One that creates the entry causes one run.
+   * @throws TidelineError `bad-request`
+   */
+  refuseBypass(topic: string, key: string): void {
+    if (this.noteBypass(topic, key)?.condition.kind !== 'offset') return;
+    const why = 'this write would commit by itself, and make the transaction run again';
+    throw new TidelineError(
+      'bad-request',
+      `a transaction has read ${describeEntry(topic, Buffer.from(key))}, and ${why}: write it with tx, or with a transaction, which joins`,
+    );
   }
 
   /** Refuses further transactions. Returns a promise of the end of those that run, or null if none does. It waits `timeoutMs` at most. */
@@ -124,22 +185,22 @@ export class Transactions {
     }
   }
 
-  private async untilDecided<Result>(
-    work: TransactionFunction<Result>,
-    timeoutMs: number,
-    consumed: Consumed | null,
-  ): Promise<Result | null> {
+  private async untilDecided<Result>(call: Call<Result>): Promise<Result | null> {
+    const { timeoutMs, consumed } = call;
     const { router, clock, rng } = this.parts;
     await this.parts.needLevel(LEVEL_OF.transactions, 'transactions across partitions');
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const wanted = new Set<string>();
     let turn: Turn | null = null;
     try {
-      for (let runs = 1; ; runs++) {
+      for (let runs = 1, bypassingRuns = 0; ; runs++) {
         const startMs = clock.monotonicMs();
-        const ending = await this.runOnce(work, consumed, turn);
+        const run = new TransactionRun(this, consumed);
+        const ending = await this.runOnce(call, run, turn);
         if ('result' in ending) return ending.result;
         const { contested, isChanged } = ending;
+        const bypassed = contested.find(([name]) => run.bypassed.has(name));
+        if (bypassed !== undefined && ++bypassingRuns === BYPASSING_RUNS_MAX) throw keepsBypassing(bypassed[1], runs);
         const leftMs = (): number => deadlineMs - clock.monotonicMs();
         const runMs = clock.monotonicMs() - startMs;
         const pauseMs = Math.min(randomBelow(rng, Math.min(runMs, PAUSE_MS_MAX) + 1), leftMs());
@@ -169,15 +230,11 @@ export class Transactions {
     }
   }
 
-  private async runOnce<Result>(
-    work: TransactionFunction<Result>,
-    consumed: Consumed | null,
-    turn: Turn | null,
-  ): Promise<Ending<Result>> {
-    const run = new TransactionRun(this);
+  private async runOnce<Result>(call: Call<Result>, run: TransactionRun, turn: Turn | null): Promise<Ending<Result>> {
+    const { work, timeoutMs, consumed } = call;
     let result: Result;
     try {
-      result = await work(run);
+      result = await new Level(this.nesting, run, timeoutMs || this.parts.timeoutMs).call(work);
     } catch (thrown) {
       run.end();
       return await this.afterThrow(run, thrown, consumed);
@@ -198,11 +255,14 @@ export class Transactions {
     );
     let outcome;
     try {
-      outcome = await this.send(run, run.writes, consumed);
+      const hasCommands = run.writes.some(({ record }) => record.op !== undefined);
+      const allOrNothing = hasCommands && (await this.hasAllOrNothing());
+      outcome = await this.send(run, this.traced(call, run.writes), consumed, allOrNothing);
     } catch (thrown) {
       const error = toTidelineError(thrown);
       const writesNothing = run.writes.length === 0 && consumed === null;
-      if (error.code !== 'condition-failed') throw writesNothing ? rejected(error) : error;
+      if (error.code !== 'condition-failed' || 'command' in error.details)
+        throw writesNothing ? rejected(error) : error;
       const blamed = blamedBy(error, run);
       // An unanswered copy of the request may still arrive. An entry never gets an old offset back, but it may be missing again.
       const mayStillCommit =
@@ -216,6 +276,32 @@ export class Transactions {
     for (const write of outcome.writes) this.parts.writer.seen.note(write, write.offset);
     run.committed(outcome.writes.map((write) => write.result));
     return { result };
+  }
+
+  /**
+   * A cluster with earlier nodes keeps their rule, so that an application goes on during an upgrade. The client chooses, because a request
+   * that is repeated while the level rises must take the same way to be recognised.
+   */
+  private async hasAllOrNothing(): Promise<boolean> {
+    try {
+      await this.parts.needLevel(LEVEL_OF.allOrNothing, 'transactions that a failing command rejects');
+      return true;
+    } catch (error) {
+      if (isTidelineError(error, 'unsupported-version')) return false;
+      throw rejected(error);
+    }
+  }
+
+  private traced(call: Call<unknown>, writes: TransactionRun['writes']): TransactionRun['writes'] {
+    if (writes.length === 0) return writes;
+    const [{ topic }] = writes;
+    call.span ??= sendSpan(writes.every((write) => write.topic === topic) ? topic : null, writes.length);
+    if (call.span === null) return writes;
+    const records = this.parts.writer.traced(
+      writes.map(({ record }) => record),
+      call.span,
+    );
+    return writes.map((write, i) => ({ topic: write.topic, record: records[i] }));
   }
 
   /** The function's error counts only if it has seen a state that existed, and one without the consumed record's own effects. */
@@ -233,7 +319,12 @@ export class Transactions {
   }
 
   /** The router repeats the request while its outcome is unknown, and the idempotency key makes it take effect once. */
-  private send({ reads }: TransactionRun, writes: TransactionRun['writes'], consumed: Consumed | null) {
+  private send(
+    { reads }: TransactionRun,
+    writes: TransactionRun['writes'],
+    consumed: Consumed | null,
+    allOrNothing = false,
+  ) {
     const { router, writer, timeoutMs } = this.parts;
     const conditions = [...reads.values()];
     const idempotencyKey = writes.length === 0 && consumed === null ? null : randomUUID();
@@ -241,7 +332,7 @@ export class Transactions {
     const first =
       conditions.at(0) ?? (writes.length === 0 ? null : { topic: writes[0].topic, key: writes[0].record.key });
     const near = first?.key ? writer.targetIfKnown(first.topic, first.key) : null;
-    const request = { conditions, writes, consumed, idempotencyKey, retryForMs };
+    const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing };
     return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near);
   }
 }

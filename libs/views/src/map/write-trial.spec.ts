@@ -23,11 +23,11 @@ const COMMANDS = [
   ['hincrby', 'f', '1'],
   ['touch'],
   ['persist'],
-  ['pexpire', '0'],
-  ['pexpire', '0', 'nx'],
-  ['pexpire', '15'],
+  ['expire', '0'],
+  ['expire', '0', 'nx'],
+  ['expire', '15'],
 ];
-const write: fc.Arbitrary<RecordInput[]> = fc.oneof(
+const write: fc.Arbitrary<readonly RecordInput[]> = fc.oneof(
   {
     weight: 6,
     arbitrary: fc
@@ -71,5 +71,6 @@ test.each<MapViewOptions>([{}, { defaultTtlMs: 25 }, { maxEntries: 2 }, { maxByt
     });
     fc.assert(property, { numRuns: 150 });
     expect([...codes]).toEqual(expect.arrayContaining(['wrong-type', 'condition-failed']));
+    expect([...codes].filter((code) => code === 'unknown-command' || code === 'internal')).toEqual([]);
   },
 );
