@@ -1,6 +1,13 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { TidelineError } from '#kernel';
-import { DEAD_LETTER_PREFIX, FAILURE_CHARS_MAX, USER_HEADER, type FailureReport, type RecordHeader } from '#wire';
+import {
+  DEAD_LETTER_PREFIX,
+  FAILURE_CHARS_MAX,
+  USER_HEADER,
+  type FailureReport,
+  type RecordHeader,
+  type ReplayedLetter,
+} from '#wire';
 import type { TailRecord } from './record-tail.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
@@ -31,7 +38,7 @@ export interface FailureOptions {
 export interface Delivery {
   readonly record: TailRecord;
   /** The place of the dead letter, if the record is given again. */
-  readonly letter: { readonly log: string; readonly offset: number } | null;
+  readonly letter: Pick<ReplayedLetter, 'id' | 'log' | 'offset'> | null;
   /** The handler's transactions that have taken effect. A dead letter names them, so that its replay does not repeat them. */
   readonly applied: Set<string>;
 }
@@ -133,7 +140,7 @@ export class HandlerFailures {
       offset: record.offset,
       error: messageOf(error).slice(0, FAILURE_CHARS_MAX),
       stack: stackOf(error).slice(0, FAILURE_CHARS_MAX),
-      isReplay: letter !== null,
+      letterId: letter?.id ?? null,
       ...progress,
     });
   }

@@ -16,7 +16,7 @@ export interface LetterConsumer {
 type Settle = (delivery: Delivery) => Promise<boolean>;
 
 /** Returns the record as its handler got it the first time. It lacks the TTL and the writer's name, and has the letter's log time. */
-const deliveryOf = ({ log, offset, content }: ReplayedLetter, partition: number): Delivery | null => {
+const deliveryOf = ({ content, ...letter }: ReplayedLetter, partition: number): Delivery | null => {
   if (content === null) return null;
   const { key, value, type, op, timestamp = 0, headers = [] } = content.record;
   const origin = deadLetterOriginOf(headers)!;
@@ -32,7 +32,7 @@ const deliveryOf = ({ log, offset, content }: ReplayedLetter, partition: number)
     type,
     op: op && toBuffer(op),
   };
-  return { record, letter: { log, offset }, applied: new Set(origin.applied) };
+  return { record, letter, applied: new Set(origin.applied) };
 };
 
 /**

@@ -174,7 +174,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
       error: '',
       stack: '',
       hasStopped: false,
-      isReplay: false,
+      letterId: null,
     },
   ],
   replayPartitions: [[READ, WRITE], { group: 'default', topic: 'default', deadLetterTopic: 'default', isFirst: false }],

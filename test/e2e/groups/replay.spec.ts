@@ -41,7 +41,8 @@ const shapeOf = ({ partition, offset, key, value, type, timestamp, headers }: Ta
   [key, value, partition, offset, type, timestamp, ...headers.map(({ name, value: text }) => `${name}=${text}`)].join();
 
 test('a group gets its own dead letters again, once and as they were, and one that fails again is a new dead letter', async () => {
-  const ends = async (): Promise<unknown> => (await rest.describe('billing')).partitions.map(({ endOffset }) => endOffset);
+  const ends = async (): Promise<unknown> =>
+    (await rest.describe('billing')).partitions.map(({ endOffset }) => endOffset);
   const [seen, others]: string[][] = [[], []];
   let failing = KEYS;
   start('billing', (record) => {
@@ -127,6 +128,19 @@ test('letters wait for a consumer, also across a split, and one that its topic h
   startConsumer(node.client, 'orders', { group: 'trimmed', deadLetterTopic: 'short', logger }, refuse);
   await settled('trimmed');
   expect(lines).toEqual(KEYS.map(() => expect.stringContaining('removed before its replay')));
+});
+
+test('a replayed record that keeps failing is a problem only until it is handled, though its last report comes later', async () => {
+  await runOnce('slow', refuse);
+  await rest.replay('slow');
+  let isMended = false;
+  const options = { group: 'slow', deadLetterTopic: 'dead', retries: Infinity, backoffMs: 1, backoffMsMax: 5 };
+  const stop = startConsumer(node.client, 'orders', options, () => isMended || refuse());
+  await rest.until('the failure', 'slow', ({ partitions }) => partitions[0].failure?.record);
+  isMended = true;
+  await settled('slow');
+  await stop();
+  expect((await rest.describe('slow')).partitions.flatMap(({ failure }) => failure ?? [])).toEqual([]);
 });
 
 test('a replay is refused for a group that does not exist, one without a dead-letter topic, and a wrong cursor', async () => {

@@ -25,6 +25,8 @@ export interface Room {
 }
 
 const COLUMN_GAP = 60;
+/** The space between pictures that stand side by side. It is also in flow.css. */
+const PICTURE_GAP = 40;
 /** A column with more boxes gives some to the columns on its right. */
 const COLUMN_BOXES_MAX = 6;
 const BOX_WIDTH_MAX = 280;
@@ -72,7 +74,10 @@ const place = ({ boxes, arrows }: Graph, box: Size, { gap, reach }: Spacing): La
     const inner = points.slice(1, -1);
     const middle = arrows[i].label === null ? null : { x: x!, y: y! };
     // An arrow to the next column has nothing to go around, and is one curve.
-    const bends = inner.length === 1 && middle === null ? [] : inner;
+    const bends = inner.length === 1 && middle === null ? [] : [...inner];
+    // A longer one bends across the whole first gap too, so that it does not cross those.
+    if (inner.length > 1 && middle === null)
+      bends[0] = { x: inner[1].x - (Math.sign(inner[1].x - inner[0].x) * box.width) / 2, y: inner[1].y };
     const path = pathOf([sideOf(edge.v, inner[0]), ...bends, sideOf(edge.w, inner.at(-1)!)]);
     return [arrowId(arrows[i]), { path, middle }] as const;
   });
@@ -106,11 +111,12 @@ export const layoutOf = (graph: Graph, box: Size, room: Room): Layout => {
   const spread = [...reach.values()].some((each) => each > 1) ? place(graph, box, { gap: COLUMN_GAP, reach }) : plain;
   const isBetter = spread.height < plain.height && spread.width <= room.width;
   const chosen = isBetter ? spread : plain;
-  if (room.isShared && chosen.width < room.width / 2) return chosen;
+  const abreast = room.isShared ? Math.floor((room.width + PICTURE_GAP) / (chosen.width + PICTURE_GAP)) : 1;
+  const share = Math.floor((room.width + PICTURE_GAP) / abreast) - PICTURE_GAP;
   const columns = columnsOf(chosen).length;
-  const spare = room.width - chosen.width;
+  const spare = share - chosen.width;
   const width = Math.min(BOX_WIDTH_MAX, box.width + Math.floor(spare / (2 * columns - 1)));
   const gap = COLUMN_GAP + Math.floor((spare - columns * (width - box.width)) / Math.max(1, columns - 1));
   const wide = place(graph, { ...box, width }, { gap, reach: isBetter ? reach : new Map() });
-  return wide.width <= room.width ? wide : chosen;
+  return wide.width <= share ? wide : chosen;
 };

@@ -8,7 +8,6 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import { newLogStart } from '../service/records/record-reader.js';
 import { recordAt } from './failed-records.js';
 import { letterIdOf, type Lane, type QueuedLetter, type ReplaySource } from './replay-queue.js';
-import { setbackKey } from './setbacks.js';
 
 const PAGE = { limit: 2_000, maxBytes: 1024 * 1024, waitMs: 0 };
 
@@ -102,10 +101,7 @@ export class DeadLetterReplays {
     const { groups, records } = this.parts;
     const { group, partition, handled } = asked;
     const lane = await this.laneOf(user, asked);
-    if (handled !== null) {
-      const failure = setbackKey({ ...(await groups.offsets.placeOf(asked)), group, kind: 'replay' });
-      await groups.replays.remove(group, lane, handled, failure);
-    }
+    if (handled !== null) await groups.replays.remove(group, lane, handled);
     const letter = await groups.replays.first(group, lane, partition, LINEARIZABLE);
     if (letter?.partition !== partition) return null;
     const target = { topic: asked.deadLetterTopic, partition: letter.letterPartition };

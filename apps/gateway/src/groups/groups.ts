@@ -58,8 +58,8 @@ export class Groups {
     const { system, topics, time, calls } = parts;
     this.store = new ViewGroupStore(system);
     this.offsets = new GroupOffsets(this.store, topics);
-    this.setbacks = new Setbacks(parts);
     this.replays = new ReplayQueue(system);
+    this.setbacks = new Setbacks(parts, this.replays);
     this.children = new HeldChildren(parts.records);
     const leadership = (this.leadership = new GroupLeadership(parts));
     if (calls === undefined) return;

@@ -104,6 +104,10 @@ export class ReplayQueue {
     return counted.tag === 'integer' ? counted.value : 0;
   }
 
+  async has(group: string, id: string): Promise<boolean> {
+    return (await this.ask(group, 'zscore', [id], LINEARIZABLE)).tag === 'double';
+  }
+
   /** Returns the first letter of the lowest partition that has one, beginning with `partition`. */
   async first(group: string, lane: Lane, partition: number, consistency: Consistency): Promise<QueuedLetter | null> {
     const range = rangeOf(prefixOf(lane), prefixOf(lane, partition));
@@ -114,10 +118,10 @@ export class ReplayQueue {
     return { partition: numbers[0], letterPartition: numbers[1], letterOffset: numbers[2] };
   }
 
-  /** Removes a letter, and deletes another entry of the groups topic with it. @throws (rejects) TidelineError `bad-request` */
-  async remove(group: string, lane: Lane, id: string, alsoDeleted: Buffer): Promise<void> {
+  /** @throws (rejects) TidelineError `bad-request` */
+  async remove(group: string, lane: Lane, id: string): Promise<void> {
     if (!id.startsWith(prefixOf(lane))) throw new TidelineError('bad-request', 'the dead letter is of another topic');
-    await this.write([command(group, 'zrem', [id]), { key: alsoDeleted, value: null }]);
+    await this.write([command(group, 'zrem', [id])]);
   }
 
   async clear(group: string, lane: Lane): Promise<void> {

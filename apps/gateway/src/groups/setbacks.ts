@@ -6,6 +6,7 @@ import { SYSTEM_USER } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
+import type { ReplayQueue } from './replay-queue.js';
 import { partitionName } from './view-group-store.js';
 
 /*
@@ -24,7 +25,8 @@ interface Place extends PartitionOfTopic {
   readonly group: string;
 }
 
-export interface Failure extends Place, Pick<FailureReport, 'offset' | 'series' | 'error' | 'stack' | 'hasStopped'> {
+export interface Failure
+  extends Place, Pick<FailureReport, 'offset' | 'series' | 'error' | 'stack' | 'hasStopped' | 'letterId'> {
   readonly kind: 'failure' | 'replay';
   /** The attempts of all series, and those of the series before the last. */
   readonly attempts: number;
@@ -40,11 +42,15 @@ export interface Stall extends Place {
   readonly sinceMs: number;
 }
 
-export type Setback = (Failure | Stall) & { readonly version: Offset };
+export type Setback = (Failure | Stall) & {
+  readonly version: Offset;
+  /** Whether it is the failure of a dead letter that still waits. */
+  readonly letterWaits: boolean;
+};
 
 const prefixOf = (group: string): string => `${PREFIX}${group.length}/${group}/`;
 
-export const setbackKey = (of: Place & Pick<Setback, 'kind'>): Buffer =>
+const setbackKey = (of: Place & Pick<Setback, 'kind'>): Buffer =>
   Buffer.from(`${prefixOf(of.group)}${partitionName(of)}/${of.kind}`);
 
 /** Stores the failures that consumers report, and the stalls that the coordinator sees. */
@@ -55,22 +61,26 @@ export class Setbacks {
       readonly level: ClusterLevel;
       readonly time: GatewayTime;
     },
+    private readonly replays: ReplayQueue,
   ) {}
 
   /** Returns the entries of one group, or of all. */
   async list(group?: string): Promise<Setback[]> {
     const entries = await this.parts.system.groups.entries(group === undefined ? PREFIX : prefixOf(group));
-    return entries.map(({ value, offset }) => ({
-      ...(JSON.parse(value.toString()) as Failure | Stall),
-      version: offset,
-    }));
+    return Promise.all(
+      entries.map(async ({ value, offset }) => {
+        const stored = JSON.parse(value.toString()) as Failure | Stall;
+        const letterWaits = stored.kind === 'replay' && (await this.replays.has(stored.group, stored.letterId!));
+        return { ...stored, version: offset, letterWaits };
+      }),
+    );
   }
 
   /** @throws (rejects) TidelineError `unsupported-version` */
   async noteFailure(place: PartitionOfTopic, report: FailureReport): Promise<void> {
     const { system, time } = this.parts;
-    const { group, offset, series, hasStopped } = report;
-    const name = { ...place, group, kind: report.isReplay ? 'replay' : 'failure' } as const;
+    const { group, offset, series, hasStopped, letterId } = report;
+    const name = { ...place, group, kind: letterId === null ? 'failure' : 'replay' } as const;
     const { entry } = await system.reads.get(SYSTEM_USER, GROUPS_TOPIC, setbackKey(name), LINEARIZABLE);
     const stored = entry && (JSON.parse(entry.value.toString()) as Failure);
     const before = stored?.offset === offset ? stored : null;
@@ -81,6 +91,7 @@ export class Setbacks {
       offset,
       series,
       hasStopped,
+      letterId,
       error: report.error.slice(0, FAILURE_CHARS_MAX),
       stack: report.stack.slice(0, FAILURE_CHARS_MAX),
       attempts: earlierAttempts + report.attempts,

@@ -2,13 +2,14 @@ import type { GroupSummary, HandlerFailure, PartitionProgress } from '#api';
 import { confidential, shellWord } from '#kernel';
 import type { Failure, Setback } from './setbacks.js';
 
-/** Whether the group is still where it was when the setback was noted. The failure of a replay is deleted with its letter. */
+/** Whether the group is still where it was when the setback was noted. */
 export const stillHolds = (
   setback: Setback,
   { committedOffset, hasMembers }: { readonly committedOffset: number | null; readonly hasMembers: boolean },
 ): boolean => {
   if (setback.kind === 'stall') return hasMembers && committedOffset === setback.committedOffset;
-  return setback.kind === 'replay' || committedOffset === null || committedOffset <= setback.offset;
+  if (setback.kind === 'replay') return setback.letterWaits;
+  return committedOffset === null || committedOffset <= setback.offset;
 };
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();

@@ -30,8 +30,8 @@ const failureReport = message({
   stack: text,
   /** Whether the consumer has ended because of the record. */
   hasStopped: bool,
-  /** Whether the record is a dead letter that was given again. */
-  isReplay: bool,
+  /** The id of the dead letter, if the record is given again. */
+  letterId: optional(text),
 });
 export type FailureReport = Decoded<typeof failureReport>;
 

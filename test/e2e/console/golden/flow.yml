@@ -4,6 +4,8 @@
   - searchbox "Only what flows through"
   - button "As a list"
   - button "# red boxes"
+  - button "Show consumer group billing": billing
+  - button "Show projection pieces": pieces
   - region "Flow":
     - list:
       - listitem:
@@ -35,7 +37,7 @@
       - text: consumer group
       - link "billing":
         - /url: "#/groups/billing"
-      - text: ": no members · its lag is # offsets. The consumers are stopped, are slow, or fail on a record. A failing @OnRecord handler leaves the group between attempts, and only the application’s log has the cause."
+      - text: ": no members · its lag is # offsets. The consumers are stopped, are slow, or fail on a record. If the group’s page shows no error, the application’s log has the cause."
     - paragraph:
       - text: projection
       - link "pieces":

@@ -4,7 +4,7 @@
       - /url: "#/groups"
     - text: / billing
   - paragraph: no members · current lag #
-  - paragraph: Not moving Records wait for billing. The consumers are stopped, are slow, or fail on a record. A failing @OnRecord handler leaves the group between attempts, and only the application’s log has the cause.
+  - paragraph: Not moving Records wait for billing. The consumers are stopped, are slow, or fail on a record. If the group’s page shows no error, the application’s log has the cause.
   - region "The last hour":
     - heading "The last hour" [level=2]
     - button "As a table"

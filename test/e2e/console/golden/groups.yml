@@ -1,7 +1,7 @@
 - main:
   - heading "Groups" [level=1]
   - paragraph: The consumers of a group share a topic’s partitions, and resume at its committed offsets.
-  - paragraph: Not moving Records wait for billing. The consumers are stopped, are slow, or fail on a record. A failing @OnRecord handler leaves the group between attempts, and only the application’s log has the cause.
+  - paragraph: Not moving Records wait for billing. The consumers are stopped, are slow, or fail on a record. If the group’s page shows no error, the application’s log has the cause.
   - region "Groups":
     - table:
       - rowgroup:

@@ -53,7 +53,6 @@
     - text: shows where the records go.
   - region "First steps":
     - button "Write an entry that expires in # s"
-    - button "Load sample orders"
     - button "Connect from code"
   - region "Topics":
     - table:
