@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
 import { Kafka, logLevel } from 'kafkajs';
+import type { Cluster } from '#api';
 import { TidelineClient, type TailRecord } from '#client';
 import { SERVERS } from '../../apps/cli/src/cluster-launcher.js';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
@@ -12,7 +13,7 @@ jest.setTimeout(180_000);
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
 const KAFKA_PORT_OFFSET = 5;
-const LETTERS = 2_500;
+const LETTERS = 1_000;
 
 const start = async (options: Parameters<typeof startRealCluster>[0]): Promise<[RealCluster, TidelineClient]> => {
   const cluster = await startRealCluster({ topics: 'default,orders:4,dead:2', ...options });
@@ -27,7 +28,7 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
     nodes: 1,
     split: true,
     gateways: 2,
-    given: { 'group-stuck-after': '1s' },
+    given: { 'group-stuck-after': '3s' },
   });
   const [one, two] = launcher.gateways.map(({ url }) => groupCallsAt(url));
   await client.append(
@@ -43,14 +44,21 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
   await stop();
   await expect(client.consume('orders', { group: 'mailer', logger: SILENT }, refuse)).rejects.toThrow('no address');
 
-  await one.call('PUT', '/v1/groups/stock/offsets', { topic: 'orders', to: 'earliest' });
   const brokers = [`127.0.0.1:${launcher.gateways[0].basePort + KAFKA_PORT_OFFSET}`];
-  const stock = new Kafka({ brokers, logLevel: logLevel.NOTHING }).consumer({ groupId: 'stock', maxWaitTimeInMs: 100 });
-  await stock.subscribe({ topic: 'orders' });
+  // The consumer crashes at its first record, so it never commits, and joins again.
+  const retry = { retries: 0, initialRetryTime: 300, restartOnFailure: async () => !isOver };
+  const stock = new Kafka({ brokers, logLevel: logLevel.NOTHING }).consumer({
+    groupId: 'stock',
+    maxWaitTimeInMs: 100,
+    retry,
+  });
+  let isOver = false;
+  await stock.subscribe({ topic: 'orders', fromBeginning: true });
   await stock.run({ eachMessage: async () => refuse() });
   try {
     for (const each of [one, two]) await untilTrue('both problems', async () => (await each.problems()).length === 2);
   } finally {
+    isOver = true;
     await stock.disconnect();
   }
 
@@ -96,6 +104,10 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
     await old.stop();
     old.dist = SERVERS;
     old.start();
+    await untilTrue(
+      'the level to rise',
+      async () => ((await (await rest.call('GET', '/v1/cluster')).json()) as Cluster).level > 6,
+    );
     await rest.until('the dead-letter topic to be known', 'g', ({ deadLetters }) => deadLetters);
     expect(await rest.replay('g')).toEqual({ replayed: 1, cursor: null });
     await untilTrue('the letter', async () => calls === 3);

@@ -4,20 +4,34 @@ import { levelOfMember } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { isAtBirth } from './held-children.js';
-import type { Setback } from './setbacks.js';
+import type { Setback, Stall } from './setbacks.js';
 import { stillHolds } from './stuck-partitions.js';
 
 /** The longest time between two looks at the groups. */
 const LOOK_MS_MAX = 10_000;
 /** The least time between two looks that metrics ask for. */
 const REFRESH_MS = 5_000;
+/** A group keeps rejoining if it does so within this share of `groupStuckMs`. The share is below 1, so that one rebalance makes no stall. */
+const REJOIN_SHARE = 2 / 3;
 
 /** A partition of a group whose committed offset has not changed since it was first seen. */
 interface Standstill {
   readonly firstEndOffset: number | null;
-  /** The monotonic time since which records have waited; null if none does. */
+  /** The time since which records have waited; null if none does. */
   readonly waitsSinceMs: number | null;
 }
+
+/** What has been seen of a group. The times are monotonic. */
+interface Watched {
+  readonly generation: number;
+  /** The time of the last change of the generation, and of the last sign of a member. */
+  readonly rejoinedMs: number;
+  readonly activeMs: number;
+  readonly standstills: ReadonlyMap<string, Standstill>;
+}
+
+const nameOf = ({ topicId, partition, committedOffset }: Omit<Stall, 'kind' | 'group' | 'sinceMs'>): string =>
+  `${topicId}/${partition}/${committedOffset}`;
 
 /**
  * Looks at all groups while this gateway coordinates them. It keeps their progress for the metrics, notes the partitions in which members
@@ -26,7 +40,7 @@ interface Standstill {
  */
 export class GroupWatch {
   private known: readonly GroupProgress[] = [];
-  private standstills = new Map<string, Standstill>();
+  private watched = new Map<string, Watched>();
   private askedMs = Number.NEGATIVE_INFINITY;
   private isLooking = false;
   private cancelNext = (): void => undefined;
@@ -56,7 +70,7 @@ export class GroupWatch {
     const { groups, time } = this.parts;
     if (!groups.coordinator?.leads) {
       this.known = [];
-      this.standstills.clear();
+      this.watched.clear();
     } else if (!this.isLooking) {
       this.askedMs = time.clock.monotonicMs();
       this.isLooking = true;
@@ -74,52 +88,62 @@ export class GroupWatch {
     this.known = await groups.describeAll(SYSTEM_USER, setbacks);
     if (!level.has(LEVEL_OF.groupFailures)) return;
     const byName = new Map(this.known.map((group) => [group.group, group]));
-    await this.noteStalls(setbacks);
+    const watched = new Map<string, Watched>();
+    for (const each of this.known) watched.set(each.group, await this.watch(each, setbacks));
+    this.watched = watched;
     await groups.setbacks.remove(setbacks.filter((each) => !this.holds(each, byName.get(each.group))));
     for (const group of replaying) if (!byName.has(group)) await groups.replays.forget(group);
   }
 
   private holds(setback: Setback, group: GroupProgress | undefined): boolean {
+    if (setback.kind === 'stall')
+      return (this.watched.get(setback.group)?.standstills.get(nameOf(setback))?.waitsSinceMs ?? null) !== null;
     const name = this.parts.topics.withId(setback.topicId)?.name;
     const place = group?.partitions.find(({ topic, partition }) => topic === name && partition === setback.partition);
-    if (place === undefined || (setback.kind === 'stall' && place.lag === 0)) return false;
-    return stillHolds(setback, { committedOffset: place.committedOffset, hasMembers: group!.members.length > 0 });
+    return place !== undefined && stillHolds(setback, place.committedOffset);
   }
 
-  private async noteStalls(setbacks: readonly Setback[]): Promise<void> {
+  /** Returns what is known of the group after this look, and notes its new stalls. */
+  private async watch(described: GroupProgress, setbacks: readonly Setback[]): Promise<Watched> {
     const { groups, topics, time, limits } = this.parts;
+    const { group, state, generation } = described;
     const nowMs = time.clock.monotonicMs();
-    const nameOf = (...parts: readonly unknown[]): string => JSON.stringify(parts);
-    const noted = new Set(
-      setbacks.flatMap((it) =>
-        it.kind === 'stall' ? nameOf(it.group, it.topicId, it.partition, it.committedOffset) : [],
-      ),
-    );
-    const before = this.standstills;
-    this.standstills = new Map();
-    for (const described of this.known) {
-      for (const place of described.partitions) {
-        const { group, state } = described;
-        const { partition, committedOffset, endOffset, member } = place;
-        const topicId = topics.known(place.topic)?.id;
-        if (topicId === undefined || (member === null && state !== 'rebalancing')) continue;
-        const name = nameOf(group, topicId, partition, committedOffset);
-        const firstEndOffset = before.get(name)?.firstEndOffset ?? endOffset;
-        const waits = await this.hasWaiting(described, place, firstEndOffset);
-        const waitsSinceMs = waits ? (before.get(name)?.waitsSinceMs ?? nowMs) : null;
-        this.standstills.set(name, { firstEndOffset, waitsSinceMs });
-        if (waitsSinceMs === null || nowMs - waitsSinceMs < limits.groupStuckMs || noted.has(name)) continue;
-        const sinceMs = Math.round(time.clock.wallMs() - (nowMs - waitsSinceMs));
-        await groups.setbacks.put({ kind: 'stall', group, topicId, partition, committedOffset, sinceMs });
-      }
+    const before = this.watched.get(group) ?? {
+      generation,
+      rejoinedMs: -Infinity,
+      activeMs: nowMs,
+      standstills: new Map<string, Standstill>(),
+    };
+    const rejoinedMs = before.generation === generation ? before.rejoinedMs : nowMs;
+    const activeMs = state === 'empty' ? Math.max(before.activeMs, rejoinedMs) : nowMs;
+    // A consumer that crashes at a record leaves its group and joins again, which must not start the time anew.
+    const isBetweenMembers = state !== 'stable' && nowMs - activeMs < limits.groupStuckMs;
+    const standstills = new Map(isBetweenMembers ? before.standstills : []);
+    const keepsRejoining = nowMs - rejoinedMs < REJOIN_SHARE * limits.groupStuckMs;
+    const noted = new Set(setbacks.flatMap((it) => (it.kind === 'stall' && it.group === group ? nameOf(it) : [])));
+    for (const place of described.partitions) {
+      const { partition, committedOffset, endOffset, member } = place;
+      const topicId = topics.known(place.topic)?.id;
+      if (topicId === undefined || member === null) continue;
+      const position = { topicId, partition, committedOffset };
+      const name = nameOf(position);
+      const earlier = before.standstills.get(name);
+      const firstEndOffset = earlier?.firstEndOffset ?? endOffset;
+      const waits = await this.hasWaiting(described, place, { firstEndOffset, keepsRejoining });
+      const waitsSinceMs = waits ? (earlier?.waitsSinceMs ?? nowMs) : null;
+      standstills.set(name, { firstEndOffset, waitsSinceMs });
+      if (waitsSinceMs === null || nowMs - waitsSinceMs < limits.groupStuckMs || noted.has(name)) continue;
+      const sinceMs = Math.round(time.clock.wallMs() - (nowMs - waitsSinceMs));
+      await groups.setbacks.put({ kind: 'stall', group, ...position, sinceMs });
     }
+    return { generation, rejoinedMs, activeMs, standstills };
   }
 
   /** Whether the partition has records that the group's members are expected to commit. */
   private async hasWaiting(
     { partitions }: GroupProgress,
     place: PartitionProgress,
-    firstEndOffset: number | null,
+    { firstEndOffset, keepsRejoining }: Pick<Standstill, 'firstEndOffset'> & { readonly keepsRejoining: boolean },
   ): Promise<boolean> {
     const { groups, topics } = this.parts;
     const { partition, committedOffset, endOffset, lag, member } = place;
@@ -133,7 +157,7 @@ export class GroupWatch {
     }
     if (lag !== null) return lag > 0;
     if (endOffset === null || member === null) return false;
-    if (levelOfMember(member) !== null) return endOffset > (await groups.startOf(place));
+    if (levelOfMember(member) !== null || keepsRejoining) return endOffset > (await groups.startOf(place));
     // Kafka's consumers may begin at the end without a commit, and some never commit.
     return endOffset > firstEndOffset! && partitions.some((it) => it.committedOffset !== null);
   }

@@ -247,9 +247,7 @@ export class Groups {
         const [start, endOffset] = await extents.get(name)!;
         const next = offset === null ? null : Math.max(offset, start);
         const lag = next === null || endOffset === null ? null : Math.max(0, endOffset - next);
-        const holding = noted.filter((each) =>
-          stillHolds(each, { committedOffset: offset, hasMembers: members.length > 0 }),
-        );
+        const holding = noted.filter((each) => stillHolds(each, offset));
         return {
           ...place,
           committedOffset: offset,

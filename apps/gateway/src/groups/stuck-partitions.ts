@@ -3,11 +3,8 @@ import { confidential, shellWord } from '#kernel';
 import type { Failure, Setback } from './setbacks.js';
 
 /** Whether the group is still where it was when the setback was noted. */
-export const stillHolds = (
-  setback: Setback,
-  { committedOffset, hasMembers }: { readonly committedOffset: number | null; readonly hasMembers: boolean },
-): boolean => {
-  if (setback.kind === 'stall') return hasMembers && committedOffset === setback.committedOffset;
+export const stillHolds = (setback: Setback, committedOffset: number | null): boolean => {
+  if (setback.kind === 'stall') return committedOffset === setback.committedOffset;
   if (setback.kind === 'replay') return setback.letterWaits;
   return committedOffset === null || committedOffset <= setback.offset;
 };
@@ -44,7 +41,7 @@ export const stuckMembersOf = (
 const ERROR_CHARS_MAX = 200;
 
 const causeOf = ({ topic, failure }: PartitionProgress): string => {
-  if (failure === undefined) return 'it has members and records wait, but it commits nothing';
+  if (failure === undefined) return 'records wait, and its consumer commits nothing';
   const { offset, attempts, stopped, error = '' } = failure;
   const quoted = confidential([topic], JSON.stringify(error.slice(0, ERROR_CHARS_MAX)));
   const times = attempts === 1 ? 'once' : `${attempts} times`;
