@@ -124,6 +124,27 @@ await served.stop();
 
   describeNestVersions(installations);
 
+  test("trace with the application's own OpenTelemetry, and work without it", async () => {
+    const project = await installations.projectWith('traced', 'tideline', '@tideline/client');
+    installFromHere(project, ['reflect-metadata', 'rxjs']);
+    const program = (before: string): string => `${before}
+const node = await (await import('tideline/testing')).startTestNode();
+const required = (await import('node:module')).createRequire(process.cwd() + '/')('@tideline/client');
+for (const { TidelineClient } of [await import('tideline'), await import('@tideline/client'), required]) {
+  const client = await TidelineClient.connect({ addresses: [node.address] });
+  const { offset } = await client.set('default', 'k', '1');
+  console.log((await client.fetch('default', { from: offset })).records[0].headers.map(({ name }) => name).join());
+  await client.close();
+}
+await node.stop();`;
+    const printed = async (before: string): Promise<string> =>
+      (await run('node', ['--input-type=module', '-e', program(before)], { cwd: project })).stdout;
+    expect(await printed('')).toBe('\n'.repeat(3));
+    installFromHere(project, ['@opentelemetry/api', '@opentelemetry/sdk-trace-node']);
+    const sdk = "new (await import('@opentelemetry/sdk-trace-node')).NodeTracerProvider().register();";
+    expect(await printed(sdk)).toBe('traceparent\n'.repeat(3));
+  }, 120_000);
+
   test('export each type that their declarations have', async () => {
     const project = await installations.projectWith('types', 'tideline', '@tideline/client');
     for (const name of ['tideline/dist/package', '@tideline/client']) {
