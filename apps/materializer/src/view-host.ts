@@ -182,7 +182,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     const { parts } = this;
     const hosts = new SourceHosts(options, this);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
-    this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks });
+    this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
     this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
     this.changeProjections((options.projections ?? []).map((view) => viewDefinitionOf(view)));
     this.sources = new SourceFactory({ views, store, peers, held: this.held, streams: this.streams });

@@ -5,6 +5,7 @@ import { assertPlacement, placementOf } from '#view-reads';
 import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type ViewStats, type ReadPoint } from '#views';
 import type { DrainRequest, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
+import { ServedVersions } from '../partition/served-versions.js';
 import { assertCount } from '../reads/readable.js';
 import { RunningView, haltOf, placementIdOf, type Placement, type RunningViewHost } from './running-view.js';
 import { HERE } from './source-hosts.js';
@@ -85,12 +86,29 @@ export class DerivedVersions implements ServedView {
       isDeepStrictEqual(placement.layout.sources, this.layOut(placement.plan, topics).layout.sources);
     const before = this.running;
     const hasOlder = before.length === 0 && olderPlan !== undefined && rejectionOf(olderPlan, topics) === '';
-    this.older = hasOlder
-      ? new RunningView(this.layOut(olderPlan, topics), this.host)
-      : (before.find(canServe) ?? null);
+    this.older = before.find(canServe) ?? null;
     this.halt = null;
     this.newest = new RunningView(wanted, this.host);
     for (const each of before) if (each !== this.older) each.close(REPLACED);
+    if (hasOlder) void this.openOlder(this.layOut(olderPlan, topics), this.newest);
+  }
+
+  /** Builds an earlier version that serves until `newest` is live, unless it was replaced before. */
+  private async openOlder(placement: Placement, newest: RunningView): Promise<void> {
+    const served = this.servedVersionsOf(newest, () => this.newest === newest && !newest.isLive);
+    const { version } = placement.plan.definition;
+    if (served.canRemember && (await served.hasReplaced(version, newest.placement.layout.owned))) return;
+    if (this.newest === newest && !newest.isLive) this.older = new RunningView(placement, this.host);
+  }
+
+  /** Tells the log that the newest version serves. */
+  noteServed(newest: RunningView): void {
+    const { plan, layout } = newest.placement;
+    void this.servedVersionsOf(newest, () => this.newest === newest).note(plan.definition.result, layout.owned);
+  }
+
+  private servedVersionsOf({ placement }: RunningView, isWanted: () => boolean): ServedVersions {
+    return new ServedVersions(this.host, placement.topics[0], this.name, isWanted);
   }
 
   private layOut(plan: DerivedPlan, known: readonly LogTopic[]): Placement {

@@ -164,6 +164,7 @@ export class DerivedViews {
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
+      versions.noteServed(view);
       this.publish(view);
       void this.leftovers.discardPartials(name);
       this.parts.events.next({ type: 'version-served', view: name, version });

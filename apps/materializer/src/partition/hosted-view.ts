@@ -12,7 +12,13 @@ export interface HostedView extends PartitionedView {
   layout: Pick<LogTopic, 'partitions' | 'nextPartitions' | 'splits'>;
   /** One for each partition that this host has. */
   readonly starts: Map<number, PartitionStart>;
+  /** For an earlier version that stands in for a later one: the partitions whose logs have said that it was never replaced. */
+  standsIn?: Set<number>;
 }
+
+/** Whether the partition of an earlier version must not answer yet, because it may have been replaced. */
+export const mayBeReplaced = ({ standsIn, starts }: HostedView, partition: number): boolean =>
+  standsIn !== undefined && starts.has(partition) && !standsIn.has(partition);
 
 export const isOpen = (hosted: HostedPartition | null): hosted is HostedPartition => hosted !== null;
 

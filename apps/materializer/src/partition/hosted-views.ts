@@ -4,7 +4,7 @@ import { lastingRefusal, type PartitionHealth } from '#views';
 import type { NodeProblem, PartitionPlace } from '#wire';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import type { HostedPartition } from './hosted-partition.js';
-import { closePartition, type HostedView } from './hosted-view.js';
+import { closePartition, mayBeReplaced, type HostedView } from './hosted-view.js';
 import type { PartitionStart } from './partition-start.js';
 import { assertVersion, type PartitionStats, type ServedView, type ViewStatus } from './served-view.js';
 
@@ -73,6 +73,8 @@ export class HostedViews extends Map<string, HostedView> {
     if (versions)
       assertVersion(name, { served: versions.serving?.definition!.version, versionMin, refusal: versions.refusal });
     const view = this.named(name);
+    if (mayBeReplaced(view, partition))
+      throw new TidelineError('not-ready', `view ${name}, partition ${partition} waits to learn which version serves`);
     const hosted = view.partitions[partition];
     if (hosted && !this.isLoaded(view)) return this.partition(name, view.partitions.indexOf(null));
     if (hosted) return hosted;
@@ -122,7 +124,7 @@ export class HostedViews extends Map<string, HostedView> {
       if (this.isBuilding(view)) continue;
       for (const { served: hosted, isMovingHere, heldBy } of view.starts.values()) {
         if (isMovingHere || heldBy !== null) continue;
-        if (hosted === null) return null;
+        if (hosted === null || mayBeReplaced(view, hosted.partition)) return null;
         const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
         if (hosted.haltedError === null && !isPaused)
           lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);

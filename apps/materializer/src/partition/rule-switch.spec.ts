@@ -37,7 +37,9 @@ class Visits extends World {
   }
 
   get switches(): number {
-    return this.log.cluster.log('events', 0).batches.filter((batch) => batchIsStart(batch)).length;
+    return this.log.cluster
+      .log('events', 0)
+      .batches.filter((batch) => batchIsStart(batch) && !batch.includes('@served')).length;
   }
 }
 

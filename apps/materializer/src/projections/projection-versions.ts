@@ -3,8 +3,9 @@ import { stableOffsetOf, type LogTopic } from '#command-log';
 import { StreamDefinition, type ProjectionDefinition } from '#views';
 import type { Subject } from 'rxjs';
 import { canBeginElsewhere } from './other-partitions.js';
-import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
-import { isOpen, type HostedView } from '../partition/hosted-view.js';
+import { REPLACED, type HostedPartition } from '../partition/hosted-partition.js';
+import { isOpen, mayBeReplaced, type HostedView } from '../partition/hosted-view.js';
+import { ServedVersions, type ServedVersionsHost } from '../partition/served-versions.js';
 import type { HostEvent } from '../host-events.js';
 import type { LogViewParts } from '../reads/log-view.js';
 import type { Leftovers } from '../snapshots/leftovers.js';
@@ -26,7 +27,7 @@ export interface VersionHost {
 /**
  * Decides which version of each projection is served. A new version is built beside the old one, from its own snapshot or its beginning
  * (version-beginning.ts). Each host switches by itself, in one turn, once it has caught up. Until then the old version serves, if it is
- * registered, and it does so for good if the new one is rejected.
+ * registered, and it does so for good if the new one is rejected. But a version that was replaced before is closed (served-versions.ts).
  */
 export class ProjectionVersions {
   private views: readonly ProjectedView[] = [];
@@ -35,7 +36,7 @@ export class ProjectionVersions {
 
   constructor(
     private readonly host: VersionHost,
-    private readonly options: Pick<PartitionHost, 'log' | 'bookmarks'> & LogViewParts,
+    private readonly options: ServedVersionsHost & LogViewParts,
   ) {}
 
   /**
@@ -67,6 +68,7 @@ export class ProjectionVersions {
     view.refusal = '';
     if (served === null) return this.closeVersions(view);
     if (served !== view.newest && view.newest !== null) this.options.views.close(view.newest, REPLACED);
+    delete served.standsIn;
     view.caughtUp = served.name === versions[0].id;
     view.newest = served;
     view.older = view.targets = view.began = null;
@@ -92,8 +94,28 @@ export class ProjectionVersions {
         view.topicId = topic!.id;
         view.newest = this.host.openVersion(definition, topic!);
         if (previous !== undefined) view.older = this.host.openVersion(previous, topic!);
+        if (view.older !== null) void this.closeIfReplaced(view, topic!);
         void this.catchUp(view, topic!);
       }
+    }
+  }
+
+  /** Asks each partition that comes to this host before the earlier version answers there. A stream's turns decide its versions. */
+  private async closeIfReplaced(view: ProjectedView, topic: LogTopic): Promise<void> {
+    const older = view.older!;
+    const isWanted = (): boolean => !this.closed && view.older === older;
+    const served = new ServedVersions(this.options, topic, view.name, isWanted);
+    if (!served.canRemember || !isReplaceable(older.definition!)) return;
+    const standsIn = (older.standsIn = new Set());
+    while (isWanted()) {
+      const unknown = unknownOf(older);
+      const isReplaced = await served.hasReplaced(older.definition!.version, unknown);
+      if (isReplaced && isWanted()) {
+        view.older = null;
+        return this.options.views.close(older, REPLACED);
+      }
+      if (!isReplaced) for (const partition of unknown) standsIn.add(partition);
+      await pause(this.options.scheduler, PROGRESS_MS);
     }
   }
 
@@ -127,8 +149,14 @@ export class ProjectionVersions {
         const target = view.targets?.get(partition);
         return target === undefined ? withoutTarget : map.offset + lag >= target;
       });
+    const served = new ServedVersions(this.options, topic, view.name, () => !this.closed && view.newest === newest);
+    const noteServed = async (): Promise<void> => {
+      if (isReplaceable(newest.definition!)) await served.note(newest.definition!, newest.starts.keys());
+    };
     for (;;) {
-      if (!this.followRefusals(view)) return;
+      // A refused version must not be closed in favour of one that turns out to be replaced.
+      const isOlderKnown = view.older === null || unknownOf(view.older).length === 0;
+      if (isOlderKnown && !this.followRefusals(view)) return;
       // Once the previous targets are reached, the log ends are polled again. A partition that has come since gets its first target then.
       const hasReachedTargets = view.targets !== null && reached(0, true);
       if (partitions().length === newest.starts.size && (view.targets === null || hasReachedTargets)) {
@@ -144,6 +172,7 @@ export class ProjectionVersions {
           for (const hosted of partitions()) hosted.logEnd ??= view.targets.get(hosted.partition) ?? null;
           if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX, false)) {
             const mayTakeOver = view.older === null || (await canBeginElsewhere(newest, this.options));
+            if (mayTakeOver && view.older !== null) await noteServed();
             if (this.closed || view.newest !== newest) return;
             if (mayTakeOver) break;
             await pause(scheduler, ELSEWHERE_POLL_MS);
@@ -163,6 +192,7 @@ export class ProjectionVersions {
       await pause(scheduler, ELSEWHERE_POLL_MS);
       if (this.closed || view.newest !== newest) return;
     }
+    if (older === null) await noteServed();
     await host.leftovers.discardEarlier(newest);
   }
 
@@ -194,6 +224,12 @@ export class ProjectionVersions {
     this.closed = true;
   }
 }
+
+const isReplaceable = (definition: ProjectionDefinition): boolean =>
+  !(definition instanceof StreamDefinition) && ownerOfPartials(definition.name) === null;
+
+const unknownOf = (older: HostedView): number[] =>
+  [...older.starts.keys()].filter((partition) => mayBeReplaced(older, partition));
 
 const refusalOf = ({ starts }: HostedView): string =>
   [...starts.values()].find(({ rejection }) => rejection !== null)?.rejection ?? '';

@@ -10,6 +10,7 @@ import {
   events,
   expiring,
   sum,
+  table,
   viewDefinitionOf,
   type ViewDeclaration,
   type ViewEvent,
@@ -542,4 +543,65 @@ test('migrate is rejected over a log that takes no start records, and the earlie
   expect(await host.reader.projections()).toMatchObject([
     { state: 'rejected', version: 1, rejection: expect.stringContaining('is of another Kafka') },
   ]);
+});
+
+describe('a version that was replaced', () => {
+  /** Version 2 has served on two hosts. Nothing is trimmed, so version 1 can always be built again. */
+  const replaced = async (first: ViewDeclaration, ...second: ViewDeclaration[]) => {
+    const world = await startHosts(cleanups);
+    await world.append(put('a', '5'));
+    for (const projections of [[first], second]) {
+      const hosts = [
+        await world.host('one', { projections }),
+        await world.host('two', { projections, settleMs: 5000 }),
+      ];
+      for (const host of hosts) await host.crash();
+    }
+    /** Returns all that a new host answers in its first seconds, to reads that wait for nothing. */
+    const answersOfNewHost = async (...projections: ViewDeclaration[]): Promise<unknown[]> => {
+      const { views } = await world.host('three', { projections, settleMs: 0 });
+      const request = { view: 'totals', partition: 0, key: Buffer.from('a'), timeoutMs: 1 };
+      const answers = new Set<string>();
+      for (let ms = 0; ms < 3000; ms += 5) {
+        const read = views.reader.get({ ...request, at: { offset: asOffset(0), time: null } });
+        read.then(
+          ({ entry }) => entry && answers.add(entry.value.toString()),
+          () => undefined,
+        );
+        await world.time.advance(5);
+      }
+      return [...answers].map((each) => JSON.parse(each));
+    };
+    return answersOfNewHost;
+  };
+
+  test('does not serve on a new host while its successor migrates there', async () => {
+    expect(await (await replaced(totals(1), inCents()))(inCents())).toEqual([500]);
+  });
+
+  test('does not serve while it is still exported', async () => {
+    const both = [totals(1), totals(2, {}, 100)];
+    expect(await (await replaced(totals(1), ...both))(...both)).toEqual([500]);
+  });
+
+  test('does not serve in place of a successor that is rejected now', async () => {
+    const failing = inCents(() => {
+      throw new RangeError('no');
+    });
+    expect(await (await replaced(totals(1), inCents()))(failing)).toEqual([]);
+  });
+
+  test('does not serve in place of a derived view that waits for its source', async () => {
+    const listed = (version: number, source: string): ViewDeclaration =>
+      table(source)
+        .map(() => version)
+        .view({ name: 'totals', version });
+    const answersOf = await replaced(listed(1, VIEW), listed(1, VIEW), listed(2, VIEW));
+    const waiting = table(totals(2, { name: 'other' })).view({ name: 'totals', version: 2 });
+    expect(await answersOf(listed(1, VIEW), waiting, totals(1, { name: 'other' }))).toEqual([]);
+  });
+
+  test('serves if it is deployed alone again', async () => {
+    expect(await (await replaced(totals(1), inCents()))(totals(1))).toEqual([5]);
+  });
 });

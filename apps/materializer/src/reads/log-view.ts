@@ -2,7 +2,7 @@ import { TidelineError, asOffset, partitionOf, repartitioned, type Offset } from
 import { assertPlacement, placementOf } from '#view-reads';
 import type { ReadPoint, ViewStats } from '#views';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
-import type { HostedView } from '../partition/hosted-view.js';
+import { mayBeReplaced, type HostedView } from '../partition/hosted-view.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { PartitionStats, ReadRequest, ServedView } from '../partition/served-view.js';
 import type { AnswerPace } from './answer-pace.js';
@@ -90,7 +90,9 @@ export class LogView implements ServedView {
 }
 
 /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */
-const beginningPollMs = ({ partitions, layout, starts }: HostedView, partition: number): number | null => {
+const beginningPollMs = (view: HostedView, partition: number): number | null => {
+  const { partitions, layout, starts } = view;
+  if (mayBeReplaced(view, partition)) return POLL_MS.held;
   // A split may be about to give this host the partition, with its share of its parent's view.
   if (partition >= partitions.length) return partition < (layout.nextPartitions ?? 0) ? POLL_MS.inheriting : null;
   const start = starts.get(partition);

@@ -1,0 +1,65 @@
+import type { LogTopic } from '#command-log';
+import { LEVEL_OF, THIS_PROGRAM, asOffset, pause } from '#kernel';
+import type { PartitionHost } from './hosted-partition.js';
+import { StartRecords } from './start-records.js';
+
+const RETRY_MS = 100;
+
+export type ServedVersionsHost = Pick<PartitionHost, 'log' | 'bookmarks' | 'cluster' | 'scheduler'>;
+
+/**
+ * The highest version of a view that any host has served, as each partition of the view's first topic remembers it. An earlier version
+ * never stands in for that one again. A host's own files could not tell, since a new or restored node lacks them.
+ *
+ * The number is the `firstOffset` of a start record with the id `NAME@served`. That is the id of no version, so views pass over it. An
+ * external topic takes no such record, and remembers nothing.
+ */
+export class ServedVersions {
+  constructor(
+    private readonly host: ServedVersionsHost,
+    private readonly topic: Pick<LogTopic, 'name' | 'id' | 'shared'>,
+    private readonly view: string,
+    /** Calls are repeated while this holds. */
+    private readonly isWanted: () => boolean,
+  ) {}
+
+  get canRemember(): boolean {
+    return this.topic.shared === undefined && this.host.bookmarks !== undefined;
+  }
+
+  /** Whether a later version than this one has served in one of these partitions. It is true if the answer is no longer wanted. */
+  async hasReplaced(version: number, partitions: Iterable<number>): Promise<boolean> {
+    const highest = [...partitions].map((partition) =>
+      this.repeated(async () => (await this.recordsOf(partition).last())?.firstOffset ?? 0),
+    );
+    return (await Promise.all(highest)).some((each) => each === null || each > version);
+  }
+
+  /** Resolves when these partitions remember the version, or that is no longer wanted. A first version, or a draft, replaces none. */
+  async note({ version, isDraft }: { version: number; isDraft: boolean }, partitions: Iterable<number>): Promise<void> {
+    const level = this.host.cluster?.describe().level ?? THIS_PROGRAM.level;
+    if (version === 1 || isDraft || !this.canRemember || level < LEVEL_OF.startRecords) return;
+    const record = { stage: 'named', firstOffset: asOffset(version), partitions: 0, migrates: false } as const;
+    const noted = [...partitions].map((partition) =>
+      this.repeated(async () => {
+        const records = this.recordsOf(partition);
+        const last = await records.last();
+        return (last?.firstOffset ?? 0) >= version || (await records.append(last, record)) ? version : null;
+      }),
+    );
+    await Promise.all(noted);
+  }
+
+  private recordsOf(partition: number): StartRecords {
+    return new StartRecords(this.host, { topic: this.topic.name, id: this.topic.id, partition }, `${this.view}@served`);
+  }
+
+  private async repeated(attempt: () => Promise<number | null>): Promise<number | null> {
+    while (this.isWanted()) {
+      const result = await attempt().catch(() => null);
+      if (result !== null) return result;
+      await pause(this.host.scheduler, RETRY_MS);
+    }
+    return null;
+  }
+}
