@@ -10,6 +10,7 @@ import type { ArchiveCopy } from './archive/archive-copy.js';
 import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
+import { misplacedKeyProblems } from './misplaced-keys.js';
 
 /** A view this far behind its log, in records, is a problem. */
 const LAG_RECORDS_MAX = 100_000;
@@ -111,6 +112,7 @@ export class ViewHealth {
       ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
       ...views.problems,
       ...leftOutOf(views).map(leftOutProblem),
+      ...misplacedKeyProblems(views),
     ];
   }
 

@@ -54,4 +54,11 @@ export const hashKey = (key: Uint8Array, start = 0, end = key.length): number =>
   return (h ^ (h >>> 16)) >>> 0;
 };
 
+/** Returns `partitionOf` a key that is not hidden, from its `hashKey` alone. Each step of the finalizer can be undone. */
+export const partitionOfHash = (keyHash: number, partitions: number): number => {
+  let h = Math.imul(keyHash ^ (keyHash >>> 16), 0x7ed1b41d);
+  h = Math.imul(h ^ (h >>> 13) ^ (h >>> 26), 0xa5cb9243);
+  return ((h ^ (h >>> 16)) & 0x7fffffff) % partitions;
+};
+
 export const slotOf = (keyHash: number): number => keyHash & (SLOTS - 1);

@@ -441,6 +441,23 @@ export class MapView {
     }
   }
 
+  /**
+   * Returns a key that belongs to another partition than this one, or null. A slot is searched once, and from then on counts its new keys.
+   * Those searches take their entries from `budget`, and a later call goes on where it has run out.
+   */
+  misplacedKey(partition: number, budget: { entries: number }): Buffer | null {
+    const { slots, partitions } = this.state;
+    for (const slot of slots) {
+      if (slot === null) continue;
+      if (slot.place === null && budget.entries > 0) {
+        budget.entries -= slot.count;
+        slot.countMisplaced({ partition, partitions });
+      }
+      if (slot.misplaced > 0) return Buffer.from(slot.load(slot.nextMisplaced(0)).key);
+    }
+    return null;
+  }
+
   /** See `KeyScans.scan`. */
   scan(request: ScanRequest): ScanPage {
     return this.scans.scan(request);

@@ -1,4 +1,4 @@
-import { WORD_COPY_BYTES_MAX, assert, copyWords, hashKey } from '#kernel';
+import { WORD_COPY_BYTES_MAX, assert, copyWords, hashKey, partitionOfHash } from '#kernel';
 import { NO_CHUNK, type ArenaChunk } from './arena.js';
 import type { BlockedEntries } from './blocked-entries.js';
 import type { Block } from './blocked-value.js';
@@ -27,6 +27,11 @@ export const CHUNK_BYTES_MAX = 1020 * 1024;
 export const SHARED_ENTRY_BYTES_MAX = 32 * 1024;
 const CHUNKS_MAX = 2 ** 14;
 const NO_BLOCKS: readonly Block[] = [];
+
+export interface SlotPlace {
+  readonly partition: number;
+  readonly partitions: number;
+}
 
 export class Slot extends SlotIndex {
   private readonly chunks: ArenaChunk[] = [NO_CHUNK];
@@ -66,6 +71,10 @@ export class Slot extends SlotIndex {
   /** The part of the digest whose entries are gone from memory: digest = removed + sum over the indexed entries. */
   removedA = 0;
   removedB = 0;
+  /** Entries whose keys belong to another partition. They are counted from `countMisplaced` on. */
+  misplaced = 0;
+  /** The slot's partition and the topic's count; null until `countMisplaced`. */
+  place: SlotPlace | null = null;
   readonly expiries: ExpiryHeap;
   /** The sizes as the view's totals have them. */
   private counted = NO_SIZES;
@@ -147,6 +156,7 @@ export class Slot extends SlotIndex {
       to = emptyBucket(this.index, this.indexStart, this.buckets, draft.hash);
       this.count++;
       if (draft.isHidden) this.hidden++;
+      else if (this.isElsewhere(draft.hash)) this.misplaced++;
     }
     const inPlace =
       oldSize === size &&
@@ -188,12 +198,35 @@ export class Slot extends SlotIndex {
     const old = this.load(bucket);
     const location = this.index[this.indexStart + 2 * bucket + 1];
     if (old.isHidden) this.hidden--;
+    else if (this.misplaced > 0 && this.isElsewhere(this.index[this.indexStart + 2 * bucket])) this.misplaced--;
     this.view.mirror?.removing(this.index[this.indexStart + 2 * bucket], old);
     this.removeFromTotals(this.index[this.indexStart + 2 * bucket], location, old, alive);
     this.drop(location, old.end - old.start);
     this.vacateBucket(bucket);
     this.expiriesChanged = true;
     if (this.count === 0) this.expiries.clear();
+  }
+
+  private isElsewhere(hash: number): boolean {
+    const { place } = this;
+    return place !== null && partitionOfHash(hash, place.partitions) !== place.partition;
+  }
+
+  /** Begins to count the misplaced keys of a slot that is loaded. */
+  countMisplaced(place: SlotPlace): void {
+    this.place = place;
+    this.misplaced = 0;
+    for (let bucket = this.nextMisplaced(0); bucket >= 0; bucket = this.nextMisplaced(bucket + 1)) this.misplaced++;
+  }
+
+  /** Returns the first bucket from this one on that has a misplaced key, or −1. The hashes in the index tell, so few entries are read. */
+  nextMisplaced(from: number): number {
+    const { index, indexStart, buckets } = this;
+    for (let bucket = from; bucket < buckets; bucket++) {
+      const at = indexStart + 2 * bucket;
+      if (index[at + 1] !== 0 && this.isElsewhere(index[at]) && !this.load(bucket).isHidden) return bucket;
+    }
+    return -1;
   }
 
   /**
