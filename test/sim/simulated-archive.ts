@@ -46,6 +46,10 @@ export class SimulatedArchive implements Archive {
     return this.ask((rows) => rows.remove(view));
   }
 
+  erase(...given: Parameters<Archive['erase']>): Promise<void> {
+    return this.ask((rows) => rows.erase(...given));
+  }
+
   private async ask<T>(run: (rows: InMemoryArchive) => Promise<T>): Promise<T> {
     await this.trip();
     if (this.database.isAway) throw new TidelineError('not-ready', 'the database of the archive is away');

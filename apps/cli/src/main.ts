@@ -7,6 +7,7 @@ import { registerBackupCommands } from './commands/backup.js';
 import { registerBundleCommand } from './commands/bundle.js';
 import { registerClusterCommands } from './commands/cluster.js';
 import { registerEntryCommands } from './commands/entries.js';
+import { registerEraseCommand } from './commands/erase.js';
 import { registerExportCommand } from './commands/export.js';
 import { registerGroupCommands } from './commands/group.js';
 import { registerHistoryCommands } from './commands/history.js';
@@ -65,6 +66,7 @@ export const buildProgram = (): Command => {
   registerBundleCommand(program);
   registerRecordCommands(program);
   registerEntryCommands(program);
+  registerEraseCommand(program);
   registerGroupCommands(program);
   registerTransactionCommands(program);
   registerHistoryCommands(program);

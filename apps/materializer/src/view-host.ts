@@ -424,6 +424,7 @@ const firstCountOf = ({ splits, partitions }: Layout): number => splits?.[0].fro
 
 /** Returns the options for a partition of the topic's map view, which are the same on every host. */
 const viewOptionsOf = ({ view, ttlChange, ...topic }: LogTopic): MapViewOptions => ({
+  topic: topic.name,
   partitions: firstCountOf(topic),
   dataTypes: BUILT_IN_TYPES,
   archive: view.archive,

@@ -66,3 +66,11 @@ export interface RecordsCheck {
     readonly issues: readonly { readonly field: string | null; readonly problem: string }[];
   } | null;
 }
+
+export interface ErasedKey {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  /** The time for which the topic's log keeps records; null if that has no limit. */
+  readonly retentionMs: number | null;
+}

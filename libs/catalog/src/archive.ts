@@ -56,6 +56,11 @@ export interface RefusedEntry {
   readonly reason: string;
 }
 
+export interface ErasedKey {
+  readonly key: Uint8Array;
+  readonly offset: Offset;
+}
+
 /** The store that receives expired entries. */
 export interface Archive {
   /**
@@ -69,6 +74,11 @@ export interface Archive {
   latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined>;
   /** Removes all entries of a view. An interrupted removal can be repeated. */
   remove(view: string): Promise<void>;
+  /**
+   * Removes each key's entries below its offset, in all views whose names begin with the prefix. On return, no file of SQLite has their
+   * bytes. It can be repeated.
+   */
+  erase(viewPrefix: string, keys: readonly ErasedKey[]): Promise<void>;
 }
 
 export const ARCHIVE_QUERY_ENTRIES_MAX = 1000;

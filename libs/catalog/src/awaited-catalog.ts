@@ -73,6 +73,7 @@ class AwaitedCatalog implements Catalog {
   readonly archive: Archive = {
     write: async (entries, refused) => (await this.opened).archive.write(entries, refused),
     remove: async (view) => (await this.opened).archive.remove(view),
+    erase: async (viewPrefix, keys) => (await this.opened).archive.erase(viewPrefix, keys),
     query: async (query) => this.openOrThrow().archive.query(query),
     latest: async (view, key) => this.openOrThrow().archive.latest(view, key),
   };

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -40,6 +40,35 @@ async function sqlite(clock?: Clock): Promise<Catalog> {
 
 archiveConformance('SQLite', sqlite);
 snapshotCatalogConformance('SQLite', () => sqlite());
+
+test('no file of SQLite has the bytes of erased entries, while it is still open', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'tideline-catalog-'));
+  const catalog = await openCatalog(`sqlite:${directory}/catalog.sqlite`);
+  const keyOf = (user: number): Buffer => Buffer.from(`user-${user}.`);
+  // Values of all sizes make pages split and overflow.
+  const entries = Array.from({ length: 3000 }, (_, i) => {
+    const key = keyOf(i % 100);
+    return {
+      ...entry,
+      key,
+      offset: asOffset(i + 1),
+      value: Buffer.from(String(key).repeat(i % 7 === 0 ? 700 : i % 30)),
+    };
+  });
+  for (let at = 0; at < entries.length; at += 300) await catalog.archive.write(entries.slice(at, at + 300));
+  const users = Array.from({ length: 100 }, (_, user) => user);
+  const isErased = (user: number): boolean => user % 10 !== 9;
+  await catalog.archive.erase(
+    'v',
+    users.filter(isErased).map((user) => ({ key: keyOf(user), offset: asOffset(9999) })),
+  );
+  const files = await Promise.all((await readdir(directory)).map((name) => readFile(join(directory, name))));
+  await catalog.close();
+  await rm(directory, { recursive: true });
+  expect(users.filter((user) => files.some((file) => file.includes(keyOf(user))))).toEqual(
+    users.filter((user) => !isErased(user)),
+  );
+});
 
 /** Opens the Postgres catalog after deleting the rows of earlier runs. */
 async function postgres(clock?: Clock): Promise<Catalog> {

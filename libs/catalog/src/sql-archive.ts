@@ -13,6 +13,7 @@ import {
   type ArchivePage,
   type ArchiveQuery,
   type RefusedEntry,
+  type ErasedKey,
 } from './archive.js';
 import {
   columnsOf,
@@ -22,6 +23,7 @@ import {
   POSTGRES_INSERT,
   refusedRow,
   sqliteInsert,
+  ARCHIVE_TABLE,
   type ArchiveParameters,
   type Inserted,
 } from './archive-rows.js';
@@ -34,6 +36,9 @@ const TRANSACTION_ENTRIES_MAX = 500;
 
 /** Concurrent write statements. The pool has twice as many connections, because a query that waits too long for one fails. */
 const POSTGRES_WRITES_MAX = 4;
+
+const SQLITE_OVERWRITE = `UPDATE ${ARCHIVE_TABLE} SET view = '~' || substr(view, 2), key_digest = randomblob(length(key_digest)),
+  key = zeroblob(length(key)), value = zeroblob(length(value))`;
 
 /** Where rows are written. */
 export interface ArchiveRows {
@@ -51,6 +56,7 @@ export class SqlArchive implements Archive {
   readonly #rows: Repository<ArchiveRow>;
   readonly #database: ArchiveRows;
   readonly #clock: Clock;
+  readonly #dialect: Dialect;
 
   constructor(
     dataSource: DataSource,
@@ -61,6 +67,7 @@ export class SqlArchive implements Archive {
     this.#rows = dataSource.getRepository<ArchiveRow>(archiveSchema(dialect).options.name);
     this.#database = rows ?? (dialect === 'sqlite' ? sqliteRows(dataSource) : postgresRows(dataSource));
     this.#clock = clock;
+    this.#dialect = dialect;
   }
 
   /**
@@ -162,6 +169,30 @@ export class SqlArchive implements Archive {
       .where(`view = :view AND (partition, "offset", key_digest) IN (${some.getQuery()})`, { view });
     await withArchiveErrors('written', async () => {
       while (((await remove.execute()).affected ?? 0) > 0) await new Promise(setImmediate);
+    });
+  }
+
+  /**
+   * A deletion makes SQLite move other rows between pages, and leave copies of them that their own erasure would miss. So there the rows
+   * are overwritten in place, and stay as zeros under a name that no view has.
+   */
+  erase(viewPrefix: string, keys: readonly ErasedKey[]): Promise<void> {
+    const { dataSource } = this.#rows.manager;
+    const isSqlite = this.#dialect === 'sqlite';
+    const sql = `${isSqlite ? SQLITE_OVERWRITE : `DELETE FROM ${ARCHIVE_TABLE}`}
+      WHERE substr(key_digest, 1, 8) = :start AND key_digest = :digest AND "offset" < :offset
+      AND substr(view, 1, ${viewPrefix.length}) = :viewPrefix`;
+    return withArchiveErrors('written', async () => {
+      for (const { key, offset } of keys) {
+        const digest = keyDigest(key);
+        const given = { start: digest.subarray(0, 8), digest, offset, viewPrefix };
+        await dataSource.query(...dataSource.driver.escapeQueryWithParameters(sql, given));
+        await new Promise(setImmediate);
+      }
+      if (!isSqlite) return;
+      // The write-ahead log still has earlier copies of the pages.
+      const [{ busy }] = await dataSource.query<{ busy: unknown }[]>('PRAGMA wal_checkpoint(TRUNCATE)');
+      if (wholeNumber(busy) !== 0) throw new Error('another connection holds its write-ahead log');
     });
   }
 

@@ -16,6 +16,8 @@ const SQLITE_CACHE_KIB = 32 * 1024;
 export const prepareSqlite = (database: SqliteDatabase): void => {
   // FULL syncs every commit, which is needed because a view drops an entry once it is archived.
   database.pragma('synchronous = FULL');
+  // Freed pages are overwritten, or a copy of an erased entry could stay in one.
+  database.pragma('secure_delete = ON');
   database.pragma(`journal_size_limit = ${SQLITE_WAL_BYTES_KEPT}`);
   database.pragma(`wal_autocheckpoint = ${SQLITE_CHECKPOINT_PAGES}`);
   database.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);

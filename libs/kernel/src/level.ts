@@ -115,6 +115,8 @@ export const LEVEL_OF = {
   groupFailures: 7,
   /** 0.5.0: transactions that a failing command rejects: their mark, their stored refusals, and the call that tries writes in a view. */
   allOrNothing: 7,
+  /** 0.5.0: records that erase a key from the views of a topic. */
+  erasures: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

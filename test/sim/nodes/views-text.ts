@@ -1,8 +1,9 @@
 import { compileFunction } from 'node:vm';
 import { transformSync } from '@swc/core';
+import * as zod from 'zod';
 import * as views from '#views/package';
 
-/** Runs the text of a file for `--views`, and returns its exports. It may import only `tideline/views`. */
+/** Runs the text of a file for `--views`, and returns its exports. It may import only `tideline/views` and `zod`. */
 export const exportsOf = (text: string): unknown[] => {
   const { code } = transformSync(text, {
     swcrc: false,
@@ -10,6 +11,6 @@ export const exportsOf = (text: string): unknown[] => {
     module: { type: 'commonjs', noInterop: true },
   });
   const exports = {};
-  compileFunction(code, ['exports', 'require'])(exports, () => views);
+  compileFunction(code, ['exports', 'require'])(exports, (name: string) => (name === 'zod' ? zod : views));
   return Object.values(exports);
 };

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
-import type { TopicList } from '#api';
+import type { ErasedKey, TopicList } from '#api';
 import {
   CONSISTENCIES,
   PARTITIONS_MAX,
@@ -12,8 +12,9 @@ import {
 } from '#kernel';
 import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
-import { array, done, integers, json, object, ref } from '../json/answer-schemas.js';
+import { array, done, integers, json, object, ref, integer, orNull, string } from '../json/answer-schemas.js';
 import { parameters, reject, wholeNumber } from '../json/request-schema.js';
+import { keyEncoding, keyOf } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { parseStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
@@ -139,7 +140,7 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-export const topicOperations = ({ topics, records, deletion }: GatewayServices) => {
+export const topicOperations = ({ topics, records, deletion, writes, limits }: GatewayServices) => {
   const describe = async (user: User, name: string) => {
     user.know(name);
     const [topic] = await topics.describeTopics(user, name);
@@ -238,6 +239,27 @@ export const topicOperations = ({ topics, records, deletion }: GatewayServices) 
           return { partition: each, logStartOffset: await deletion.deleteBefore(user, target, offset) };
         });
         return { json: { partitions: await Promise.all(partitions) } };
+      },
+    }),
+    operation({
+      id: 'eraseKey',
+      route: 'POST /v1/topics/:topic/erase',
+      summary: "Deletes a key's entry, and its states, skipped events and archived entries in the topic's views",
+      description:
+        'It needs the right `admin`, and appends a deletion of the type `tideline.erase`, which no handler of a projection gets. ' +
+        'A projection that names its own keys loses the state under this key, too. Aggregates of events do not change. ' +
+        "The key's history then begins at that record. Its earlier records stay in the log, and in snapshots, until the topic's retention ends.",
+      body: parameters({ key: Type.String({ description: 'The key' }), keyEncoding }),
+      answers: {
+        200: json(
+          "The deletion's place, and the time for which the log keeps records; null if that has no limit",
+          object({ topic: string, ...integers('partition', 'offset'), retentionMs: orNull(integer) }),
+        ),
+      },
+      run: async ({ topic, key, keyEncoding: encoding }, { user }) => {
+        const place = await writes.erase(user, topic, keyOf(key, encoding, limits));
+        const { retention } = (await topics.describe(user)).topics.find(({ name }) => name === topic)!;
+        return { json: { topic, ...place, retentionMs: retention === 'state' ? 0 : retention.ms } satisfies ErasedKey };
       },
     }),
     operation({

@@ -3,6 +3,7 @@ import {
   isHiddenKey,
   retryDelayMs,
   toTidelineError,
+  asLogTime,
   type MsLeft,
   type Scheduler,
   type TidelineError,
@@ -18,6 +19,7 @@ export const ARCHIVE_BATCH_ENTRIES_MAX = 1000;
 const ARCHIVE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** When this many bytes wait for the archive or for `expiredTo`, the view stops applying until some have left. */
 export const ARCHIVE_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
+const ERASURES_AT_ONCE_MAX = 100;
 const RETRY = { minMs: 100, maxMs: 30_000 };
 
 export interface ArchiveWriterOptions {
@@ -69,7 +71,26 @@ export class ArchiveWriter {
       if (count > 0) events.next({ type: 'expired', view: source.view, partition: source.partition, count });
       this.written.next();
       this.work();
-    } else if (!this.isWriting && this.cancelRetry === null) this.writeNext(left);
+    } else if (!this.isWriting && this.cancelRetry === null && !this.eraseNext()) this.writeNext(left);
+  }
+
+  /** An erasure waits for its key's queued entries, which would otherwise come back. Returns false if none is ready. */
+  private eraseNext(): boolean {
+    const { archive, source, view } = this.options;
+    const ready = [...view.erasures]
+      .filter(({ key }) => view.awaitingArchive(key, asLogTime(0)) === null)
+      .slice(0, ERASURES_AT_ONCE_MAX);
+    if (ready.length === 0) return false;
+    this.isWriting = true;
+    // The topic's other archives are those of its other views, and of their earlier versions.
+    archive.erase(archiveNameOf({ ...source, view: '' }), ready).then(
+      () => {
+        for (const erasure of ready) view.erasures.delete(erasure);
+        this.succeeded([]);
+      },
+      (error: unknown) => this.failed(toTidelineError(error)),
+    );
+    return true;
   }
 
   private writeNext(left: MsLeft): void {
@@ -91,14 +112,16 @@ export class ArchiveWriter {
       events.next({ type: 'archive-refused', view: source.view, partition: source.partition, entries });
     const visible = batch.filter(({ key }) => !isHiddenKey(key));
     archive.write(visible.map(this.archiveEntry), refused).then(
-      () => {
-        this.lastError = null;
-        this.failures = 0;
-        this.archived = batch;
-        this.work();
-      },
+      () => this.succeeded(batch),
       (error: unknown) => this.failed(toTidelineError(error)),
     );
+  }
+
+  private succeeded(batch: readonly EntryToArchive[]): void {
+    this.lastError = null;
+    this.failures = 0;
+    this.archived = batch;
+    this.work();
   }
 
   private failed(error: TidelineError): void {

@@ -168,6 +168,7 @@ export class HostedPartition implements LogReader {
     this.applied.subscribe((offset) => {
       if (view.logTime !== this.lastTime.logTime) this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
       this.pauseWhenFull();
+      if (view.erasures.size > 0) this.archiver?.work();
       this.waiters.reached(offset);
       if (this.haltedError !== null) this.waiters.failAll(this.haltedError);
       this.reportEvicted();

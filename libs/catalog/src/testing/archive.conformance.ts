@@ -228,6 +228,20 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(offsetsOf(await readAll({ view, limit: 10, bytesMax: 1 }))).toEqual([1, 2, 3]);
     });
 
+    test("erases a key's earlier entries in the views of one prefix, and no others", async () => {
+      const key = Buffer.from('ann');
+      const views = ['t1/users', 't1/folded@1', 't10/users'];
+      for (const view of views)
+        await archive.write([entry(1, { view, key }), entry(2, { view }), entry(5, { view, key })]);
+      await archive.erase('t1/', [{ key, offset: asOffset(5) }]);
+      const left = await Promise.all(views.map(async (view) => offsetsOf(await readAll({ view, limit: 10 }))));
+      expect(left).toEqual([
+        [2, 5],
+        [2, 5],
+        [1, 2, 5],
+      ]);
+    });
+
     test('a page ends early when its values are large', async () => {
       const view = 'large';
       const value = Buffer.alloc(6 * 1024 * 1024, 1);

@@ -11,6 +11,7 @@ import {
   type ArchivePage,
   type ArchivePosition,
   type ArchiveQuery,
+  type ErasedKey,
 } from '../archive.js';
 import { wholeNumber } from '../whole-number.js';
 
@@ -85,6 +86,13 @@ export class InMemoryArchive implements Archive {
 
   async remove(view: string): Promise<void> {
     for (const [id, { entry }] of this.#entries) if (entry.view === view) this.#entries.delete(id);
+  }
+
+  async erase(viewPrefix: string, keys: readonly ErasedKey[]): Promise<void> {
+    for (const [id, { entry }] of this.#entries) {
+      const isErased = keys.some(({ key, offset }) => entry.offset < offset && Buffer.compare(key, entry.key) === 0);
+      if (isErased && entry.view.startsWith(viewPrefix)) this.#entries.delete(id);
+    }
   }
 
   async latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined> {

@@ -6,6 +6,7 @@ import {
   hashKey,
   slotOf,
   wordsOf,
+  KEY_BYTES_MAX,
   type ByteWriter,
   type LogTime,
   type Offset,
@@ -32,6 +33,7 @@ import {
   type RecordInput,
 } from '#wire';
 import type { StoredEntry } from '../memory/stored-entry.js';
+import { isErasureIn, type Erasure } from '../removal/erasure.js';
 import type { ArchiveBatchLimits, Removals } from '../removal/removals.js';
 import { DigestMarks } from '../snapshots/digest-marks.js';
 import { SnapshotWriter } from '../snapshots/snapshot-writer.js';
@@ -54,7 +56,12 @@ import { ViewShares, type SharePlan } from './view-shares.js';
 import type { TrialFailure } from './write-trial.js';
 
 /** All options but the callbacks and `dataTypes` determine the state, and must be the same on every host and across restarts. */
-export type MapViewOptions = ViewStateOptions & EntryWriterOptions & RecordCommandsOptions;
+export type MapViewOptions = ViewStateOptions &
+  EntryWriterOptions &
+  RecordCommandsOptions & {
+    /** The name by which the view knows its topic's erasures. Only a view with an archive needs it. */
+    readonly topic?: string;
+  };
 
 /** The value of an entry that a projection made of a record. */
 export interface MadeValue {
@@ -106,12 +113,16 @@ export class MapView {
   sharedRecords: SharedRecords | null = null;
   /** Set once the view has met a fence. It has the fence's log time, stays before its offset, and is replaced by its shares. */
   fence: Fence | null = null;
+  /** The erasures that wait for the archive, oldest first. The host takes them out. Like its queue, they are in no snapshot. */
+  readonly erasures = new Set<Erasure>();
+  private readonly topic: string;
 
   /** `state` is empty, or comes from a SnapshotReader. */
   constructor(
     options: MapViewOptions = {},
     private readonly state: ViewState = new ViewState(options),
   ) {
+    this.topic = options.topic ?? '';
     this.scans = new KeyScans(state);
     this.writer = new EntryWriter(state, this.scans, this.cursor, options);
     this.commands = new RecordCommands(state, this.writer, options);
@@ -176,7 +187,7 @@ export class MapView {
 
   /** Bytes of removed entries that wait for the archive or an outbox. The caller of `applyBatches` must keep this bounded. */
   get archiveQueueBytes(): number {
-    return this.writer.removals.queueBytes;
+    return this.writer.removals.queueBytes + this.erasures.size * KEY_BYTES_MAX;
   }
 
   /** The visible entries in memory that have an expiry, and those that have expired or were evicted since the process started. */
@@ -376,6 +387,7 @@ export class MapView {
     if (cursor.valueStart < 0) {
       this.sharedRecords?.deleted(cursor.key!, asLogTime(logTime));
       writer.applyTombstone(slot, bucket, cursor);
+      if (this.archives && isErasureIn(this.topic, cursor)) this.noteErasure(cursor.key!, cursor.offset);
       return;
     }
     const { draft } = writer;
@@ -531,6 +543,11 @@ export class MapView {
   /** See `Removals.toArchive`. */
   toArchive(limits: ArchiveBatchLimits): readonly EntryToArchive[] {
     return this.writer.removals.toArchive(limits);
+  }
+
+  /** Has the archive forget the key's entries from before this offset. */
+  noteErasure(key: Buffer, offset: Offset): void {
+    if (this.archives) this.erasures.add({ key: Buffer.from(key), offset });
   }
 
   /** See `Removals.archived`. */

@@ -71,6 +71,10 @@ export class ParkedEvents {
     this.remove(done, at);
   }
 
+  offsetsOf(key: Buffer): Offset[] {
+    return this.offsets.filter((offset) => cursorAt(this.valueOf(offset), this.cursor).key?.equals(key));
+  }
+
   remove(offsets: readonly Offset[], at: Position): void {
     if (offsets.length === 0) return;
     for (const offset of offsets) {

@@ -8,6 +8,7 @@ import {
   isHiddenKey,
   viewNameOf,
   confidential,
+  ownerOfPartials,
   type LogTime,
   type Offset,
 } from '#kernel';
@@ -26,6 +27,7 @@ import {
 import type { ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
+import { ERASURE_TYPE, isErasureIn } from '../removal/erasure.js';
 import type { Entry, Position, ScanPage } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
@@ -238,6 +240,7 @@ export class Projection {
     if (cursor.opStart >= 0 || isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) return false;
     const { type = null } = cursor;
     if (type === REPLAY_TYPE) return this.replay(logTime);
+    if (type === ERASURE_TYPE && isErasureIn(definition.topic, cursor)) return this.erase(cursor.key!, logTime);
     const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
     if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
     if (!definition.takes(type)) return false;
@@ -322,6 +325,15 @@ export class Projection {
     const wanted = this.parked.offsets.filter((one) => one < end && (command.offset ?? one) === one);
     this.parked.remove(wanted, { offset, logTime });
     return wanted.length > 0;
+  }
+
+  /** Forgets a key's state and parked events. Partial aggregates are kept by group, and have no state of a key. */
+  private erase(key: Buffer, logTime: LogTime): boolean {
+    const at = { offset: this.cursor.offset, logTime };
+    if (!isReservedKey(key) && ownerOfPartials(this.definition.name) === null) this.map.set(key, null, at);
+    this.parked.remove(this.parked.offsetsOf(key), at);
+    this.map.noteErasure(key, at.offset);
+    return true;
   }
 
   /** Ends a halt for lack of room. `discardOffset` is that of `nextDiscardOfAll`. The caller then passes the log again from `offset` on. */

@@ -1,6 +1,7 @@
 import { TidelineError, asLogTime, asOffset, partitionOf, type LogTime, type Offset } from '#kernel';
 import { stableOffsetOf, viewOffsetOf, type CommandLog, type LogTopic, type Target, type Barrier } from '#command-log';
 import { LINEARIZABLE, isScattered } from '#view-reads';
+import { isErasureIn } from '#views';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
 import { foldVersions, isWholeWrite, type EntryVersion } from './entry-versions.js';
@@ -42,7 +43,7 @@ const FOLDED_RECORDS_MAX = 10_000;
 /** The most records of a key that one scan step returns. */
 const STEP_RECORDS = 1000;
 
-/** Rebuilds earlier versions of an entry from the log. The records of its key are read backwards, then applied as a view would. */
+/** Rebuilds earlier versions of an entry from the log. The records of its key are read backwards, then applied as a view would. A page ends at an erasure. */
 export class EntryHistory {
   constructor(
     private readonly parts: {
@@ -77,16 +78,20 @@ export class EntryHistory {
           bytes >= 2 * bytesMax ||
           // The change of a deletion depends on the record before it.
           records.slice(records[limit - 1]?.value ? limit - 1 : limit).some(isWholeWrite));
-      while (!scan.done && !isEnough() && time.clock.monotonicMs() < endMs) {
+      let isErased = false;
+      while (!scan.done && !isErased && !isEnough() && time.clock.monotonicMs() < endMs) {
         for (const record of await scan.next(keyFilter(key), Math.min(limit, STEP_RECORDS))) {
           records.push(record);
           bytes += record.value?.length ?? 0;
+          isErased = isErasureIn(topic.name, record);
+          if (isErased) break;
         }
       }
-      const complete = scan.done && scan.first <= 1;
+      const complete = !isErased && scan.done && scan.first <= 1;
       const { versions } = foldVersions(records.reverse(), { key, view: topic.view, complete });
       const kept = newestWithin(versions, { limit, bytesMax });
-      const next = kept.length < versions.length ? kept.at(-1)!.record.offset : scan.done ? null : scan.before;
+      const next =
+        kept.length < versions.length ? kept.at(-1)!.record.offset : scan.done || isErased ? null : scan.before;
       const total = Math.max(0, lastOffset + 1 - scan.first);
       return {
         partition: target.partition,

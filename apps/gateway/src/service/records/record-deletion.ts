@@ -59,7 +59,7 @@ export class RecordDeletion {
     const start = await records.earliest(SYSTEM_USER, target, { effects: true });
     const topic = cluster.describe().topics.find(({ name }) => name === target.topic);
     if (topic !== undefined && topic.sharedId === undefined && isCalledCompact(topic)) {
-      const message = `topic ${topic.name} keeps every key for its consumers: first give it a retention without compaction, or a ${CLEANUP_POLICY} with delete`;
+      const message = `topic ${topic.name} keeps every key for its consumers: first give it a retention without compaction, or a ${CLEANUP_POLICY} with delete. To drop only overwritten and deleted values: tideline topic alter ${topic.name} --compact --retention 1m`;
       throw new TidelineError('bad-request', message);
     }
     const end = await recordsEnd.of(SYSTEM_USER, target);

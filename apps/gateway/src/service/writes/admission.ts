@@ -32,6 +32,8 @@ export const EXCEPTIONS = {
   script: { rights: false, reserved: false, schema: false, memory: false },
   /** Replays and discards need the right `admin` instead, and store no entry. */
   deadLetters: { rights: false, reserved: false, schema: false, keys: false, memory: false },
+  /** An erasure needs the right `admin` instead, and only frees memory. */
+  erasure: { rights: false, reserved: false, schema: false, memory: false },
   /** Consumer groups go on committing, so that they can drain what fills the memory. */
   system: { memory: false },
   /** A clear only frees memory. */

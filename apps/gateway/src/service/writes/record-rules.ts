@@ -1,5 +1,5 @@
 import { TidelineError, isHiddenKey } from '#kernel';
-import { discardIn, otherKeysOf } from '#views';
+import { discardIn, otherKeysOf, isErasureIn } from '#views';
 import {
   GUARD,
   RULE_CHANGE,
@@ -68,6 +68,12 @@ const checkNoDiscard = (topic: string, record: Parameters<typeof discardIn>[1]):
     throw new TidelineError('bad-request', 'only tideline view discard and its routes append a tideline.discard');
 };
 
+/** The same holds for an erasure. @throws TidelineError `bad-request` */
+const checkNoErasure = (topic: string, record: Parameters<typeof isErasureIn>[1]): void => {
+  if (isErasureIn(topic, record))
+    throw new TidelineError('bad-request', 'only tideline erase and its route append a tideline.erase');
+};
+
 const hasHiddenKey = ({ key }: RecordInput): boolean => !!key && isHiddenKey(key);
 
 /** Readers examine only batches with conditions, so they would get any other record of a hidden key. @throws TidelineError `bad-request` */
@@ -92,6 +98,7 @@ export const checkNotReserved = (topic: string, records: readonly RecordInput[],
   checkHiddenKeys(records);
   for (const record of records) {
     checkNoDiscard(topic, record);
+    checkNoErasure(topic, record);
     if (refusesGuards && record.op && nameOfOp(record.op) === GUARD)
       throw new TidelineError('bad-request', 'conditions belong to a transaction');
   }
@@ -111,6 +118,7 @@ export const checkEncoded = (user: User, topic: string, batch: Buffer, limits: R
       user.checkSigned(cursor);
       checkNoRuleChange(cursor);
       if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
+      else if (cursor.valueStart < 0) checkNoErasure(topic, cursor);
       hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
     });
     if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));

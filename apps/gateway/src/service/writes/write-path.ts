@@ -7,6 +7,7 @@ import {
   asOffset,
   partitionOf,
   toTidelineError,
+  isHiddenKey,
   type LogTime,
   type Offset,
   type Rng,
@@ -23,7 +24,7 @@ import {
 } from '#wire';
 import type { AppendResult, CommandLog, PartitionLeader, ProducerSessions, Target } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
-import { encodeDiscard, encodeReplay, type ApplyResult, type ViewQuery } from '#views';
+import { encodeDiscard, encodeReplay, encodeErasure, type ApplyResult, type ViewQuery } from '#views';
 import { EXCEPTIONS, type Admission, type Admitted, type Exception } from './admission.js';
 import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
@@ -350,6 +351,21 @@ export class WritePath {
       this.parts.level.assert(LEVEL_OF.discards, 'the discarding of skipped events');
       return encodeDiscard({ topic, view, version, offset });
     });
+  }
+
+  /** Appends the record that erases a key from a topic's views. @throws (rejects) `forbidden` · `unknown-topic` · `unsupported-version` … */
+  async erase(user: User, name: string, key: Buffer): Promise<{ readonly partition: number; readonly offset: Offset }> {
+    const { topics, level, limits, admission, producer } = this.parts;
+    user.allowAll('admin', name);
+    checkKey(key, limits);
+    if (isHiddenKey(key)) throw new TidelineError('bad-request', 'a hidden key cannot be erased');
+    level.assert(LEVEL_OF.erasures, 'the erasing of keys');
+    const topic = await topics.topic(name);
+    const own = isScattered(topic) ? (await this.places.in(name, topic))(key) : partitionOf(key, topic.partitions);
+    const allowed = admission.allow(user, name, [encodeErasure(name, key)], EXCEPTIONS.erasure);
+    const admitted = allowed.map(admission.into(user, topic, own, EXCEPTIONS.erasure));
+    const { partition, lastOffset } = await producer.append({ topic: name, partition: own }, admitted, 'quorum');
+    return { partition, offset: lastOffset };
   }
 
   private async commandDeadLetters(

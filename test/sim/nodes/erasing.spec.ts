@@ -1,0 +1,162 @@
+import { expect, test } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { DeadLetterPage } from '#api';
+import { TidelineClient } from '#client';
+import { viewOfStream } from '#kernel';
+import { blocksOf } from '../../packages/page-steps.js';
+import { untilTrue } from '../../support/until-true.js';
+import { ask, call } from './rest-calls.js';
+import { onSeededNodes } from './seeded-cluster.js';
+import type { SeededNode } from './seeded-node.js';
+
+const BLOCKS = blocksOf('docs/erasing.md');
+const [ERASE, SHORTEN] = BLOCKS.filter(({ language }) => language === 'sh').map(({ code }) => code.trim().split('\n'));
+
+/** The page's declarations, and every other way in which a value reaches a file. */
+const VIEWS = `${BLOCKS[0].code}
+  import { count, events, table } from 'tideline/views';
+  export const carts = topic('carts', { value: z.object({ email: z.string() }), view: { archive: true }, expiredTo: 'lapsed' });
+  export const lapsed = topic('lapsed', { value: z.object({ email: z.string() }) });
+  export const copies = topic('copies', { value: z.object({ email: z.string() }), partitions: 2 });
+  export const notices = topic('notices', { value: z.object({ last: z.string() }) });
+  export const listed = table(users).view({ name: 'listed', version: 1, publishTo: 'copies' });
+  export const perKey = table(addresses).groupBy((to) => ({ to })).aggregate({ n: count() }).view({ name: 'per-address', version: 1 });
+  export const picky = fold(orders, { name: 'picky', version: 1, initial: 0, on: { placed: (_, { to }) => { throw new Error(to); } } });
+  export const leases = fold(orders, { name: 'leases', version: 1, initial: '', ttlMs: 500, archive: true, on: { placed: (_, { to }) => to } });
+  export const noticed = events(orders).fold({ initial: '', on: (_, { to }, { emit }) => (emit({ last: to }), to) }).to(notices, { name: 'noticed', version: 1 });`;
+const OTHER_TOPICS = ['carts', 'lapsed', 'copies', 'notices', 'cache', 'failed'];
+
+const filesWith = ({ disk }: SeededNode, text: string): string[] =>
+  disk.files().filter((path) => disk.contents(path).includes(text));
+
+test(
+  'after the recipe of docs/erasing.md no node has the value, and other users have lost nothing',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ args: ['--topics=cache:1,failed:1'], views: VIEWS });
+    const [first, , third] = nodes;
+    const run = async (line: string): Promise<string> => {
+      const ended = await cluster.tideline(first, ...line.split(' ').slice(1));
+      expect(ended.code === 0 || `${line}: ${ended.stderr}`).toBe(true);
+      return ended.stdout + ended.stderr;
+    };
+    const client = await TidelineClient.connect({ addresses: [first.nativeAddress] });
+    for (const [key, email] of [
+      ['u17', 'ann@example.com'],
+      ['u18', 'bob@example.com'],
+    ]) {
+      await call(first, `/v1/views/users/entries/${key}`, { method: 'PUT', body: { email } });
+      await call(first, '/v1/topics/orders/records', {
+        body: { records: [{ key, type: 'placed', value: { to: email } }] },
+      });
+      await call(first, '/v1/topics/carts/records', { body: { records: [{ key, value: { email }, ttlMs: 500 }] } });
+      await client.set('cache', key, email);
+      await client.command('cache', key, 'getdel');
+    }
+    let deliveries = 0;
+    const stop = new AbortController();
+    const consuming = client.consume(
+      'orders',
+      { group: 'billing', retries: 0, deadLetterTopic: 'failed', signal: stop.signal },
+      ({ value }) => {
+        deliveries++;
+        throw new Error(String(value));
+      },
+    );
+    await untilTrue('both deliveries', async () => deliveries === 2);
+    await pause(2000);
+    stop.abort();
+    await consuming;
+    for (const view of ['users', 'orders', 'addresses', 'picky', 'cache', viewOfStream('noticed')])
+      for (const node of nodes) await call(node, `/v1/views/${view}/snapshots`, { method: 'POST' });
+    const archived = async (node: SeededNode): Promise<string> =>
+      (await ask(node, '/v1/views/carts/archive')).text + (await ask(node, '/v1/views/leases/archive')).text;
+    for (const node of nodes) {
+      expect(filesWith(node, 'ann@').filter((path) => path.includes('/snapshots/')).length).toBeGreaterThanOrEqual(6);
+      expect((await archived(node)).match(/ann@/g)).toHaveLength(2);
+    }
+
+    // One node misses the erasure, and follows when it returns.
+    await third.stop('SIGKILL');
+    expect(await run(ERASE[0])).not.toContain('no limit in time');
+    expect(await run(`tideline erase u17 ${OTHER_TOPICS.join(' ')} --yes`)).toContain(
+      'the log of topic copies has no limit in time',
+    );
+    expect(await run('tideline history users u17')).not.toContain('ann@');
+    const skipped = await call<DeadLetterPage>(first, '/v1/views/picky/dead-letters');
+    expect(skipped.events).toMatchObject([{ key: 'u18', error: expect.stringContaining('bob@') }]);
+    third.start();
+    await cluster.ready();
+    for (const line of SHORTEN) await run(line);
+    for (const topic of OTHER_TOPICS) await run(`tideline topic alter ${topic} --compact --retention 10s`);
+    await pause(60_000);
+
+    for (const node of nodes) {
+      expect(filesWith(node, 'ann@')).toEqual([]);
+      expect((await archived(node)).match(/\w+@/g)).toEqual(['bob@', 'bob@']);
+      for (const view of [
+        'users',
+        'addresses',
+        'listed',
+        'copies',
+        'per-address',
+        viewOfStream('noticed'),
+        'notices',
+        'lapsed',
+      ]) {
+        const { text } = await ask(node, `/v1/views/${view}/entries?values=true`);
+        expect([view, ...new Set(text.match(/\w+@/g))]).toEqual([view, 'bob@']);
+      }
+    }
+    const lines = nodes.map(({ process }) => process!.output.stderr).join('');
+    expect(lines).toContain('view picky leaves out');
+    expect(lines).not.toMatch(/@example|u17/);
+  }),
+);
+
+test(
+  'an erasure holds across a split and for a later version, and only an administrator can append one',
+  onSeededNodes(async (cluster) => {
+    const viewsAt = (version: number): string => `import { Apply, View, count, events } from 'tideline/views';
+      @View({ topic: 'sales', name: 'totals', version: ${version}, indexes: { n: (n) => n } })
+      export class Totals { @Apply() add(total) { return (total ?? 0) + 1; } }
+      export const all = events('sales').aggregate({ n: count() }).view({ name: 'all', version: ${version} });`;
+    const args = ['--topics=sales:1,other:1'];
+    const [node] = await cluster.start({ nodes: 1, args, views: viewsAt(1) });
+    const append = (topic: string, ...records: object[]) =>
+      ask(node, `/v1/topics/${topic}/records`, { body: { records } });
+    const erase = (key: string, token?: string) => ask(node, '/v1/topics/sales/erase', { body: { key }, token });
+    const expectTotals = async (): Promise<void> => {
+      for (const query of ['', '&index=n&value=1']) {
+        const { entries } = await call<{ entries: object[] }>(node, `/v1/views/totals/entries?values=true${query}`);
+        expect(entries).toMatchObject([
+          { key: 'b', value: 1 },
+          { key: 'c', value: 1 },
+        ]);
+      }
+      expect(await call(node, '/v1/views/all/entries/all')).toEqual({ n: 5 });
+    };
+    await append('sales', ...['a', 'b', 'c', 'd'].map((key) => ({ key, value: 1 })));
+    expect((await erase('a')).json).toMatchObject({ topic: 'sales', partition: 0, retentionMs: null });
+    expect(await cluster.tideline(node, 'topic', 'alter', 'sales', '--partitions=4', '--yes')).toMatchObject({
+      code: 0,
+    });
+    for (const key of ['c', 'd', 'd', 'nobody']) expect((await erase(key)).status).toBe(200);
+    await append('sales', { key: 'c', value: 1 });
+    await expectTotals();
+    await cluster.stop();
+    await cluster.start({ nodes: 1, args, views: viewsAt(2) });
+    await expectTotals();
+
+    const forged = { key: 'b', value: null, type: 'tideline.erase', headers: { 'tideline-erases': 'sales' } };
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    expect((await append('sales', forged)).text).toContain('only tideline erase');
+    await expect(client.append('sales', [forged])).rejects.toThrow('only tideline erase');
+    expect((await append('other', forged)).status).toBeLessThan(300);
+    expect((await cluster.tideline(node, 'erase', 'b', 'sales', 'misspelt', '--yes')).code).toBe(1);
+    expect((await erase('k'.repeat(100_000))).status).toBe(413);
+    await expectTotals();
+    const add = async (name: string, rule: string, token?: string): Promise<string> =>
+      (await call<{ token: string }>(node, '/v1/users', { body: { name, allow: [rule], token: true }, token })).token;
+    expect((await erase('b', await add('writer', 'read,write *', await add('root', 'admin')))).status).toBe(403);
+  }),
+);
