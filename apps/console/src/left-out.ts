@@ -12,6 +12,7 @@ export interface LeftOut {
 /** A row has no place in a log, so its content identifies it. A stream's timer has the offset of an event, but another type or key. */
 const idOf = (letter: DeadLetter, view: string): string => {
   const { isRow, topic = view, topicPartition = letter.position, offset, type, value, valueBase64 } = letter;
+  if (isRow && letter.isWithheld) return textOf([view, letter.position]);
   return textOf([keyOf(letter), ...(isRow ? [value, valueBase64] : [topic, topicPartition, offset, type])]);
 };
 

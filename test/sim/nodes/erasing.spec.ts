@@ -81,7 +81,7 @@ test(
     expect(await run(`tideline erase u17 ${OTHER_TOPICS.join(' ')} --yes`)).toContain(
       'the log of topic copies has no limit in time',
     );
-    expect(await run('tideline history users u17')).not.toContain('ann@');
+    expect(await run('tideline history u17 --view users')).not.toContain('ann@');
     const skipped = await call<DeadLetterPage>(first, '/v1/views/picky/dead-letters');
     expect(skipped.events).toMatchObject([{ key: 'u18', error: expect.stringContaining('bob@') }]);
     third.start();

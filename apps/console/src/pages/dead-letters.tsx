@@ -52,7 +52,7 @@ const Cells = ({ of: { first, failures }, hasViews }: { of: LeftOut; hasViews: b
               ))}
           </div>
         ))}
-        <code class="line">{valueLine(first)}</code>
+        {!first.isWithheld && <code class="line">{valueLine(first)}</code>}
       </td>
     </>
   );
