@@ -16,7 +16,7 @@ let rest: ReturnType<typeof groupCallsAt>;
 beforeAll(async () => {
   node = await startTestNode({ topics: ['orders:2', 'growing', 'dead:2', 'totals'] });
   rest = groupCallsAt(node.url);
-  const headers = [{ name: 'origin', value: Buffer.from('shop') }];
+  const headers = { origin: 'shop' };
   const records = KEYS.map((key) => ({ key, value: `${key}!`, type: 'placed', headers }));
   await Promise.all(['orders', 'growing'].map((topic) => node.client.append(topic, records)));
 }, 60_000);

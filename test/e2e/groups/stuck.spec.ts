@@ -17,7 +17,7 @@ let offset: number;
 beforeAll(async () => {
   node = await startTestNode({ topics: ['mails', 'gone', 'dead'], options: { 'group-stuck-after': '400ms' } });
   rest = groupCallsAt(node.url);
-  const headers = [{ name: 'content-type', value: Buffer.from('application/json') }];
+  const headers = { 'content-type': 'application/json' };
   [{ firstOffset: offset }] = await node.client.append('mails', { key: 'ann', value: VALUE, headers });
 }, 60_000);
 afterAll(() => node.stop());
