@@ -16,7 +16,7 @@ const has = (path: string, text: string): boolean => {
 };
 
 test('no real file of separate programs has an erased value, SQLite and its write-ahead log included', async () => {
-  const cluster = await startRealCluster({ nodes: 3, split: true });
+  const cluster = await startRealCluster({ nodes: 3, split: true, given: { 'snapshot-interval-ms': '3000' } });
   const client = await TidelineClient.connect({ addresses: cluster.addresses });
   const filesWith = (text: string): string[] =>
     readdirSync(cluster.directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -34,7 +34,7 @@ test('no real file of separate programs has an erased value, SQLite and its writ
       await untilTrue('the archived entry', async () => filesWith(value).some((name) => name.includes('sqlite')));
       await client.set('users', key, value);
     }
-    await run('snapshot', 'create', '--view', 'users');
+    await untilTrue('a snapshot', async () => filesWith('ann@').some((name) => name.endsWith('.snap')));
     await run('erase', 'u17', 'users', '--yes');
     await run('topic', 'alter', 'users', '--compact', '--retention', '10s');
     await untilTrue('the value to leave the disks', async () => filesWith('ann@').length === 0, 60_000).finally(() =>

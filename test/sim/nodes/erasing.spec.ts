@@ -66,8 +66,10 @@ test(
     await pause(2000);
     stop.abort();
     await consuming;
-    for (const view of ['users', 'orders', 'addresses', 'picky', 'cache', viewOfStream('noticed')])
-      for (const node of nodes) await call(node, `/v1/views/${view}/snapshots`, { method: 'POST' });
+    // A node that stops writes snapshots of all its views.
+    await cluster.stop();
+    for (const node of nodes) node.start();
+    await cluster.ready();
     const archived = async (node: SeededNode): Promise<string> =>
       (await ask(node, '/v1/views/carts/archive')).text + (await ask(node, '/v1/views/leases/archive')).text;
     for (const node of nodes) {

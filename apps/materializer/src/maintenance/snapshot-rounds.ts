@@ -104,6 +104,7 @@ export class SnapshotRounds {
       const delayed = delayedAmong(this.partitions, this.options);
       for (const hosted of this.partitions) this.checkRetention(hosted, delayed.has(hosted));
       this.requestFirstSnapshots();
+      void this.options.store.discardSpared();
       this.scheduleRetentionCheck();
     });
   }

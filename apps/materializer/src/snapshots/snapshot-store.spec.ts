@@ -331,6 +331,23 @@ describe('a host with snapshots', () => {
     expect(view.bytes).toBe(bytes);
   });
 
+  test('removes a superseded snapshot once its reader is done, although no later one is written', async () => {
+    const { time, fileSystem, host, append } = await start();
+    const views = await host();
+    await append(0, put('a', 'deleted later'));
+    await time.advance(100);
+    await time.until(views.upkeep.createSnapshots({ view: VIEW, partition: 0 }));
+    for (const value of ['2', '3']) {
+      await append(0, put('a', value));
+      await time.advance(INTERVAL_MS + 1000);
+    }
+    const [topicId] = fileSystem.readdirSync('/snapshots');
+    const files = (): string[] => fileSystem.readdirSync(`/snapshots/${topicId}/${VIEW}-0`);
+    expect(files()).toHaveLength(3);
+    await time.advance(10 * 60_000);
+    expect(files()).toHaveLength(2);
+  });
+
   test('can discard the same snapshots twice concurrently without an error', async () => {
     const { time, fileSystem, catalog } = await start();
     const reports: string[] = [];

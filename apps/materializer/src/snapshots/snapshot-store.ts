@@ -72,6 +72,8 @@ export interface SnapshotStoreOptions {
 export class SnapshotStore {
   /** For each path, when a piece of the file was last read, or the file was written for a reader. */
   private readonly lastReadMs = new Map<string, number>();
+  /** The paths of superseded files that were being read when their turn came. */
+  private readonly spared = new Set<string>();
   /** The good snapshots that the catalog named last, newest first, by folder. */
   private readonly known = new Map<string, readonly KnownSnapshot[]>();
   /** The paths are kept because every beat looks up every partition. */
@@ -248,6 +250,7 @@ export class SnapshotStore {
     const { offset, logTime } = frozen;
     const path = join(folder, fileName(offset));
     const temporary = `${path}.tmp`;
+    this.spared.delete(path);
     let bytes: number | null;
     try {
       await this.unlink(temporary);
@@ -345,7 +348,20 @@ export class SnapshotStore {
     const names = new Set(entries.map(({ offset }) => fileName(offset)));
     for (const name of fileSystem.readdirSync(folder)) {
       const path = join(folder, name);
-      if (OWN_FILE.test(name) && !names.has(name) && !this.isBeingRead(path)) await this.unlink(path);
+      if (!OWN_FILE.test(name) || names.has(name)) continue;
+      if (this.isBeingRead(path)) this.spared.add(path);
+      else await this.unlink(path);
+    }
+  }
+
+  /** Removes the superseded files that nobody reads any more. An idle partition would keep them, and their deleted values. Never rejects. */
+  async discardSpared(): Promise<void> {
+    for (const path of this.spared) {
+      if (this.isBeingRead(path)) continue;
+      this.spared.delete(path);
+      await this.unlink(path).catch((error: unknown) =>
+        this.options.report(`${path}: ${toTidelineError(error).message}`),
+      );
     }
   }
 
