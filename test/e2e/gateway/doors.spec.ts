@@ -56,6 +56,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'GET /v1/topics/:topic': DESCRIBE,
   'PATCH /v1/topics/:topic': { needs: ADMIN, body: {} },
   'POST /v1/topics/:topic/trim': { needs: ADMIN, body: { before: 'earliest' } },
+  'POST /v1/topics/:topic/erase': { needs: ADMIN, body: { key: 'absent' } },
   'DELETE /v1/topics/:topic': { needs: 'admin absent', path: '/v1/topics/absent' },
   'GET /v1/topics/:topic/records': READ,
   'POST /v1/topics/:topic/records': { needs: WRITE, body: { records: [{ value: 'a' }] } },

@@ -220,3 +220,14 @@ test('dead letters are not discarded before all nodes know how', async () => {
   expect(log.node.calls.append).toBe(0);
   await log.close();
 });
+
+test('an erasure is refused until all nodes know it', async () => {
+  const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 1 }] });
+  const cluster = Object.create(log.ports.cluster!) as NonNullable<typeof log.ports.cluster>;
+  cluster.describe = () => ({ ...log.describe(), level: LEVEL_OF.erasures - 1 });
+  const views = { projections: () => Promise.resolve([]) } as unknown as ViewQuery;
+  const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...log.ports, cluster, views });
+  running.push(services);
+  const erasure = services.writes.erase(SYSTEM_USER, 'default', Buffer.from('k'));
+  await expect(erasure).rejects.toThrow('not all nodes of the cluster know the erasing of keys yet');
+});
