@@ -228,6 +228,8 @@ test('an erasure is refused until all nodes know it', async () => {
   const views = { projections: () => Promise.resolve([]) } as unknown as ViewQuery;
   const services = new GatewayServices({ time: systemMachine, rng: systemMachine.rng, ...log.ports, cluster, views });
   running.push(services);
-  const erasure = services.writes.erase(SYSTEM_USER, 'default', Buffer.from('k'));
+  const erasure = services.writes.erase(SYSTEM_USER, 't', Buffer.from('k'));
   await expect(erasure).rejects.toThrow('not all nodes of the cluster know the erasing of keys yet');
+  expect(log.node.calls.append).toBe(0);
+  await log.close();
 });
