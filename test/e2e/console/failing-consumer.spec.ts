@@ -107,9 +107,6 @@ withBrowser('a failing consumer', () => {
     const page = await console.open('#/');
     await page.setViewportSize(WIDE);
     await page.getByText(/group mailer is stuck in mails\/0/).waitFor();
-    await page.getByRole('link', { name: 'Flow' }).first().click();
-    await page.locator('.box.bad').waitFor();
-    await page.screenshot({ path: `/tmp/console-shots/real.png` });
     await page.getByRole('link', { name: 'mailer: stuck' }).click();
     const failure = page.getByRole('region', { name: 'Failure in mails, partition 0' });
     expect(await failure.getByLabel('Error').textContent()).toBe(ERROR);

@@ -40,7 +40,7 @@ const Troubles = ({ of: boxes }: { of: readonly Box[] }): JSX.Element => (
 );
 
 /** Returns a reference for an element, and that element's width in pixels. */
-const useWidth = (): readonly [RefObject<HTMLDivElement>, number] => {
+const useWidth = (): readonly [RefObject<HTMLDivElement | null>, number] => {
   const element = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
