@@ -128,6 +128,9 @@ test('letters wait for a consumer, also across a split, and one that its topic h
   startConsumer(node.client, 'orders', { group: 'trimmed', deadLetterTopic: 'short', logger }, refuse);
   await settled('trimmed');
   expect(lines).toEqual(KEYS.map(() => expect.stringContaining('removed before its replay')));
+
+  await runOnce('young', refuse, 'orders', 'short');
+  expect(await rest.replay('young')).toEqual({ replayed: KEYS.length, cursor: null });
 });
 
 test('a replayed record that keeps failing is a problem only until it is handled, though its last report comes later', async () => {

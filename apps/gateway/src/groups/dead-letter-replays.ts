@@ -5,7 +5,6 @@ import { LINEARIZABLE, partitionsOf } from '#view-reads';
 import { deadLetterOriginOf, levelOfMember, type ReplayedLetter } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { newLogStart } from '../service/records/record-reader.js';
 import { recordAt } from './failed-records.js';
 import { letterIdOf, type Lane, type QueuedLetter, type ReplaySource } from './replay-queue.js';
 
@@ -182,8 +181,8 @@ export class DeadLetterReplays {
     const page = await records
       .read(SYSTEM_USER, target, { kind: 'offset', offset: from }, { ...PAGE, committedBelow: asOffset(log.end) })
       .catch((error: unknown) => {
-        const nextOffset = newLogStart(error, from);
-        if (nextOffset === null) throw error;
+        const nextOffset = isTidelineError(error, 'offset-out-of-range') ? error.details['logStartOffset'] : null;
+        if (typeof nextOffset !== 'number') throw error;
         return { records: [], nextOffset };
       });
     if (page.nextOffset <= from) return null;
