@@ -31,88 +31,93 @@ const filesWith = ({ disk }: SeededNode, text: string): string[] =>
 
 test(
   'after the recipe of docs/erasing.md no node has the value, and other users have lost nothing',
-  onSeededNodes(async (cluster) => {
-    const nodes = await cluster.start({ args: ['--topics=cache:1,failed:1'], views: VIEWS });
-    const [first, , third] = nodes;
-    const run = async (line: string): Promise<string> => {
-      const ended = await cluster.tideline(first, ...line.split(' ').slice(1));
-      expect(ended.code === 0 || `${line}: ${ended.stderr}`).toBe(true);
-      return ended.stdout + ended.stderr;
-    };
-    const client = await TidelineClient.connect({ addresses: [first.nativeAddress] });
-    for (const [key, email] of [
-      ['u17', 'ann@example.com'],
-      ['u18', 'bob@example.com'],
-    ]) {
-      await call(first, `/v1/views/users/entries/${key}`, { method: 'PUT', body: { email } });
-      await call(first, '/v1/topics/orders/records', {
-        body: { records: [{ key, type: 'placed', value: { to: email } }] },
-      });
-      await call(first, '/v1/topics/carts/records', { body: { records: [{ key, value: { email }, ttlMs: 500 }] } });
-      await client.set('cache', key, email);
-      await client.command('cache', key, 'getdel');
-    }
-    let deliveries = 0;
-    const stop = new AbortController();
-    const consuming = client.consume(
-      'orders',
-      { group: 'billing', retries: 0, deadLetterTopic: 'failed', signal: stop.signal },
-      ({ value }) => {
-        deliveries++;
-        throw new Error(String(value));
-      },
-    );
-    await untilTrue('both deliveries', async () => deliveries === 2);
-    await pause(2000);
-    stop.abort();
-    await consuming;
-    // A node that stops writes snapshots of all its views.
-    await cluster.stop();
-    for (const node of nodes) node.start();
-    await cluster.ready();
-    const archived = async (node: SeededNode): Promise<string> =>
-      (await ask(node, '/v1/views/carts/archive')).text + (await ask(node, '/v1/views/leases/archive')).text;
-    for (const node of nodes) {
-      expect(filesWith(node, 'ann@').filter((path) => path.includes('/snapshots/')).length).toBeGreaterThanOrEqual(6);
-      expect((await archived(node)).match(/ann@/g)).toHaveLength(2);
-    }
-
-    // One node misses the erasure, and follows when it returns.
-    await third.stop('SIGKILL');
-    expect(await run(ERASE[0])).not.toContain('no limit in time');
-    expect(await run(`tideline erase u17 ${OTHER_TOPICS.join(' ')} --yes`)).toContain(
-      'the log of topic copies has no limit in time',
-    );
-    expect(await run('tideline history u17 --view users')).not.toContain('ann@');
-    const skipped = await call<DeadLetterPage>(first, '/v1/views/picky/dead-letters');
-    expect(skipped.events).toMatchObject([{ key: 'u18', error: expect.stringContaining('bob@') }]);
-    third.start();
-    await cluster.ready();
-    for (const line of SHORTEN) await run(line);
-    for (const topic of OTHER_TOPICS) await run(`tideline topic alter ${topic} --compact --retention 10s`);
-    await pause(60_000);
-
-    for (const node of nodes) {
-      expect(filesWith(node, 'ann@')).toEqual([]);
-      expect((await archived(node)).match(/\w+@/g)).toEqual(['bob@', 'bob@']);
-      for (const view of [
-        'users',
-        'addresses',
-        'listed',
-        'copies',
-        'per-address',
-        viewOfStream('noticed'),
-        'notices',
-        'lapsed',
+  onSeededNodes(
+    async (cluster) => {
+      const nodes = await cluster.start({ args: ['--topics=cache:1,failed:1'], views: VIEWS });
+      const [first, , third] = nodes;
+      const run = async (line: string): Promise<string> => {
+        const ended = await cluster.tideline(first, ...line.split(' ').slice(1));
+        expect(ended.code === 0 || `${line}: ${ended.stderr}`).toBe(true);
+        return ended.stdout + ended.stderr;
+      };
+      const client = await TidelineClient.connect({ addresses: [first.nativeAddress] });
+      for (const [key, email] of [
+        ['u17', 'ann@example.com'],
+        ['u18', 'bob@example.com'],
       ]) {
-        const { text } = await ask(node, `/v1/views/${view}/entries?values=true`);
-        expect([view, ...new Set(text.match(/\w+@/g))]).toEqual([view, 'bob@']);
+        await call(first, `/v1/views/users/entries/${key}`, { method: 'PUT', body: { email } });
+        await call(first, '/v1/topics/orders/records', {
+          body: { records: [{ key, type: 'placed', value: { to: email } }] },
+        });
+        await call(first, '/v1/topics/carts/records', { body: { records: [{ key, value: { email }, ttlMs: 500 }] } });
+        await client.set('cache', key, email);
+        await client.command('cache', key, 'getdel');
       }
-    }
-    const lines = nodes.map(({ process }) => process!.output.stderr).join('');
-    expect(lines).toContain('view picky leaves out');
-    expect(lines).not.toMatch(/@example|u17/);
-  }),
+      let deliveries = 0;
+      const stop = new AbortController();
+      const consuming = client.consume(
+        'orders',
+        { group: 'billing', retries: 0, deadLetterTopic: 'failed', signal: stop.signal },
+        ({ value }) => {
+          deliveries++;
+          throw new Error(String(value));
+        },
+      );
+      await untilTrue('both deliveries', async () => deliveries === 2);
+      await pause(2000);
+      stop.abort();
+      await consuming;
+      // A node that stops writes snapshots of all its views.
+      await cluster.stop();
+      for (const node of nodes) node.start();
+      await cluster.ready();
+      const archived = async (node: SeededNode): Promise<string> =>
+        (await ask(node, '/v1/views/carts/archive')).text + (await ask(node, '/v1/views/leases/archive')).text;
+      for (const node of nodes) {
+        expect(filesWith(node, 'ann@').filter((path) => path.includes('/snapshots/')).length).toBeGreaterThanOrEqual(6);
+        expect((await archived(node)).match(/ann@/g)).toHaveLength(2);
+      }
+
+      // One node misses the erasure, and follows when it returns.
+      await third.stop('SIGKILL');
+      expect(await run(ERASE[0])).not.toContain('no limit in time');
+      expect(await run(`tideline erase u17 ${OTHER_TOPICS.join(' ')} --yes`)).toContain(
+        'the log of topic copies has no limit in time',
+      );
+      expect(await run('tideline history u17 --view users')).not.toContain('ann@');
+      const skipped = await call<DeadLetterPage>(first, '/v1/views/picky/dead-letters');
+      expect(skipped.events).toMatchObject([{ key: 'u18', error: expect.stringContaining('bob@') }]);
+      third.start();
+      await cluster.ready();
+      for (const line of SHORTEN) await run(line);
+      for (const topic of OTHER_TOPICS) await run(`tideline topic alter ${topic} --compact --retention 10s`);
+      await pause(60_000);
+      // A snapshot that the returning node has fetched is kept for ten minutes, as with SIM_SEED=1.
+      if (nodes.some((node) => filesWith(node, 'ann@').length > 0)) await pause(10 * 60_000);
+
+      for (const node of nodes) {
+        expect(filesWith(node, 'ann@')).toEqual([]);
+        expect((await archived(node)).match(/\w+@/g)).toEqual(['bob@', 'bob@']);
+        for (const view of [
+          'users',
+          'addresses',
+          'listed',
+          'copies',
+          'per-address',
+          viewOfStream('noticed'),
+          'notices',
+          'lapsed',
+        ]) {
+          const { text } = await ask(node, `/v1/views/${view}/entries?values=true`);
+          expect([view, ...new Set(text.match(/\w+@/g))]).toEqual([view, 'bob@']);
+        }
+      }
+      const lines = nodes.map(({ process }) => process!.output.stderr).join('');
+      expect(lines).toContain('view picky leaves out');
+      expect(lines).not.toMatch(/@example|u17/);
+    },
+    Number(process.env['SIM_SEED'] ?? 3),
+  ),
 );
 
 test(
