@@ -53,7 +53,18 @@ const layers = {
   'libs/client': ['transactions', 'rounds', 'producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
-  'libs/views': ['derived', 'projection', 'topics', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
+  'libs/views': [
+    'derived',
+    'projection',
+    'topics',
+    'boundary',
+    'map',
+    'types',
+    'removal',
+    'snapshots',
+    'state',
+    'memory',
+  ],
 };
 // Elsewhere, a type may be imported from a folder above.
 const layersOfTypes = ['apps/materializer'];

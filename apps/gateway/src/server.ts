@@ -3,7 +3,7 @@ import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#comma
 import { NO_NODE, type NodeId } from '#kernel';
 import type { Transport } from '#net';
 import { FaultJudge, HealthRegistry, formatAddress, portsOf, runServer, type Platform } from '#platform';
-import { ViewFiles } from '#view-files';
+import { Supervisor, ViewFiles } from '#view-files';
 import { DeclaredTopics, topicsOf, type PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
@@ -54,10 +54,14 @@ const remoteViews = (
 };
 
 /** A gateway takes only the topics from the files of `--views`. */
-const declaredTopics = async ({ options, logger }: Platform): Promise<DeclaredTopics> => {
+const declaredTopics = async (platform: Platform): Promise<DeclaredTopics> => {
+  const { options, logger, stop } = platform;
   const files = await ViewFiles.of({ options, logger });
   if (files === null) return new DeclaredTopics();
   const declared = new DeclaredTopics(topicsOf(files));
+  const supervisor = new Supervisor(platform);
+  supervisor.follow({ views: [], hash: null });
+  stop.at('logs', () => supervisor.close());
   if (options.watch) {
     files.follow({
       changed: (declarations) => {

@@ -1,4 +1,3 @@
-import { confidential } from '#kernel';
 import { expect, test } from '@jest/globals';
 import { LeftOutLog, leftOutOf } from './left-out-rows.js';
 import { Counts, World, event } from './testing/projection-world.js';
@@ -16,7 +15,9 @@ test('the first dead letters of a view are logged at once, and more of them at m
   expect(await linesAfter(1000)).toEqual([]);
   await world.append(0, event('a', 'x', 'bad'));
   expect(await linesAfter(1000)).toEqual([
-    `view counts leaves out 1 row or event that it cannot compute (${confidential(['events'], 'Error: not this one')}): tideline view dead-letters counts`,
+    expect.stringMatching(
+      /^view counts leaves out 1 row or event that it cannot compute \(\uFFF9events\uFFFAError: not this one, for key "a"\uFFFB, at .*projection-world\.[jt]s:\d+\): tideline view dead-letters counts$/,
+    ),
   ]);
   await world.append(1, event('b', 'x', 'bad'));
   expect(await linesAfter(590_000)).toEqual([]);

@@ -1,5 +1,5 @@
-import { confidential, viewNameOf, type Clock } from '#kernel';
-import { sourcesOf } from '#views';
+import { viewNameOf, type Clock } from '#kernel';
+import { sourcesOf, textOfFailure } from '#views';
 import type { NodeProblem } from '#wire';
 import type { HostedViews } from './partition/hosted-views.js';
 import type { ViewStatus } from './partition/served-view.js';
@@ -12,12 +12,15 @@ const ERROR_CHARS_SHOWN = 200;
 export interface LeftOut {
   readonly view: string;
   readonly count: number;
-  /** The beginning of the error of one of the dead letters, marked as confidential. */
+  /** The key and the beginning of the error of one of the dead letters, marked as confidential, and its file and line. */
   readonly error: string;
 }
 
-const errorOf = (status: ViewStatus): string =>
-  confidential(sourcesOf(status.description), (status.deadLetterError() ?? '').slice(0, ERROR_CHARS_SHOWN));
+const errorOf = (status: ViewStatus): string => {
+  const { key = null, error = '', place = null } = status.deadLetter() ?? {};
+  const failure = { message: error.slice(0, ERROR_CHARS_SHOWN), place };
+  return textOfFailure(sourcesOf(status.description), key && key.toString(), failure);
+};
 
 /** Returns the served views that have dead letters. Those of a hidden projection count for its derived view. */
 export const leftOutOf = (views: HostedViews): LeftOut[] => {

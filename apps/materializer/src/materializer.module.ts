@@ -6,7 +6,7 @@ import { TidelineError } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
 import { createPath } from '#storage';
-import type { ViewFiles } from '#view-files';
+import { Supervisor, type ViewFiles } from '#view-files';
 import {
   DeclaredTopics,
   PlannedViews,
@@ -120,7 +120,8 @@ export class MaterializerModule {
     const declared = new DeclaredTopics(topicsOf(declarations));
     assertAgreement(declared.byName, options);
     // The versions are validated here, before anything is opened.
-    const { projections, derived } = new PlannedViews(definitions);
+    const planned = new PlannedViews(definitions);
+    const { projections, derived } = planned;
     versionsByName(projections);
     for (const name of [...projections.map((each) => each.name), ...derived.keys()]) {
       if (declared.byName.has(name) || options.topics.some((topic) => topic.name === name))
@@ -144,11 +145,23 @@ export class MaterializerModule {
           },
         },
         {
+          provide: Supervisor,
+          inject: [COMMAND_LOG],
+          useFactory: ({ beats }: LogPorts) => {
+            const supervisor = new Supervisor(parts.platform);
+            if (files !== null || definitions.length + declared.byName.size > 0)
+              supervisor.follow({ views: planned.boundaries, hash: views.length === 0 ? files!.codeHash : null });
+            beats?.problemSources.add(() => supervisor.problems);
+            stop.at('logs', () => supervisor.close());
+            return supervisor;
+          },
+        },
+        {
           provide: ViewHost,
-          inject: [COMMAND_LOG, CATALOG],
+          inject: [COMMAND_LOG, CATALOG, Supervisor],
           useFactory: (ports: LogPorts, catalog: Catalog) => {
             const host = makeViewHost(ports, catalog, parts, declared);
-            host.changeProjections(definitions);
+            host.changeProjections(definitions, planned);
             return host;
           },
         },

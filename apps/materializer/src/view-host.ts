@@ -218,7 +218,14 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.digestCheck =
       store === null || digestIntervalMs === undefined
         ? null
-        : new DigestCheck({ ...parts, store, peers, intervalMs: digestIntervalMs, views: () => views.values() });
+        : new DigestCheck({
+            ...parts,
+            store,
+            peers,
+            intervalMs: digestIntervalMs,
+            views: () => views.values(),
+            differences: views.differences,
+          });
   }
 
   private follow(topics: readonly LogTopic[]): void {
@@ -362,8 +369,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   }
 
   /** Replaces all projections and derived views with these. @throws TidelineError `bad-option`; nothing has changed then */
-  changeProjections(definitions: readonly ViewDefinition[]): void {
-    const planned = new PlannedViews(definitions);
+  changeProjections(definitions: readonly ViewDefinition[], planned = new PlannedViews(definitions)): void {
     this.projected.change([...planned.projections, ...planned.hidden]);
     this.derived.change(planned);
     this.streams.writers = planned.writers;

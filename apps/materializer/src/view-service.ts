@@ -1,8 +1,8 @@
 import { Inject, Logger, type OnModuleInit } from '@nestjs/common';
 import type { Hello, Transport } from '#net';
 import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
-import type { ViewFiles } from '#view-files';
-import { DeclaredTopics, joinedDeclarations, topicsOf, type Declarations } from '#views';
+import { Supervisor, type ViewFiles } from '#view-files';
+import { DeclaredTopics, PlannedViews, joinedDeclarations, topicsOf, type Declarations } from '#views';
 import { serveViewQuery } from './serve-view-query.js';
 import { TopicCreation } from './topic-creation.js';
 import { ViewHealth } from './view-health.js';
@@ -28,6 +28,7 @@ export class ViewService implements OnModuleInit {
     @Inject(FOLLOWED_VIEWS) private readonly followed: FollowedViews | null,
     @Inject(DeclaredTopics) private readonly declared: DeclaredTopics,
     @Inject(TopicCreation) private readonly creation: TopicCreation | null,
+    @Inject(Supervisor) private readonly supervisor: Supervisor,
   ) {
     const { stop, options } = platform;
     stop.at('services', () => {
@@ -74,7 +75,9 @@ export class ViewService implements OnModuleInit {
       changed: (loaded) => {
         const declarations = joinedDeclarations(others, loaded);
         const topics = topicsOf(declarations);
-        this.host.changeProjections(declarations.definitions);
+        const planned = new PlannedViews(declarations.definitions);
+        this.host.changeProjections(declarations.definitions, planned);
+        this.supervisor.follow({ views: planned.boundaries, hash: files.codeHash });
         this.declared.byName = topics;
       },
       failed: ({ message }) => logger.error(`${message}; the views stay as they were`),

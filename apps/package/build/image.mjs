@@ -18,6 +18,7 @@ const programs = [
   ...['standalone', 'raft-log', 'materializer', 'gateway'].map((app) => `apps/${app}/src/main`),
   'libs/platform/src/health-check',
   'libs/catalog/src/archive-thread',
+  'libs/view-files/src/supervision/watchdog-thread',
   // The command line loads these by name.
   'apps/standalone/src/index',
   ...LIBRARIES_OF_COMMANDS.map((library) => `libs/${library}/src/index`),

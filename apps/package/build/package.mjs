@@ -92,6 +92,7 @@ await Promise.all([
   bundle(ours('index', 'projections', 'peers'), { external: RXJS }),
   bundle(ours('nest-module', 'nest-tcp'), { external: NEST, files: { '#client': './index.cjs' } }),
   bundle({ 'archive-thread': 'dist/libs/catalog/src/archive-thread.js' }),
+  bundle({ 'watchdog-thread': 'dist/libs/view-files/src/supervision/watchdog-thread.js' }),
   bundle({ typescript: 'typescript' }, { minifyIdentifiers: true }),
   bundle({ typeorm: 'typeorm', grpc: '@grpc/grpc-js', yaml: 'yaml' }),
   bundle(

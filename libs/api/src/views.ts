@@ -102,6 +102,8 @@ export interface DeadLetter extends KeyAndValue {
   readonly topicPartition?: number;
   readonly type: string | null;
   readonly error: string;
+  /** The file and line of the code that has failed, or else of its declaration. */
+  readonly place?: string;
   readonly attempts: number;
   /** Present for a row of a table, which is neither replayed nor discarded. */
   readonly isRow?: true;

@@ -29,3 +29,6 @@ export const recordTooLarge = (what: string, size: number, limit: number, detail
 
 /** An idempotency key is remembered for this long after its write. */
 export const IDEMPOTENCY_KEY_MS = 5 * 60_000;
+
+/** The default of `--view-time-max`, the time that one call of a user's function may take. */
+export const VIEW_TIME_MAX_MS = 5_000;

@@ -15,6 +15,7 @@ export interface LogSink {
 }
 
 export type LoggerOptions = Pick<TidelineOptions, 'logLevel' | 'logFormat'> & {
+  readonly watch?: boolean;
   /** process.stdout unless given. */
   readonly sink?: LogSink & { readonly isTTY?: boolean };
   /** Fields that are on every line. */
@@ -30,8 +31,9 @@ export class TidelineLogger implements LoggerService {
     const pretty = options.logFormat === 'pretty' || (options.logFormat === 'auto' && sink.isTTY === true);
     this.#pretty = pretty;
     const out = pretty ? new PrettySink(sink) : sink;
-    // Nobody can erase a user's data from lines that were shipped elsewhere, so only a log for debugging quotes any.
-    const isDebugging = options.logLevel === 'debug' || options.logLevel === 'trace';
+    // Nobody can erase a user's data from lines that were shipped elsewhere, so only a terminal, or a log for debugging or --watch, quotes any.
+    const isDebugging =
+      options.logLevel === 'debug' || options.logLevel === 'trace' || options.watch === true || sink.isTTY === true;
     const shown = (line: string): string =>
       hasConfidential(line) ? `${JSON.stringify(disclosedJson(JSON.parse(line), () => isDebugging))}\n` : line;
     this.pino = pino(

@@ -22,6 +22,8 @@ export interface Machine {
   readonly memory: { bytesMax(): number; heapBytesMax(): number; residentBytes(): number | null };
   /** Without sockets, only the ports that use a `Transport` are opened. */
   readonly hasSockets: boolean;
+  /** Without threads, no watchdog stops users' functions. */
+  readonly hasThreads: boolean;
   transportWith(tls: TransportTls): Transport;
   lookUp(host: string): Promise<readonly { readonly address: string; readonly family: number }[]>;
   /** Default: the database of the URL. The materializer supplies that, so that other programs load no driver. */
@@ -44,6 +46,7 @@ export const systemMachine: Machine = {
   files: systemOpenFiles,
   memory: { bytesMax: machineMemory, heapBytesMax: () => getHeapStatistics().heap_size_limit, residentBytes },
   hasSockets: true,
+  hasThreads: true,
   transportWith: tcpTransportWith,
   lookUp: (host) => lookup(host, { all: true }),
   joinKeyOf,

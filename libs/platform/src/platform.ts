@@ -8,6 +8,7 @@ import { systemMachine, type Machine } from './machine.js';
 import { Metrics } from './metrics.js';
 import type { TidelineOptions } from './options/options.js';
 import { PlatformModule } from './platform-module.js';
+import type { ErrorClaims } from './process-end.js';
 import { Stop } from './stop.js';
 import { TlsFiles } from './tls-files.js';
 
@@ -20,6 +21,8 @@ export interface Platform {
   readonly metrics: Metrics;
   readonly machine: Machine;
   readonly stop: Stop;
+  /** Present if the process is the node's own. A node inside another program leaves uncaught errors to that. */
+  readonly errorClaims?: ErrorClaims | undefined;
   /** The node's certificate; null without TLS. */
   readonly tls: TlsFiles | null;
   /** Limits the connections of clients at all ports. */
@@ -40,7 +43,8 @@ export const openPlatform = (
     metrics = new Metrics({ labels: { region: options.region } }),
     machine: given = systemMachine,
     clock = given.clock,
-  }: Partial<Pick<Platform, 'logger' | 'metrics' | 'machine'> & Pick<Machine, 'clock'>> = {},
+    errorClaims,
+  }: Partial<Pick<Platform, 'logger' | 'metrics' | 'machine' | 'errorClaims'> & Pick<Machine, 'clock'>> = {},
 ): Platform => {
   const { tlsCert: cert, tlsKey: key, peerCa: ca } = options;
   const tls = cert === null || key === null ? null : new TlsFiles({ cert, key, ca }, (message) => logger.log(message));
@@ -52,6 +56,7 @@ export const openPlatform = (
     metrics,
     tls,
     machine,
+    errorClaims,
     stop: new Stop(machine, options.shutdownTimeoutMs, logger),
     connections: new ConnectionLimits({
       connectionsMax: options.connectionsMax,

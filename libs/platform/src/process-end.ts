@@ -9,7 +9,7 @@ export interface ProcessPort {
   readonly platform?: string;
   on(event: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
   off(event: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
-  on(event: 'uncaughtException' | 'unhandledRejection', listener: (error: unknown) => void): unknown;
+  on(event: 'uncaughtException' | 'unhandledRejection', listener: (error: unknown, promise?: unknown) => void): unknown;
   off(event: 'uncaughtException' | 'unhandledRejection', listener: (error: unknown) => void): unknown;
   exit(code: number): void;
   readonly stderr: { write(text: string): unknown };
@@ -87,9 +87,15 @@ function exitCodeOf(error: unknown): number {
     : 1;
 }
 
+/** Functions that take an uncaught error which is not the program's own, and then return true. */
+export type ErrorClaims = Set<(thrown: unknown, promise?: unknown) => boolean>;
+export const processErrorClaims: ErrorClaims = new Set();
+
 /** An uncaught error leaves work half done, so the process exits and leaves the restart to its supervisor. */
 export function endOnUncaughtErrors(port: ProcessPort = process as ProcessPort): () => void {
-  const onError = (error: unknown): void => fatal(error, port);
+  const onError = (error: unknown, promise?: unknown): void => {
+    if (![...processErrorClaims].some((claims) => claims(error, promise))) fatal(error, port);
+  };
   port.on('uncaughtException', onError);
   port.on('unhandledRejection', onError);
   return () => {

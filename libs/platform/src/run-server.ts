@@ -12,7 +12,7 @@ import { optionsHelp } from './options/options-help.js';
 import { loadOptions, wantsHelp } from './options/options.js';
 import { httpEdgeOf, openPlatform, type Platform } from './platform.js';
 import { Metrics } from './metrics.js';
-import { closeOnSignal, runMain } from './process-end.js';
+import { closeOnSignal, processErrorClaims, runMain } from './process-end.js';
 
 export interface ServerApp {
   readonly app: AppName;
@@ -68,7 +68,7 @@ export const runServer = (server: ServerApp): Promise<void> =>
     }
     limitBufferGarbage();
     const metrics = new Metrics({ process: true, labels: { region: options.region } });
-    const platform = openPlatform(options, { logger, metrics });
+    const platform = openPlatform(options, { logger, metrics, errorClaims: processErrorClaims });
     const app = await createApp(platform, await server.module(platform));
     closeOnSignal(app, { timeoutMs: options.shutdownTimeoutMs, say: (message) => logger.log(message) });
     try {

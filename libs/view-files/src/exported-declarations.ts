@@ -25,15 +25,22 @@ export interface Loading {
   editionOf?(module: ViewModule): string;
 }
 
+export interface LoadedDeclarations extends Declarations {
+  /** A hash of the application's own modules. */
+  readonly codeHash: string;
+}
+
 /** Runs the code's entries, and returns the views and topics that they export. @throws (rejects) TidelineError `bad-option` */
-export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<Declarations> =>
+export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<LoadedDeclarations> =>
   new Promise((resolve, reject) => {
     const modules = new ViewModules(code);
     const cancel = (loading.scheduler ?? systemScheduler).after(LOAD_MS_MAX, () => {
       const why = `a top-level await has not ended within ${LOAD_MS_MAX / 1000} s`;
       reject(defect(modules.unfinished ?? loading.path, null, why));
     });
-    collect(code, modules, loading).finally(cancel).then(resolve, reject);
+    collect(code, modules, loading)
+      .finally(cancel)
+      .then((found) => resolve({ ...found, codeHash: modules.hash }), reject);
   });
 
 const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): Promise<Declarations> => {

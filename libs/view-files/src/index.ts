@@ -3,3 +3,4 @@ export { releaseInFiles } from './release.js';
 export { tryOnStoredData, type DataFinding, type DataScope, type DataTrial } from './data-trial.js';
 export { ViewFiles } from './view-files.js';
 export type { ViewStep } from './view-forecast.js';
+export { Supervisor } from './supervision/supervisor.js';

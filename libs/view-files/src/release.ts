@@ -1,16 +1,30 @@
+import { VIEW_TIME_MAX_MS } from '#kernel';
 import { inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
 import type { StoringCluster } from './stored-values.js';
+import { watchCalls, type WatchdogUser } from './supervision/watchdog.js';
 import { ViewFiles, type Warnings } from './view-files.js';
 import { viewStepsFor, type ServingCluster, type ViewStep } from './view-forecast.js';
+import { ViewTrial, type ViewFinding } from './view-trial.js';
 
 /** `tideline apply` reads a user's files through this interface. It gets no view definitions, because its bundle has its own classes. */
 export interface Release {
   /** All declared topics, in an order in which they can be created. */
   readonly topics: readonly DeclaredTopic[];
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
-  tryOnData(cluster: StoringCluster, scope: DataScope): Promise<DataTrial>;
+  tryOnData(
+    cluster: StoringCluster,
+    scope: DataScope,
+  ): Promise<DataTrial & { readonly ofViews: readonly ViewFinding[] }>;
 }
+
+const watchdogUser = (warnings: Warnings): WatchdogUser => ({
+  timeMaxMs: VIEW_TIME_MAX_MS,
+  stopped: ({ boundary }, { message, place }, canBeStopped) => {
+    if (!canBeStopped) warnings.warn(`${boundary.title}: ${message}, at ${place}, and cannot be stopped: press Ctrl-C`);
+  },
+  failed: ({ message }) => warnings.warn(`functions are tried without a time limit: ${message}`),
+});
 
 /** @throws (rejects) TidelineError `bad-option` */
 export const releaseInFiles = async (path: string, warnings: Warnings): Promise<Release> => {
@@ -18,7 +32,13 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
   const topics = inOrderOfCreation(topicsOf(files).values());
   return {
     topics,
-    tryOnData: (cluster, scope) => tryOnStoredData(cluster, topics, { scope }),
+    tryOnData: async (cluster, scope) => {
+      const views = new ViewTrial(files.definitions);
+      const stopWatching = watchCalls(watchdogUser(warnings));
+      const visit = views.take.bind(views);
+      const trial = await tryOnStoredData(cluster, topics, { scope, visit }).finally(stopWatching);
+      return { ...trial, ofViews: views.findings };
+    },
     viewSteps: (cluster) => viewStepsFor(cluster, files.definitions),
   };
 };

@@ -1,5 +1,13 @@
 import { isErrorCode, type TidelineError } from '#kernel';
-import { checkedValue, missingKey, schemaOf, storedJson, type DeclaredTopic, type Reading } from '#views';
+import {
+  checkedValue,
+  missingKey,
+  schemaOf,
+  storedJson,
+  withinSchemas,
+  type DeclaredTopic,
+  type Reading,
+} from '#views';
 
 /** A record as the client's `fetch` gives it. */
 export interface StoredRecord {
@@ -74,7 +82,8 @@ const parsed = (declared: DeclaredTopic, found: Found): StoredValue => {
   try {
     if (found.key === null && declared.kind === 'values') throw missingKey(declared);
     const stored = storedJson(declared, found, found.bytes);
-    return { ...found, outcome: 'parsed', reading: { stored, output: checkedValue(declared, found, stored) } };
+    const output = withinSchemas(declared, found, () => checkedValue(declared, found, stored));
+    return { ...found, outcome: 'parsed', reading: { stored, output } };
   } catch (error) {
     if (!isErrorCode(codeOf(error))) throw error;
     return { ...found, outcome: 'unfit', error: error as TidelineError };

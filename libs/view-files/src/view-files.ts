@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
 import type { Declarations, DeclaredTopic, ViewDefinition } from '#views';
 import { ViewBundle, isBundle } from './view-bundle.js';
-import { exportedDeclarations } from './exported-declarations.js';
+import { exportedDeclarations, type LoadedDeclarations } from './exported-declarations.js';
 import { isFolder, isPassedOver } from './sources/view-folder.js';
 import { ViewSources } from './sources/view-sources.js';
 import { isModuleFile } from './view-code.js';
@@ -33,6 +33,7 @@ export class ViewFiles implements Declarations {
   private changes = 0;
   definitions: readonly ViewDefinition[] = [];
   topics: readonly DeclaredTopic[] = [];
+  codeHash = '';
 
   private constructor(
     private readonly path: string,
@@ -60,7 +61,7 @@ export class ViewFiles implements Declarations {
     return Object.assign(files, await files.load());
   }
 
-  private async load(): Promise<Declarations> {
+  private async load(): Promise<LoadedDeclarations> {
     const { path, isWatched } = this;
     const warn = (message: string): void => this.warnings?.warn(message);
     if (isBundle(path)) {

@@ -1,9 +1,11 @@
+import { createHash } from 'node:crypto';
 import { SourceMap, createRequire, isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import { pathToFileURL, fileURLToPath } from 'node:url';
 import { types } from 'node:util';
 import { compileFunction } from 'node:vm';
 import { TidelineError } from '#kernel';
+import { noteViewFile } from '#views';
 import * as published from '#views/package';
 import { nearest } from './folders.js';
 import { LINKS, VIEWS_SPECIFIER, defect, type CompiledModule, type ImportTarget, type ViewCode } from './view-code.js';
@@ -48,6 +50,11 @@ export class ViewModules {
     return [...this.modules.values()].findLast(({ state }) => state === 'running')?.path;
   }
 
+  /** A hash of the code of all modules that were run. */
+  get hash(): string {
+    return [...this.modules.values()].reduce((hash, { code }) => hash.update(code), createHash('sha256')).digest('hex');
+  }
+
   /** @throws (rejects) TidelineError `bad-option` with the file and the line */
   async load(path: string, importer?: ViewModule): Promise<ViewModule> {
     const module = this.moduleAt(path, importer);
@@ -61,6 +68,7 @@ export class ViewModules {
     if (module === undefined) {
       module = { ...this.code.compiled(path), path, exports: {}, imports: new Set(), state: 'new' };
       this.modules.set(path, module);
+      noteViewFile(path, lineFinderOf(module.map));
     }
     if (module.state instanceof TidelineError) throw module.state;
     importer?.imports.add(module);
@@ -211,10 +219,16 @@ const packageOf = (error: unknown): string => {
 const lineOf = (error: unknown, { path, map }: ViewModule): number | null => {
   const [, place = ''] = (error as { readonly stack?: string } | null)?.stack?.split(`${path}:`) ?? [];
   const [line, column] = place.split(/[:)\n]/).map(Number);
-  if (map === null || !(line > 0 && column > 0)) return null;
-  const entry = new SourceMap(JSON.parse(map) as ConstructorParameters<typeof SourceMap>[0]).findEntry(
-    line - 1,
-    column - 1,
-  );
-  return 'originalLine' in entry ? entry.originalLine + 1 : null;
+  return line > 0 && column > 0 ? lineFinderOf(map)(line, column) : null;
+};
+
+/** The map is parsed at the first error. */
+const lineFinderOf = (map: string | null): ((line: number, column: number) => number | null) => {
+  let parsed: SourceMap | undefined;
+  return (line, column) => {
+    if (map === null) return null;
+    parsed ??= new SourceMap(JSON.parse(map) as ConstructorParameters<typeof SourceMap>[0]);
+    const entry = parsed.findEntry(line - 1, column - 1);
+    return 'originalLine' in entry ? entry.originalLine + 1 : null;
+  };
 };

@@ -50,19 +50,20 @@ export { fold, type Fold, type FoldHandlers, type FoldOptions, type StateOf } fr
 export type { IndexName, IndexNames } from './projection/index-names.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
 export { migrateStates } from './projection/migration.js';
-export { switchIdOf } from './projection/step-rule.js';
+export type { StepRule } from './projection/step-rule.js';
+export { hasRemedyInLog, isHaltForRoom, type Halt } from './projection/halt.js';
+export { stoppedCallOf, type SkippedCall } from './projection/skips.js';
+export { withinSchemas } from './topics/schema-boundary.js';
+export { Boundary, MISTAKE_KINDS, Overrun, textOfFailure, unpackedFailure } from './boundary/boundary.js';
+export type { Failure, Mistake } from './boundary/boundary.js';
+export { textOfMistake } from './boundary/mistakes.js';
+export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
+export { Cell, STOPPABLE_FRAME, running, slowTicks, type Call } from './boundary/running-call.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
-export {
-  Projection,
-  isHaltForRoom,
-  projectionMapOptions,
-  unknownIndex,
-  type Halt,
-  type LookupRequest,
-} from './projection/projection.js';
+export { Projection, projectionMapOptions, unknownIndex, type LookupRequest } from './projection/projection.js';
 export { PARKED_BYTES_MAX, PARKED_EVENTS_MAX } from './projection/parked-events.js';
-export { discardIn, encodeDiscard, nextDiscardOfAll } from './projection/discard-command.js';
+export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './projection/discard-command.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction, SortedRange } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
@@ -101,7 +102,7 @@ export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
 export * from './declarations.js';
 export { isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
-export { validate, type InputOf, type OutputOf, type Schema } from './topics/schema.js';
+export { validate, type InputOf, type Misfit, type OutputOf, type Schema } from './topics/schema.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';

@@ -106,6 +106,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'POST /v1/views/:view/dead-letters/replay': ADMIN,
   'POST /v1/views/:view/dead-letters/:position/replay': ADMIN,
   'POST /v1/views/:view/dead-letters/discard': ADMIN,
+  'POST /v1/views/:view/skip': ADMIN,
   'POST /v1/views/:view/dead-letters/:position/discard': ADMIN,
   'GET /v1/views/:view/snapshots': ADMIN,
   'POST /v1/views/:view/snapshots': ADMIN,

@@ -78,8 +78,8 @@ test('dead letters are a problem of a cluster that stays ready, until they are d
   await sell('sales', 'a', 5, 'x', 'y');
   await sell('sales', 'd', 'z');
   await untilProblems('totals', 'view-dead-letters');
-  expect((await cli('cluster', 'status')).printed).toContain(
-    'view totals leaves out rows or events that it cannot compute (RangeError: no price): tideline view dead-letters totals',
+  expect((await cli('cluster', 'status')).printed).toMatch(
+    /view totals leaves out rows or events that it cannot compute \(RangeError: no price, for key "\w", at \S+:\d+\): tideline view dead-letters totals/,
   );
   expect((await fetch(`${node.url}/readyz`)).status).toBe(200);
   expect(await (await fetch(`${node.url}/metrics`)).text()).not.toMatch(/^tideline_view_problems\{view="totals"/m);

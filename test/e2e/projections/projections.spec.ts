@@ -213,7 +213,9 @@ describe("a projection in a user's own app", () => {
     const events = JSON.parse(listed.printed) as { position: string; key: string; error: string }[];
     expect(events.map(({ key }) => key).sort()).toEqual(['p1', 'p2']);
     const table = await cli('dead-letters', 'order-totals', '--limit', '1');
-    expect(table.printed).toMatch(/^position +type +key +attempts +error\n\d:\d+ +item-added +p\d +\d+ +.*is no price/);
+    expect(table.printed).toMatch(
+      /^position +type +key +attempts +error +place\n\d:\d+ +item-added +p\d +\d+ +.*is no price +\S+order-totals.js:\d+/,
+    );
     expect(table.printed.split('\n')).toHaveLength(2);
     // An event that still fails stays a dead letter, and the exit code is 1.
     const one = await cli('replay', 'order-totals', '--offset', events[0].position, '--json');
@@ -338,7 +340,7 @@ test('the checks, the status and a metric report a halted view and a wrongly key
     const described = await request(server).get('/v1/views/strict-totals').expect(200);
     expect(described.body).toMatchObject({
       state: 'halted',
-      halted: [{ reason: 'version 1: RangeError: x is no price' }],
+      halted: [{ reason: expect.stringContaining('version 1: RangeError: x is no price, for key "o", at ') }],
     });
     expect((await request(server).get('/v1/views/order-totals/entries/o').expect(200)).body).toMatchObject({
       cents: 6,

@@ -146,6 +146,7 @@ export class SeededNode {
       files: { max: Infinity, count: () => this.disk.openFiles },
       memory: { bytesMax: () => 4 * GIB, heapBytesMax: () => 2 * GIB, residentBytes: () => null },
       hasSockets: false,
+      hasThreads: false,
       transportWith: () => transport,
       lookUp: async () => [],
       openCatalog: async () => this.catalog,

@@ -114,10 +114,12 @@ view reads them. What the user may not read is "not read", and leaves the exit c
         const trial = dryRun && data !== 'none' ? await release.tryOnData(client, data) : null;
         const findings = trial?.findings ?? [];
         for (const line of trial === null ? [] : linesOfTrial(trial)) say(terminalText(line));
+        const mistakes = trial?.ofViews ?? [];
+        for (const { note } of mistakes) say(terminalText(note));
         if (format === 'json')
           printRows(
             format,
-            [...steps, ...views, ...findings].map((step) => ({ ...step })),
+            [...steps, ...views, ...findings, ...mistakes].map((step) => ({ ...step })),
           );
         else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
         else say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
@@ -131,6 +133,10 @@ view reads them. What the user may not read is "not read", and leaves the exit c
           process.stderr.write(
             `tideline: give these topics an upgrade for their stored data, or correct their schemas: ${unfit}\n`,
           );
+          process.exitCode = ExitCode.Failed;
+        }
+        if (mistakes.some(({ action }) => action === 'will halt')) {
+          process.stderr.write('tideline: a view would halt at the stored data, so correct its function first\n');
           process.exitCode = ExitCode.Failed;
         }
         if (!dryRun) {

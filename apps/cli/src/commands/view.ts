@@ -196,22 +196,35 @@ const registerDeadLetterCommands = (view: Command): void => {
         format,
         format === 'json'
           ? events.map((event) => ({ ...event }))
-          : events.map(({ position, isRow, type, key, attempts, error }) => ({
+          : events.map(({ position, isRow, type, key, attempts, error, place = '' }) => ({
               position: isRow ? 'row' : position,
               type,
               key,
               attempts,
               error,
+              place,
             })),
       );
     });
   for (const action of ACTIONS) registerAction(view, action);
+  view
+    .command('skip')
+    .description(
+      'let a view go on that has halted because a function did not return; those records are listed as skipped events',
+    )
+    .argument('<view>')
+    .action(async (name: string, _options: unknown, command: Command) => {
+      const asked = restJson<{ skipped: Record<string, unknown>[] }>(command, 'POST', pathOf(name, 'skip'));
+      printRows(formatOf(command), (await asWrite(asked)).skipped);
+    });
 };
 
 export const registerViewCommands = (program: Command): void => {
   const view = program
     .command('view')
-    .description('map views, projections, derived views and streams: list, describe, dead-letters, replay, discard');
+    .description(
+      'map views, projections, derived views and streams: list, describe, dead-letters, replay, discard, skip',
+    );
   view
     .command('list')
     .description('list all views with their kind, version, state, entries, lag and build progress')

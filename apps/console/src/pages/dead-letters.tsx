@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { DeadLetterPage, View } from '#api';
+import type { DeadLetter, DeadLetterPage, View } from '#api';
 import { getJson, send } from '../api';
 import { keyOf, keyText } from '../bytes';
 import { refresh, views } from '../cluster-state';
@@ -29,12 +29,14 @@ const pathOf = (view: string): string => `/v1/views/${encodeURIComponent(view)}/
 const placeOf = ({ first: { topicPartition, offset, position } }: LeftOut): string =>
   topicPartition === undefined ? position : `${topicPartition}:${offset}`;
 
+const errorOf = ({ error, place }: DeadLetter): string => (place === undefined ? error : `${error} (${place})`);
+
 /** Shows the key, the value and each distinct error of an item. */
 const Cells = ({ of: { first, failures }, hasViews }: { of: LeftOut; hasViews: boolean }): JSX.Element => {
   const key = keyOf(first);
-  const errors = [...new Set(failures.map(({ letter }) => letter.error))];
+  const errors = [...new Set(failures.map(({ letter }) => errorOf(letter)))];
   const viewsWith = (error: string): string[] => [
-    ...new Set(failures.flatMap(({ view, letter }) => (letter.error === error ? view : []))),
+    ...new Set(failures.flatMap(({ view, letter }) => (errorOf(letter) === error ? view : []))),
   ];
   return (
     <>

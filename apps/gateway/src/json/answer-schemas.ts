@@ -253,6 +253,7 @@ export const components = {
     { ...place, ...all(string, 'position', 'error'), type: orNull(string), attempts: integer },
     {
       ...keyAndValue,
+      place: { ...string, description: 'The file and line of the code that has failed, or else of its declaration' },
       topic: { ...string, description: "An event's topic" },
       topicPartition: { ...integer, description: "An event's partition in that topic" },
       isRow: { ...boolean, description: 'True for a row of a table, which is neither replayed nor discarded' },

@@ -17,6 +17,7 @@ import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
 import { cursor } from '../json/requests.js';
 import { discardAll, discardOne, knownDeadLetter, deadLetterAt } from '../service/dead-letters.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { skipStoppedCalls } from '../service/skips.js';
 import { formatPosition, parsePosition } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
@@ -100,6 +101,22 @@ export const deadLetterOperations = (services: GatewayServices) => {
         const answer = { partition, offset: write.offset, applied: left === null };
         return { json: left === null ? answer : { ...answer, error: left.error }, reflects: write };
       },
+    }),
+    operation({
+      id: 'skipStoppedRecords',
+      route: 'POST /v1/views/:view/skip',
+      summary:
+        'Lets a view go on that has halted because a function did not return, and lists those records as skipped events',
+      description:
+        'It needs the right `admin`, and appends a record of the type `tideline.discard` to each such partition. ' +
+        'A node that has finished the function builds the view anew without the record. A replay applies it once the code is mended.',
+      answers: {
+        200: json(
+          'The records that were skipped. For a timer, the offset is that of its state',
+          object({ skipped: array(object({ topic: string, ...integers('partition', 'offset') })) }),
+        ),
+      },
+      run: async ({ view }, { user }) => ({ json: { skipped: await skipStoppedCalls(services, user, view) } }),
     }),
     operation({
       id: 'discardDeadLetters',

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { RecordsCheck, TopicSchemas } from '#api';
 import { isTidelineError } from '#kernel';
-import { checkWrite, misfitsOfValue } from '#views';
+import { checkWrite, misfitsOfValue, withinSchemas, type Misfit } from '#views';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
@@ -72,11 +72,12 @@ export const schemaOperations = ({ declared, topics, admission }: GatewayService
       if (found === undefined) return { json: { checked: false, misfit: null } satisfies RecordsCheck };
       for (const [index, record] of records.entries()) {
         try {
-          checkWrite(found, record);
+          withinSchemas(found, record, () => checkWrite(found, record));
         } catch (error) {
           if (!isTidelineError(error, 'invalid-value')) throw error;
           const { type = null, value } = record;
-          const issues = value ? misfitsOfValue(found, type, Buffer.from(value), ISSUES_MAX) : [];
+          const listed = (): Misfit[] => misfitsOfValue(found, type, Buffer.from(value!), ISSUES_MAX);
+          const issues = value && error.details['isStopped'] !== true ? withinSchemas(found, record, listed) : [];
           const misfit = { index, field: error.details['field'] as string | null, detail: error.message, issues };
           return { json: { checked: true, misfit } satisfies RecordsCheck };
         }

@@ -3,7 +3,7 @@ import type { LogTopic } from '#command-log';
 import { NO_OFFSET, SLOTS, TidelineError, repartitioned } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type ViewStats, type ReadPoint } from '#views';
-import type { DrainRequest, PartitionPlace } from '#wire';
+import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { ServedVersions } from '../partition/served-versions.js';
 import { assertCount } from '../reads/readable.js';
@@ -297,9 +297,9 @@ export class DerivedVersions implements ServedView {
       rejection !== '' && rejection !== NOT_UPGRADED
         ? [rejectionProblem(view, this.older && version, rejection)]
         : halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
-    const deadLetterError = (): string | undefined =>
-      this.serving()?.dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0]?.error;
-    return { description, problems, deadLetterError };
+    const deadLetter = (): ParkedEvent | undefined =>
+      this.serving()?.dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0];
+    return { description, problems, deadLetter };
   }
 
   close(): void {

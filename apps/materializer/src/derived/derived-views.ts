@@ -186,9 +186,9 @@ export class DerivedViews {
     this.parts.events.next({ type: 'derived-halted', view: name, reason });
   }
 
-  /** Hosts of 0.3.0 compute other rows from the same sources, and their feeds give other rows. So nothing is compared while there are any. */
+  /** Hosts before 0.5.0 may compute other rows from the same sources. So nothing is compared while there are any. */
   digests(): DerivedDigest[] {
-    if (this.parts.hosts.level < LEVEL_OF.derivedRules) return [];
+    if (this.parts.hosts.level < LEVEL_OF.boundary) return [];
     return [...this.byName.values()].flatMap(derivedDigestsOf);
   }
 
@@ -209,7 +209,9 @@ export class DerivedViews {
       const hasMajority = ({ digest }: DerivedDigest): boolean =>
         2 * all.filter((other) => other.digest === digest).length > all.length;
       const versions = this.byName.get(view)!;
-      if (all.every(({ digest }) => digest === own.digest) || versions.newest?.isLive !== true) continue;
+      const agrees = all.every(({ digest }) => digest === own.digest);
+      if (all.length > 1) this.hosted.differences.note(versions, { view, partition, agrees });
+      if (agrees || versions.newest?.isLive !== true) continue;
       const verdict = hasMajority(own) ? 'majority' : all.some(hasMajority) ? 'minority' : 'undecided';
       if (verdict === 'undecided' && this.rebuilt.has(versions)) continue;
       const { offset } = versions.newest.dataflow.result.partitions.get(partition)!;

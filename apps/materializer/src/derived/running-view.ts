@@ -1,6 +1,14 @@
 import type { LogTopic } from '#command-log';
 import { TidelineError, toTidelineError, type MsLeft } from '#kernel';
-import { Dataflow, isRejection, type DataflowLayout, type DerivedPlan, type ReadPoint, type Work } from '#views';
+import {
+  Dataflow,
+  isRejection,
+  slowTicks,
+  type DataflowLayout,
+  type DerivedPlan,
+  type ReadPoint,
+  type Work,
+} from '#views';
 import { Subscription, merge, type Observable, type Subject } from 'rxjs';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { FeedReader } from './feed-reader.js';
@@ -192,7 +200,9 @@ export class RunningView {
     this.isWorking = true;
     try {
       this.work ??= this.catchUp();
-      for (let steps = 1; this.work !== null && (steps % STEPS_PER_CHECK > 0 || left() > 0); steps++)
+      const ticks = slowTicks();
+      const isCheckDue = (steps: number): boolean => steps % STEPS_PER_CHECK === 0 || ticks !== slowTicks();
+      for (let steps = 1; this.work !== null && (!isCheckDue(steps) || left() > 0); steps++)
         if (this.work.next().done === true) this.work = null;
     } catch (thrown) {
       this.failure = toTidelineError(thrown);

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { TurnBudget, type Scheduler } from '#kernel';
+import { HostDifferences } from '../partition/host-differences.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { Subject } from 'rxjs';
@@ -34,6 +35,7 @@ const slotsChecked = (checkMs: number, forMs: number): number => {
     intervalMs: 1000,
     views: () => [{ partitions: [hosted], starts: new Map() } as unknown as HostedView],
     events: new Subject(),
+    differences: new HostDifferences(),
   });
   for (let next = due as { at: number; task: () => void } | null; next !== null && next.at <= forMs; next = due) {
     now = Math.max(now, next.at);

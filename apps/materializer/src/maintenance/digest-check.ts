@@ -1,6 +1,7 @@
 import { SLOTS, asOffset, type Clock, type TurnBudget, type Offset, type Scheduler } from '#kernel';
 import { snapshotServiceV1, type ViewPart } from '#wire';
 import type { Subject } from 'rxjs';
+import type { HostDifferences } from '../partition/host-differences.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
@@ -26,6 +27,7 @@ export interface DigestCheckOptions {
   readonly intervalMs: number;
   readonly views: () => Iterable<HostedView>;
   readonly events: Subject<HostEvent>;
+  readonly differences: HostDifferences;
 }
 
 interface Comparison {
@@ -140,6 +142,7 @@ export class DigestCheck {
     const agreed = newestOf(offset < newestOf(equal) ? equal : equal.filter((mark) => mark.offset < first));
     comparison.agreedOffset = asOffset(Math.max(comparison.agreedOffset, agreed));
     if (agreed > offset) comparison.differences = 0;
+    if (agreed !== offset) this.options.differences.note(start, { ...hosted.source, agrees: agreed > offset });
     if (agreed >= offset) return;
     if (comparison.differences === 0 && !(await this.checkMemory(hosted, start))) return;
     comparison.differences++;

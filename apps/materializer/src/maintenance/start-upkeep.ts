@@ -1,4 +1,4 @@
-import { LEVEL_OF, NO_OFFSET } from '#kernel';
+import { LEVEL_OF } from '#kernel';
 import type { StartStage } from '#wire';
 import { first } from 'rxjs';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
@@ -19,12 +19,9 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
     if (partition.shared !== null) return;
     partition.applied.pipe(first(() => partition.projection!.isOverruled, null)).subscribe(() => {
       if (partition.isClosed) return;
-      const { isWrong } = partition.projection!.rule;
-      version.isRecordKnown ||= !isWrong;
-      const reason = isWrong
-        ? 'other hosts have aggregated its first events by the rule of 0.3.0'
-        : 'a start record says that its version begins elsewhere';
-      void start.rebuild({ fault: { partition, reason, goodThrough: NO_OFFSET } });
+      const { cause, reason, goodThrough } = partition.projection!.overruled!;
+      version.isRecordKnown ||= cause === 'start';
+      void start.rebuild({ fault: { partition, reason, goodThrough } });
     });
     const checkIn = (delayMs: number): void =>
       partition.subscriptions.add(

@@ -13,7 +13,7 @@ import {
 import {
   STREAM_SIZES,
   StreamProjection,
-  isHaltForRoom,
+  hasRemedyInLog,
   noteCode,
   type CodeChange,
   type MapView,
@@ -22,9 +22,9 @@ import {
 } from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { discardAhead } from './discard-ahead.js';
 import { ProjectionInput, type MapViews } from './projection-input.js';
-import { followRule } from './rule-switch.js';
+import { remedyAhead } from './remedy-ahead.js';
+import { followRules } from './rule-switch.js';
 import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-writer.js';
 import { RecentChanges } from './recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
@@ -187,30 +187,30 @@ export class HostedPartition implements LogReader {
   /** Begins to apply the log. */
   open(): void {
     if (this.projection === null) this.follow();
-    else void followRule(this, this.projection, this.host, () => this.follow());
+    else void followRules(this, this.projection, this.host, () => this.follow());
     void this.input?.changeRule();
   }
 
-  /** Applies the log. A projection that halts for lack of room waits for a discard, and then reads the log again from its halt on. */
+  /** Applies the log. A projection that halts may wait for a discard or a skip, and then reads the log again from its halt on. */
   private follow(): void {
     const { host, projection, target, subscriptions } = this;
     const applying = applyLog(this, { ...host, log: this.origin ?? host.log }).subscribe(this.applied);
     subscriptions.add(applying);
     if (projection === null) return;
     const { definition } = projection;
-    const discards = this.applied.pipe(
+    const remedies = this.applied.pipe(
       startWith(null),
-      filter(() => projection.halt !== null && isHaltForRoom(projection.halt)),
+      filter(() => projection.halt !== null && hasRemedyInLog(projection.halt)),
       take(1),
-      switchMap(() => discardAhead({ target, definition, offset: projection.halt!.offset }, host)),
+      switchMap(() => remedyAhead({ target, definition, halt: projection.halt! }, host)),
     );
-    const resume = (discardOffset: Offset): void => {
+    const resume = (remedyOffset: Offset): void => {
       applying.unsubscribe();
-      projection.resume(discardOffset);
+      projection.resume(remedyOffset);
       this.backlog.resume('halt');
       this.follow();
     };
-    subscriptions.add(discards.subscribe(resume));
+    subscriptions.add(remedies.subscribe(resume));
   }
 
   /** Bytes of the removed entries, and of a stream's records, that wait to be archived or sent. They are in no snapshot. */

@@ -3,6 +3,7 @@ import { TidelineError, viewNameOf, type Clock } from '#kernel';
 import { lastingRefusal, type PartitionHealth } from '#views';
 import type { NodeProblem, PartitionPlace } from '#wire';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { HostDifferences } from './host-differences.js';
 import type { HostedPartition } from './hosted-partition.js';
 import { closePartition, mayBeReplaced, type HostedView } from './hosted-view.js';
 import type { PartitionStart } from './partition-start.js';
@@ -27,6 +28,7 @@ export class HostedViews extends Map<string, HostedView> {
   readonly declared = new Map<string, ServedView & { readonly versions?: Versions }>();
   /** Whatever holds memory outside the partitions that apply a log. */
   readonly holders = new Set<{ readonly bytes: number }>();
+  readonly differences = new HostDifferences();
   private readonly loaded = new WeakSet<HostedView>();
 
   constructor(
@@ -152,7 +154,9 @@ export class HostedViews extends Map<string, HostedView> {
     const ofStarts = this.unrefusedStarts.flatMap(({ fault, source }) =>
       fault === null ? [] : { ...fault, view: viewNameOf(source.view) },
     );
-    const all = [...this.declaredProblems, ...ofStarts];
+    const hosted = (): object[] => [...this.starts, ...this.declared.values()];
+    const differing = this.differences.problems((owner) => hosted().includes(owner));
+    const all = [...this.declaredProblems, ...differing, ...ofStarts];
     const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
     return [...firsts.values()].toReversed();
   }

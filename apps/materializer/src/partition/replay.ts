@@ -1,9 +1,9 @@
 import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
-import { MapView, isHaltForRoom, projectionOf, type Halt, type MapViewOptions, type ViewState } from '#views';
-import { hasDiscardAhead } from './discard-ahead.js';
+import { MapView, hasRemedyInLog, projectionOf, type Halt, type MapViewOptions, type ViewState } from '#views';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
+import { hasRemedyAhead } from './remedy-ahead.js';
 import type { StartRequest, StartSources } from './start-sources.js';
 
 const POLL_MS = 20;
@@ -80,14 +80,14 @@ export class Replay {
     parts.equip(hosted, { ...host, events: new Subject() });
     hosted.open();
     const isOver = (): boolean => isTrimmed || request.cancelled || projection?.isOverruled === true;
-    // A projection goes on by itself after a halt that a later discard ends.
+    // A projection goes on by itself after a halt that a later discard or skip ends.
     let passingHalt: Halt | null = null;
     for (; ; await pause(host.scheduler, POLL_MS)) {
       if (view.fence !== null || view.offset >= end) return;
       const halt = projection?.halt ?? null;
       if (halt !== null && halt !== passingHalt) {
-        const halted = { target: hosted.target, definition: projection!.definition, offset: halt.offset };
-        const passes = isHaltForRoom(halt) && (await hasDiscardAhead(halted, host.log).catch(() => null));
+        const halted = { target: hosted.target, definition: projection!.definition, halt };
+        const passes = hasRemedyInLog(halt) && (await hasRemedyAhead(halted, host.log).catch(() => null));
         if (passes === null) break;
         if (!passes && projection!.halt === halt) return;
         passingHalt = halt;

@@ -1,6 +1,6 @@
 import { TidelineError, type Offset } from '#kernel';
 import { versionRejection, type Dataflow, type ProjectionDescription, type ViewStats } from '#views';
-import type { NodeProblem, PartitionPlace, ReadPoint } from '#wire';
+import type { NodeProblem, ParkedEvent, PartitionPlace, ReadPoint } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
 
 /** A view of any kind, in whichever version answers under its name. */
@@ -36,8 +36,8 @@ export type ReadablePartition = Pick<HostedPartition, 'view' | 'projection' | 'c
 export interface ViewStatus {
   readonly description: ProjectionDescription;
   readonly problems: readonly NodeProblem[];
-  /** Returns the error of one of the dead letters. */
-  deadLetterError(): string | null | undefined;
+  /** Returns one of the dead letters. */
+  deadLetter(): ParkedEvent | undefined;
 }
 
 /** The figures of a partition for the metrics. */

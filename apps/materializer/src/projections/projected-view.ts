@@ -1,4 +1,4 @@
-import { asLogTime, ownerOfPartials, viewNameOf, type Offset, type TidelineError } from '#kernel';
+import { NO_OFFSET, asLogTime, ownerOfPartials, viewNameOf, type Offset, type TidelineError } from '#kernel';
 import { StreamDefinition, lastingRefusal, versionRejection } from '#views';
 import type { PartitionPlace, ProjectionBuilding, ProjectionDefinition, ProjectionDescription } from '#views';
 import type { NodeProblem } from '#wire';
@@ -111,7 +111,10 @@ export class ProjectedView extends LogView {
       description,
       // The faults of a hidden projection are those of its derived view.
       problems: ownerOfPartials(view) === null ? problems : [],
-      deadLetterError: () => served.find(({ projection }) => projection!.parkedCount > 0)?.projection!.firstParkedError,
+      deadLetter: () =>
+        served
+          .find(({ projection }) => projection!.parkedCount > 0)
+          ?.projection!.parkedEvents({ after: NO_OFFSET, limit: 1 }).events[0],
     };
   }
 

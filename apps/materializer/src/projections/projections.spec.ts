@@ -192,7 +192,9 @@ describe('a projection on a host', () => {
         {
           partition: 0,
           offset: lastOffset - 1,
-          reason: `version 1: ${confidential(['events'], 'Error: not this one')}`,
+          reason: expect.stringContaining(
+            `version 1: ${confidential(['events'], 'Error: not this one, for key "a"')}, at `,
+          ),
         },
       ],
     });

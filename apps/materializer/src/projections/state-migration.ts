@@ -1,4 +1,4 @@
-import { asOffset, repeatWithin, toTidelineError, type ConcurrencyLimit } from '#kernel';
+import { LEVEL_OF, THIS_PROGRAM, asOffset, repeatWithin, toTidelineError, type ConcurrencyLimit } from '#kernel';
 import {
   MapView,
   ViewState,
@@ -103,7 +103,8 @@ export const migratedView = async (carried: CarriedOver, request: StartRequest):
   const state = new ViewState({ ...mapOptions, partitions: old.partitions });
   state.isSplit = old.isSplit;
   const view = new MapView(mapOptions, state);
-  const steps = migrateStates(definition, old, view);
+  const { level } = host.cluster?.describe() ?? THIS_PROGRAM;
+  const steps = migrateStates(definition, old, view, { isLenient: level < LEVEL_OF.boundary });
   let step = steps.next();
   while (step.done !== true) {
     repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);

@@ -1,5 +1,14 @@
-import { TidelineError, asOffset, confidential } from '#kernel';
-import { STREAM_SIZES, batchOfFailure, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
+import { TidelineError, asOffset } from '#kernel';
+import {
+  STREAM_SIZES,
+  batchOfFailure,
+  byPlace,
+  bytesOfRecord,
+  comparePlaces,
+  failureMarkOf,
+  textOfFailure,
+  unpackedFailure,
+} from '#views';
 import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
@@ -197,8 +206,8 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const hasRoom = stream.hasRoomFor(unlisted + 1, bytesOf(items.map(({ record }) => record)));
     if (hasRoom && stream.definition.onError !== 'halt') return;
     const why = hasRoom ? '' : ', and no more skipped events are kept';
-    const { topic, chain } = stream.definition;
-    const quoted = confidential([topic, ...chain.lookupViews], error);
+    const key = items[0].record.key?.toString() ?? null;
+    const quoted = textOfFailure(stream.definition.boundary.sources, key, unpackedFailure(error));
     throw new TidelineError('view-halted', `the event at offset ${items[0].offset} fails${why}: ${quoted}`);
   }
 

@@ -13,6 +13,7 @@ import {
   REQUEST_BYTES_MAX,
   REQUEST_MEMORY_BYTES,
   VIEW_DEFAULTS,
+  VIEW_TIME_MAX_MS,
 } from '#kernel';
 import { machineMemory, memoryForViews, viewBytesMaxOf } from '../machine-room.js';
 import { isWildcard } from './address.js';
@@ -357,6 +358,12 @@ export const OPTION_TABLE = {
     kind.flag,
     false,
     'for development: reload the --views files when they change, and rebuild changed views even if their version is the same',
+  ),
+  'view-time-max': view(
+    DECLARING,
+    kind.durationMs({ min: 100, max: DAY_MS }),
+    VIEW_TIME_MAX_MS,
+    "time after which one call of a view's function or of a schema is stopped, which halts that view or refuses that write",
   ),
   'catalog-url': view(
     VIEW,

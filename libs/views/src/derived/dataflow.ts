@@ -1,4 +1,5 @@
 import { asLogTime, asOffset, assert, partitionOf } from '#kernel';
+import { settled } from '../boundary/json-changes.js';
 import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { resultDefinitionOf } from './chain-checks.js';
@@ -51,7 +52,7 @@ export class Dataflow {
     readonly layout: DataflowLayout,
   ) {
     const { step: view, result } = plan.definition;
-    this.deadRows = new DeadRows(plan.sourceNames);
+    this.deadRows = new DeadRows(plan.sourceNames, result.boundary);
     const scope = { view, isOwnedOnly: layout.owned.length < layout.partitions };
     this.sources = plan.sources.map((source, i) => {
       const [unread, misplaced] = [0, 1].map(() => this.failuresOf(`table ${source.view}`, scope));
@@ -156,7 +157,7 @@ export class Dataflow {
       case 'table':
         return this.ownedRows(this.read(this.plan.sourceOf(step, scope.view), scope), scope);
       case 'filter':
-        return mapped(step.input, (row, key) => (step.apply(row, key) ? row : undefined));
+        return mapped(step.input, (row, key) => (settled(step.apply(row, key), 'filter') ? row : undefined));
       case 'map':
         return mapped(step.input, (row, key) => returned(step.apply(row, key), 'map'));
       case 'view':

@@ -1,14 +1,17 @@
-import { JSON_TYPE, asLogTime, asOffset, confidential, type Offset } from '#kernel';
+import { JSON_TYPE, TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
 import type { ParkedEvent } from '#wire';
-import { messageOf } from '../projection/definition.js';
+import { textOfFailure, type Boundary } from '../boundary/boundary.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { SortedTexts, sortableNumber } from '../projection/sorted-texts.js';
+import type { RowTime } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
 
 const ERROR_CHARS_MAX = 512;
 /** A longer row is listed without its value. */
 const VALUE_CHARS_MAX = 4096;
 const LETTER_BYTES = 320;
+/** A view goes on after a call was stopped, so that a corrected row ends its halt. Each such call holds up the node, so their number is limited. */
+const OVERRUNS_MAX = 10;
 
 interface DeadRow {
   /** The letter's place in the listing: a hash of its step and key. */
@@ -18,6 +21,9 @@ interface DeadRow {
   readonly value: string | null;
   readonly isJson: boolean;
   readonly error: string;
+  readonly place: string | null;
+  /** Whether the row's call was stopped. A faster host may have the row. */
+  readonly isOverrun: boolean;
   readonly halts: boolean;
 }
 
@@ -32,19 +38,41 @@ export class DeadRows {
   private readonly order = new SortedTexts();
   private readonly halting = new Set<DeadRow>();
   private steps = 0;
+  private overruns = 0;
 
   /** `sources` are those of the view. A row may have parts of all of them. */
-  constructor(readonly sources: readonly string[]) {}
+  constructor(
+    readonly sources: readonly string[],
+    readonly boundary: Boundary,
+  ) {}
 
   get size(): number {
     return this.letters.size;
   }
 
-  /** Names a row of a view with `onError: 'halt'`; null if there is none. */
+  /** Names a row of a view with `onError: 'halt'`, or one whose call was stopped; null if there is none. */
   get haltReason(): string | null {
-    for (const { step, key, error } of this.halting)
-      return `${step}, ${confidential(this.sources, `row ${JSON.stringify(key)}: ${error}`)}`;
+    for (const letter of this.halting)
+      return (
+        this.textOf(letter) + (letter.isOverrun ? '. Correct or delete that row, or deploy code that mends this' : '')
+      );
     return null;
+  }
+
+  get hasOverrun(): boolean {
+    for (const { isOverrun } of this.halting) if (isOverrun) return true;
+    return false;
+  }
+
+  private textOf({ step, key, error, place }: DeadRow): string {
+    return `${step}, ${textOfFailure(this.sources, null, { message: `row ${JSON.stringify(key)}: ${error}`, place })}`;
+  }
+
+  /** Counts a call that has just been stopped. @throws TidelineError `view-halted` if it is one too many */
+  countOverrun(letter: DeadRow): void {
+    if (++this.overruns <= OVERRUNS_MAX) return;
+    const reason = `${this.textOf(letter)}, as for ${OVERRUNS_MAX} rows before. Deploy code that mends this`;
+    throw new TidelineError('view-halted', reason);
   }
 
   /** Returns the part of the list that one step of a chain keeps up to date. */
@@ -78,7 +106,7 @@ export class DeadRows {
     this.order.walk(sortableNumber(after + 1), (id) => {
       more = events.length === limit;
       if (more) return false;
-      const { offset, step, key, value, isJson, error } = this.letters.get(id)!;
+      const { offset, step, key, value, isJson, error, place } = this.letters.get(id)!;
       events.push({
         partition,
         offset,
@@ -88,6 +116,7 @@ export class DeadRows {
         value: value === null ? null : Buffer.from(value),
         contentType: isJson ? JSON_TYPE : null,
         error,
+        ...(place !== null && { place }),
         attempts: 1,
       });
       return true;
@@ -113,6 +142,23 @@ export class StepFailures {
     private readonly of: { readonly number: number; readonly step: string; readonly halts: boolean },
   ) {}
 
+  /** Calls the user's functions for a key's new row, inside the boundary. Returns undefined if there is no row, or if it fails and is listed. */
+  attempt<Result>(
+    key: string,
+    row: unknown,
+    time: RowTime,
+    work: (row: unknown, key: string) => Result,
+  ): Result | undefined {
+    this.clear(key);
+    if (row === undefined) return undefined;
+    try {
+      return this.list.boundary.run({ key, logTime: time, step: this.of.number }, () => work(row, key));
+    } catch (thrown) {
+      this.add(key, thrown, { row });
+      return undefined;
+    }
+  }
+
   /** Lists the row, in place of an earlier letter of its key. `text` is given for a row that is not JSON. */
   add(key: string, thrown: unknown, { row, text }: { readonly row?: unknown; readonly text?: string }): void {
     this.clear(key);
@@ -121,9 +167,22 @@ export class StepFailures {
     const id = `${sortableNumber(offset)}${number} ${key}`;
     const whole = text ?? jsonOf(row);
     const value = whole !== undefined && whole.length <= VALUE_CHARS_MAX ? whole : null;
-    const error = messageOf(thrown).slice(0, ERROR_CHARS_MAX);
+    const { message, place = null, overrun } = this.list.boundary.failureOf(thrown);
+    const [error, isOverrun] = [message.slice(0, ERROR_CHARS_MAX), overrun !== undefined];
+    const letter = {
+      offset,
+      step,
+      key,
+      value,
+      isJson: text === undefined,
+      error,
+      place,
+      isOverrun,
+      halts: halts || isOverrun,
+    };
     this.ids.set(key, id);
-    this.list.add(id, { offset, step, key, value, isJson: text === undefined, error, halts });
+    this.list.add(id, letter);
+    if (overrun?.isFresh === true) this.list.countOverrun(letter);
   }
 
   has(key: string): boolean {

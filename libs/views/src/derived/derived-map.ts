@@ -5,7 +5,7 @@ import { bytesOfKey } from '../projection/key-text.js';
 import { Projection, projectionMapOptions } from '../projection/projection.js';
 import type { Position } from '../state/view-query.js';
 import type { StepFailures } from './dead-rows.js';
-import { Operator, type Sink, type Work } from './operator.js';
+import { Operator, type RowTime, type Sink, type Work } from './operator.js';
 import { encodeRow, hashOfEntry } from './rows.js';
 
 const HELD_BYTES = 400;
@@ -59,11 +59,14 @@ export class DerivedMap extends Operator implements Sink {
     return length === 0 ? 0 : length * [...this.partitions.values()].reduce((sum, { entries }) => sum + entries, 0);
   }
 
-  put(text: string, row: unknown): void {
+  put(text: string, row: unknown, time: RowTime): void {
     const key = bytesOfKey(text);
     const partition = this.partitionOf(key);
     if (partition === undefined) return;
-    const write = this.writeOf(text, key, row);
+    const write: Write = this.failures.attempt(text, row, time, () => this.putOf(key, row)) ?? {
+      effect: 'delete',
+      key,
+    };
     const stored = partition.map.read(key, ALWAYS);
     const isSame = write.effect === 'put' ? stored?.value.equals(write.value) === true : stored === null;
     if (this.held.size > 0) this.release(text);
@@ -78,18 +81,11 @@ export class DerivedMap extends Operator implements Sink {
     return this.partitions.get(partitions === 1 ? 0 : partitionOf(key, partitions));
   }
 
-  private writeOf(text: string, key: Buffer, row: unknown): Write {
-    const { definition, failures } = this;
-    failures.clear(text);
-    if (row === undefined) return { effect: 'delete', key };
-    try {
-      const value = encodeRow(row);
-      const indexed = definition.indexNames.length === 0 ? [] : definition.indexedBy(key, JSON.parse(value.toString()));
-      return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed };
-    } catch (thrown) {
-      failures.add(text, thrown, { row });
-      return { effect: 'delete', key };
-    }
+  private putOf(key: Buffer, row: unknown): Write {
+    const { definition } = this;
+    const value = encodeRow(row);
+    const indexed = definition.indexNames.length === 0 ? [] : definition.indexedBy(key, JSON.parse(value.toString()));
+    return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed };
   }
 
   private release(text: string): void {

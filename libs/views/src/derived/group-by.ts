@@ -10,7 +10,7 @@ import {
   type Contribution,
   type Grouping,
 } from './grouping.js';
-import { Operator, type Sink, type Work } from './operator.js';
+import { Operator, type RowTime, type Sink, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
 import type { GroupFields } from './table.js';
 import { expiryOf, startText, windowsOf } from './windows.js';
@@ -96,25 +96,21 @@ export class GroupBy extends Operator implements Sink {
     return this.options.partials?.time ?? 0;
   }
 
-  put(key: string, row: unknown): void {
+  put(key: string, row: unknown, time: RowTime): void {
     const slot = this.slots.get(key);
     if (slot !== undefined) this.count(slot, -1);
-    const contribution = this.contributionOf(key, row);
+    const contribution = this.contributionOf(key, row, time);
     const variants = contribution && this.variantsOf(contribution);
     if (variants !== null) this.add(slot ?? this.newSlot(key), variants, contribution!);
     else if (slot !== undefined) this.freeSlot(key, slot);
   }
 
-  private contributionOf(key: string, row: unknown): Contribution | null {
-    const { grouping, failures, partials } = this.options;
-    failures.clear(key);
-    if (row === undefined) return null;
-    try {
-      return partials === null ? grouping.contributionOf(row, key) : (row as Contribution);
-    } catch (thrown) {
-      failures.add(key, thrown, { row });
-      return null;
-    }
+  private readonly contribute = (row: unknown, key: string): Contribution =>
+    this.options.grouping.contributionOf(row, key);
+
+  private contributionOf(key: string, row: unknown, time: RowTime): Contribution | null {
+    const { failures, partials } = this.options;
+    return (partials === null ? failures.attempt(key, row, time, this.contribute) : (row as Contribution)) ?? null;
   }
 
   private newSlot(key: string): number {
@@ -232,9 +228,9 @@ export class GroupBy extends Operator implements Sink {
     const shown = group.isExpired ? [] : group.variants;
     const count = Math.max(shown.length, group.emitted);
     group.emitted = shown.length;
-    if (count <= 1) return this.emit(group.key, shown[0] && this.rowOf(shown[0]));
+    if (count <= 1) return this.emit(group.key, shown[0] && this.rowOf(shown[0]), null);
     for (const [i, key] of keysOfNamesakes(group.key, count, this.options.partitions).entries())
-      this.emit(key, shown[i] && this.rowOf(shown[i]));
+      this.emit(key, shown[i] && this.rowOf(shown[i]), null);
   }
 
   private removeGroup(group: Group): void {

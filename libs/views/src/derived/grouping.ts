@@ -1,4 +1,5 @@
 import { KEY_BYTES_MAX, partitionOf } from '#kernel';
+import { settled } from '../boundary/json-changes.js';
 import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { AGGREGATORS, type Aggregator, type Input } from './aggregates.js';
@@ -108,7 +109,8 @@ export class Grouping {
   /** `context` is the row's key, or its event. @throws the error of a user's function, TypeError or RangeError */
   contributionOf(row: unknown, context: string | ViewEvent): RowContribution {
     const { step, window, calls } = this;
-    const fields = step.fields === undefined ? NO_FIELDS : checkedScalars(step.fields(row, context));
+    const fields =
+      step.fields === undefined ? NO_FIELDS : checkedScalars(settled(step.fields(row, context), 'groupBy'));
     const key = fieldsKeyOf(fields) ?? 'all';
     if (key.length > FIELDS_BYTES_MAX / 3 && bytesOfKey(key).length > FIELDS_BYTES_MAX)
       throw new RangeError(`the key of the group has more than ${FIELDS_BYTES_MAX} bytes`);

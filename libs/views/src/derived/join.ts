@@ -1,14 +1,16 @@
+import { ownCopy } from '../boundary/copies.js';
 import type { StepFailures } from './dead-rows.js';
-import { Operator, returned, type Sink, type Work } from './operator.js';
+import { Operator, returned, type RowTime, type Sink, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, heapBytesOf, shown, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
 /** The heap of a row's wrapper and its entry in a map. */
-const RIGHT_BYTES = 40 + MAP_ENTRY_BYTES;
-const LEFT_BYTES = 88 + MAP_ENTRY_BYTES;
+const RIGHT_BYTES = 64 + MAP_ENTRY_BYTES;
+const LEFT_BYTES = 112 + MAP_ENTRY_BYTES;
 
 interface RightRow {
   readonly row: unknown;
+  readonly time: RowTime;
   readonly bytes: number;
 }
 
@@ -17,6 +19,7 @@ interface LeftRow {
   readonly key: string;
   /** Undefined from the row's removal until the next flush. */
   row: unknown;
+  time: RowTime;
   /** The key of its partner, or null if it has none. */
   foreignKey: string | null;
   bytes: number;
@@ -24,6 +27,9 @@ interface LeftRow {
   next: LeftRow | null;
   isChanged: boolean;
 }
+
+const NO_ROW = { foreignKey: null, bytes: 0 };
+const rightBytesOf = (row: unknown): number => RIGHT_BYTES + heapBytesOf(row);
 
 /** Joins two tables by a foreign key. It stores both sides, and an index from each foreign key to the left rows that have it. */
 export class Join extends Operator {
@@ -49,33 +55,22 @@ export class Join extends Operator {
     return this.changedLeft.length > 0 || this.changedRight.size > 0;
   }
 
+  private readonly measureLeft = (row: unknown, key: string): Pick<LeftRow, 'foreignKey' | 'bytes'> => {
+    const foreignKey = foreignKeyOf(this.step.on(row, key));
+    return { foreignKey, bytes: LEFT_BYTES + heapBytesOf(row) + textBytes(foreignKey ?? '') };
+  };
+
   readonly left: Sink = {
-    put: (key, row) => {
-      this.failures.left.clear(key);
-      let foreignKey: string | null = null;
-      let bytes = 0;
-      try {
-        if (row !== undefined) {
-          foreignKey = foreignKeyOf(this.step.on(row, key));
-          bytes = LEFT_BYTES + heapBytesOf(row) + textBytes(foreignKey ?? '');
-        }
-      } catch (thrown) {
-        this.failures.left.add(key, thrown, { row });
-        return this.setLeft(key, undefined, null, 0);
-      }
-      this.setLeft(key, row, foreignKey, bytes);
+    put: (key, row, time) => {
+      const measured = this.failures.left.attempt(key, row, time, this.measureLeft);
+      this.setLeft(key, measured && row, time, measured ?? NO_ROW);
     },
   };
 
   readonly right: Sink = {
-    put: (key, row) => {
-      this.failures.right.clear(key);
-      let after: RightRow | undefined;
-      try {
-        if (row !== undefined) after = { row, bytes: RIGHT_BYTES + heapBytesOf(row) };
-      } catch (thrown) {
-        this.failures.right.add(key, thrown, { row });
-      }
+    put: (key, row, time) => {
+      const bytes = this.failures.right.attempt(key, row, time, rightBytesOf);
+      const after = bytes === undefined ? undefined : { row, time, bytes };
       const before = this.rightRows.get(key);
       if (before === undefined && after === undefined) return;
       if (after === undefined) this.rightRows.delete(key);
@@ -85,15 +80,21 @@ export class Join extends Operator {
     },
   };
 
-  private setLeft(key: string, row: unknown, foreignKey: string | null, bytes: number): void {
+  private setLeft(
+    key: string,
+    row: unknown,
+    time: RowTime,
+    { foreignKey, bytes }: Pick<LeftRow, 'foreignKey' | 'bytes'>,
+  ): void {
     let left = this.leftRows.get(key);
     if (left === undefined) {
       if (row === undefined) return;
-      left = { key, row, foreignKey: null, bytes: 0, previous: null, next: null, isChanged: false };
+      left = { key, row, time, foreignKey: null, bytes: 0, previous: null, next: null, isChanged: false };
       this.leftRows.set(key, left);
     }
     this.bytes += bytes - left.bytes;
     left.row = row;
+    left.time = time;
     left.bytes = bytes;
     if (!left.isChanged) this.changedLeft.push(left);
     left.isChanged = true;
@@ -143,18 +144,14 @@ export class Join extends Operator {
     this.changedRight.clear();
   }
 
-  private combine({ key, row: left, foreignKey }: LeftRow): void {
+  /** Both rows are combined again when the other one changes, so the function gets copies. */
+  private combine({ key, row: left, time: leftTime, foreignKey }: LeftRow): void {
     const { kind, combine } = this.step;
     const right = foreignKey === null ? undefined : this.rightRows.get(foreignKey);
-    let row: unknown;
-    this.failures.combine.clear(key);
-    try {
-      if (left !== undefined && (right !== undefined || kind === 'leftJoin'))
-        row = returned(combine(left, right?.row ?? null, key), kind);
-    } catch (thrown) {
-      this.failures.combine.add(key, thrown, { row: left });
-    }
-    this.emit(key, row);
+    const time = leftTime === null || right?.time === null ? null : Math.max(leftTime, right?.time ?? 0);
+    const matched = right !== undefined || kind === 'leftJoin' ? left : undefined;
+    const combined = (row: unknown): unknown => returned(combine(ownCopy(row), ownCopy(right?.row ?? null), key), kind);
+    this.emit(key, this.failures.combine.attempt(key, matched, time, combined), time);
   }
 }
 

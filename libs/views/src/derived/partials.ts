@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { murmur2, partitionOf } from '#kernel';
 import type { FeedSelection } from '#wire';
+import { DECLARED_AT } from '../boundary/places.js';
 import type { DeferredStates } from '../projection/deferred-states.js';
-import { ProjectionDefinition, emptyView, encodeState, messageOf, type Step } from '../projection/definition.js';
+import { ProjectionDefinition, emptyView, encodeState, type Step } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
@@ -73,11 +74,11 @@ export class PartialAggregates extends ProjectionDefinition {
   private readonly collectsInputs: boolean;
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
-    const { name, version, onError = 'dead-letter', from } = of.view.options;
+    const { name, version, onError = 'dead-letter', from, [DECLARED_AT]: place = null } = of.view.options;
     const { topic, type, declared } = eventsOf(step)!;
     const grouping = new Grouping(step);
     super(
-      emptyView({ name, version, onError, ...(from && { from }), topic }, type),
+      emptyView({ name, version, onError, ...(from && { from }), topic, [DECLARED_AT]: place }, type),
       shapeIdOf(grouping, type) + of.edition,
     );
     this.name = `__tideline.${name}.${version}.${of.number}`;
@@ -125,7 +126,9 @@ export class PartialAggregates extends ProjectionDefinition {
   ): Step {
     try {
       // All functions of the user run before anything is added, so an event that makes one throw adds nothing.
-      const contributions = this.valuesOf(event.value, event).map((value) => grouping.contributionOf(value, event));
+      const contributions = this.boundary.run(event, () =>
+        this.valuesOf(event.value, event).map((value) => grouping.contributionOf(value, event)),
+      );
       let [step, late] = [NOTHING, 0];
       for (const contribution of contributions) {
         const { pane } = contribution;
@@ -137,7 +140,7 @@ export class PartialAggregates extends ProjectionDefinition {
       const value = encodeState(Number(read(LATE_KEY_BYTES)) + late);
       return { effect: 'put', key: LATE_KEY_BYTES, value, ttlMs: null, indexed: [] };
     } catch (thrown) {
-      return { effect: 'error', message: messageOf(thrown) };
+      return { effect: 'error', ...this.boundary.failureOf(thrown) };
     }
   }
 

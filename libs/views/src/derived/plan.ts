@@ -1,3 +1,4 @@
+import type { Boundary } from '../boundary/boundary.js';
 import { ProjectionDefinition, isView, type ViewType } from '../projection/definition.js';
 import { isStream, type AnyStream } from '../streams/events.js';
 import { wrongStream } from '../streams/stream-checks.js';
@@ -114,6 +115,7 @@ export class DerivedPlan {
     this.visitView(definition.step, []);
     const needed = this.sources.flatMap(({ view, versionMin }) => (versionMin > 0 ? `${view}@${versionMin}` : []));
     this.id = [...this.viewIds, ...needed].join(' ');
+    definition.result.boundary.sources = this.sourceNames;
   }
 
   /** The views and topics that the chain reads, by the names that rights have. */
@@ -165,6 +167,12 @@ export class DerivedPlan {
   }
 }
 
+export interface ViewBoundary {
+  /** Stands for the view's version in what a node remembers across restarts. */
+  readonly id: string;
+  readonly boundary: Boundary;
+}
+
 /** All views that an application registers, checked against each other. */
 export class PlannedViews {
   /** The application's own projections, and its streams. */
@@ -196,6 +204,14 @@ export class PlannedViews {
     }
     const streams = this.projections.filter((each) => each instanceof StreamDefinition);
     this.writers = new TopicWriters(streams, [...this.derived.values()].flat());
+  }
+
+  /** The boundary of each version of each view. */
+  get boundaries(): ViewBoundary[] {
+    return [
+      ...[...this.projections, ...this.hidden].map(({ id, boundary }) => ({ id, boundary })),
+      ...[...this.derived.values()].flat().map(({ id, definition }) => ({ id, boundary: definition.result.boundary })),
+    ];
   }
 
   /** The hidden projections of all derived views. */

@@ -1,4 +1,5 @@
 import { JSON_DEPTH_MAX } from '#kernel';
+import { checkStored } from '../boundary/json-changes.js';
 import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
 import { depthOfText } from '../types/json/json-text.js';
 
@@ -55,17 +56,18 @@ export const parseRow = (text: string): unknown => {
   }
 };
 
-const rejectNonFinite = (_name: string, value: unknown): unknown => {
-  if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError(`the row has the number ${value}`);
-  return value;
+const rejectNonFinite = (name: string, value: unknown): unknown => {
+  if (typeof value !== 'number' || Number.isFinite(value)) return value;
+  throw new RangeError(`the row has the number ${value}${name && ` in field ${name}`}`);
 };
 
 /** Returns the row's JSON text. @throws TypeError or RangeError for a row that cannot be stored */
-export const encodeRow = (row: unknown, limit?: JsonLimit): Buffer => {
+export const encodeRow = (row: unknown, limit?: JsonLimit, keepsTypes = false): Buffer => {
   const text = textOfState(row, limit);
   const value = bytesOfState(text, limit);
-  // JSON.stringify writes NaN and the infinities as null.
+  // JSON.stringify writes NaN and the infinities as null. Every rule refuses them in a row.
   if (text.includes('null')) JSON.stringify(row, rejectNonFinite);
+  checkStored(row, limit?.what ?? 'row', keepsTypes);
   return value;
 };
 

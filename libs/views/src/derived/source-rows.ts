@@ -1,5 +1,6 @@
 import { NO_OFFSET, partitionOf, type Offset } from '#kernel';
 import type { FeedChange, FeedChunk, FeedSelection } from '#wire';
+import { slowTicks } from '../boundary/running-call.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
@@ -82,14 +83,14 @@ export class SourceRows extends Operator implements FeedSource {
   take(from: SourcePartition, key: string, change: FeedChange | null): void {
     if (this.planned.partials === null) this.takeEntry(from.partition, key, change);
     else if (key === LATE_KEY) from.lateEvents = Number(change?.value ?? 0);
-    else this.emit(`${from.partition}${key}`, change === null ? undefined : JSON.parse(change.value!));
+    else this.emit(`${from.partition}${key}`, change === null ? undefined : JSON.parse(change.value!), null);
   }
 
   private takeEntry(partition: number, key: string, change: FeedChange | null): void {
     const { partitions, isScattered } = this.layout;
-    if (isScattered) return this.emitEntry(key, this.latestOf(partition, key, change)?.value ?? null);
+    if (isScattered) return this.emitEntry(key, this.latestOf(partition, key, change));
     const usual = partitions === 1 ? 0 : partitionOfFed(key, partitions);
-    if (partition === usual) this.emitEntry(key, change?.value ?? null);
+    if (partition === usual) this.emitEntry(key, change);
     else if (this.partitions.length === partitions) this.isLayoutOutdated = true;
     else if (change === null) this.failures.misplaced.clear(keyOf(key));
     else {
@@ -117,7 +118,8 @@ export class SourceRows extends Operator implements FeedSource {
     return latest[1];
   }
 
-  private emitEntry(bytes: string, text: string | null): void {
+  private emitEntry(bytes: string, entry: FeedChange | null): void {
+    const text = entry?.value ?? null;
     const key = keyOf(bytes);
     let row: unknown;
     this.failures.unread.clear(key);
@@ -126,7 +128,7 @@ export class SourceRows extends Operator implements FeedSource {
     } catch (thrown) {
       this.failures.unread.add(key, thrown, { text: text! });
     }
-    this.emit(key, row);
+    this.emit(key, row, entry?.logTime ?? null);
   }
 }
 
@@ -176,11 +178,11 @@ export class SourcePartition {
       this.unseen.push(this.keys);
       this.keys = new Map();
     }
-    for (let i = 0; i < changes.length; i++) {
+    for (let i = 0, ticks = slowTicks(); i < changes.length; i++) {
       const change = changes[i];
       const isKept = change.value !== null || (change.logTime > 0 && this.source.keepsTombstones);
       this.set(change.key, isKept ? change : null);
-      if (i % STEP_CHANGES === STEP_CHANGES - 1) yield;
+      if (i % STEP_CHANGES === STEP_CHANGES - 1 || ticks !== slowTicks()) yield;
     }
     if (end === null) return;
     for (const keys of this.unseen) for (const key of keys.keys()) yield this.set(key, null);

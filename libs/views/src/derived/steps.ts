@@ -1,3 +1,4 @@
+import type { Placed } from '../boundary/places.js';
 import type { IndexFunction, ViewStart } from '../projection/definition.js';
 import type { SortFunction } from '../projection/sorted-range.js';
 import type { StreamOnlyStep, StreamStep } from '../streams/stream-steps.js';
@@ -120,7 +121,7 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
 export interface ViewStep {
   readonly kind: 'view';
   readonly input: ChainStep;
-  readonly options: DerivedViewOptions;
+  readonly options: DerivedViewOptions & Placed;
 }
 
 /** Returns the steps that a step reads, the first source's side first. */

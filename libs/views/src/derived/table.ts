@@ -1,3 +1,4 @@
+import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
 import type { IndexNames } from '../projection/index-names.js';
 import { checkView } from './chain-checks.js';
 import type {
@@ -159,7 +160,9 @@ export class Table<Row> extends Rows<Row, string> {
   view<Lookups extends string = never, Sorted extends string = never>(
     options: DerivedViewOptions<Row, Lookups, Sorted>,
   ): DerivedView<Row, Lookups, Sorted> {
-    const step: ViewStep = { kind: 'view', input: this.step, options: options as DerivedViewOptions };
+    // oxlint-disable-next-line typescript/unbound-method -- The method is not called.
+    const placed = { ...(options as DerivedViewOptions), [DECLARED_AT]: placeOfCaller(this.view) };
+    const step: ViewStep = { kind: 'view', input: this.step, options: placed };
     checkView(step);
     return new DerivedView(step);
   }

@@ -224,7 +224,7 @@ describe('a bad row', () => {
     for (const number of [2, 0, -1]) views.put('t', `k${number}`, number);
     expect(views.rows(view)).toEqual({ k2: { inverse: 0.5 } });
     expect(new Set(views.deadLetters(view).map(({ error }) => error))).toEqual(
-      new Set(['RangeError: the row has the number Infinity', 'TypeError: map returned undefined']),
+      new Set(['RangeError: the row has the number Infinity in field inverse', 'TypeError: map returned undefined']),
     );
   });
 

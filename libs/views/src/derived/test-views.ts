@@ -1,5 +1,6 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream, revealed } from '#kernel';
 import type { FeedChange } from '#wire';
+import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
@@ -12,7 +13,13 @@ import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { TestStream, type TestDeadLetter } from '../streams/test-stream.js';
 import { Dataflow } from './dataflow.js';
-import { PlannedViews, viewDefinitionOf, type ViewDeclaration } from './plan.js';
+import {
+  PlannedViews,
+  viewDefinitionOf,
+  type ViewBoundary,
+  type ViewDeclaration,
+  type ViewDefinition,
+} from './plan.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 
 export type { TestDeadLetter };
@@ -63,6 +70,9 @@ const changeOfState = (change: ViewChange): FeedChange => ({
   logTime: asLogTime(0),
 });
 
+/** The plans of `triedViews`, under the empty lists that stand for them. The public constructor takes no definitions. */
+const TRIED = new WeakMap<readonly ViewDeclaration[], PlannedViews>();
+
 /** Derived views and streams with the operators of a node, over topics of one partition that the test writes. Every call takes effect at once. */
 export class TestViews {
   private readonly dataflows: readonly Dataflow[];
@@ -71,13 +81,17 @@ export class TestViews {
   /** The entries of the topics that streams look up, and the records of those that they write. */
   private readonly tables = new Map<string, Map<string, FeedChange>>();
   private readonly written = new Map<string, TestRecord<unknown>[]>();
+  /** The boundaries whose mistakes are printed. */
+  private readonly boundaries: readonly ViewBoundary[];
   private offset = 0;
 
   constructor(
     views: readonly ViewDeclaration[],
     private now: number,
   ) {
-    const planned = new PlannedViews(views.map((view) => viewDefinitionOf(view)));
+    const tried = TRIED.get(views);
+    const planned = tried ?? new PlannedViews(views.map((view) => viewDefinitionOf(view)));
+    this.boundaries = tried === undefined ? planned.boundaries : [];
     const newest = planned.projections.filter(({ name, version }) =>
       planned.projections.every((other) => other.name !== name || other.version <= version),
     );
@@ -158,6 +172,7 @@ export class TestViews {
   /** All streams take their input before any record is appended, so that each gets its offsets in order. */
   private send(recordsOf: (stream: TestStream) => readonly FoldedEvent[]): void {
     const all = this.streams.map((stream) => [stream.definition.target, recordsOf(stream)] as const);
+    for (const { boundary } of this.boundaries) printMistakes(boundary);
     for (const [topic, records] of all) for (const record of records) this.append(topic, record);
   }
 
@@ -250,3 +265,12 @@ export class TestViews {
  */
 export const testViews = (views: readonly ViewDeclaration[], { now = 0 }: { readonly now?: number } = {}): TestViews =>
   new TestViews(views, now);
+
+/** Runs the views of a release like `testViews`. It prints nothing: the caller reads the mistakes from the boundaries. */
+export const triedViews = (definitions: readonly ViewDefinition[]): [TestViews, ViewBoundary[]] => {
+  const [planned, none] = [new PlannedViews(definitions), []];
+  const { boundaries } = planned;
+  for (const { boundary } of boundaries) boundary.reportsLosses = true;
+  TRIED.set(none, planned);
+  return [new TestViews(none, 0), boundaries];
+};

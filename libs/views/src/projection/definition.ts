@@ -1,5 +1,10 @@
 import { KEY_BYTES_MAX, TOPIC_NAME_PATTERN, TidelineError, JSON_DEPTH_MAX, nameProblem } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
+import { Boundary, type Failure } from '../boundary/boundary.js';
+import { checkStored, isPromise, settled } from '../boundary/json-changes.js';
+import { DECLARED_AT, placeOfCaller, type Placed } from '../boundary/places.js';
+import { running, type Subject } from '../boundary/running-call.js';
+import type { Entry } from '../state/view-query.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { depthOfText } from '../types/json/json-text.js';
@@ -111,7 +116,7 @@ export type Step =
       /** The values of each index, in the order of `indexNames`. */
       readonly indexed: readonly (readonly string[])[];
     }
-  | { readonly effect: 'error'; readonly message: string };
+  | ({ readonly effect: 'error' } & Failure);
 
 /** Keys with this prefix are reserved for the view's own entries (see parked-event.ts). */
 export const RESERVED_KEY_PREFIX = Buffer.from('\0tideline/');
@@ -134,7 +139,7 @@ export type ViewType = new () => object;
 
 /** The marks that the decorators below have left on a class. */
 interface Marks {
-  readonly options: WeakMap<object, ViewOptions>;
+  readonly options: WeakMap<object, ViewOptions & Placed>;
   /** Method names by event type; '' stands for any other type. */
   readonly methods: WeakMap<object, Map<string, string | symbol>>;
 }
@@ -150,11 +155,10 @@ const ANY = '';
  * Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. They get every accepted write but commands.
  * They must be deterministic, and use no fields or services; nodes compare checksums of their states, and report a difference.
  */
-export const View =
-  <State = never, Old = unknown>(options: ViewOptions<State, Old>) =>
-  (type: ViewType): void => {
-    optionsOf.set(type, options as unknown as ViewOptions);
-  };
+export const View = <State = never, Old = unknown>(options: ViewOptions<State, Old>): ((type: ViewType) => void) => {
+  const placed = { [DECLARED_AT]: placeOfCaller(View), ...(options as unknown as ViewOptions) };
+  return (type) => void optionsOf.set(type, placed);
+};
 
 /** Marks the method that applies events of this type. Without a type, it applies all other events, including untyped ones. */
 export const Apply =
@@ -168,7 +172,7 @@ export const Apply =
   };
 
 /** Returns a nameless class that takes the events of this type and ignores them, for a definition that is not made from a user's class. */
-export const emptyView = (options: ViewOptions, type?: string): ViewType => {
+export const emptyView = (options: ViewOptions & Placed, type?: string): ViewType => {
   const made = class {
     ignore(): void {}
   };
@@ -184,7 +188,7 @@ export const nameOfView = (type: ViewType): string => markedOptionsOf(type).name
 /** @throws TidelineError `bad-option` */
 export const versionOfView = (type: ViewType): number => markedOptionsOf(type).version;
 
-const markedOptionsOf = (type: ViewType): ViewOptions => {
+const markedOptionsOf = (type: ViewType): ViewOptions & Placed => {
   const options = optionsOf.get(type);
   if (options !== undefined) return options;
   throw rejected(
@@ -203,13 +207,32 @@ export const hasAppliers = (value: unknown): value is ViewType =>
 
 const rejected = (message: string): TidelineError => new TidelineError('bad-option', message);
 
-export const messageOf = (thrown: unknown): string => {
-  try {
-    return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : `thrown: ${String(thrown)}`;
-  } catch {
-    return 'something that cannot be shown was thrown';
+const isAsyncOrGenerator = (given: unknown): boolean =>
+  typeof given === 'function' && given.constructor.name !== 'Function';
+
+/** Returns the text by which a state is looked up. */
+const textOfIndexed = (given: unknown, index: string): string => {
+  if (typeof given === 'object' ? given !== null && !isPromise(given) : Number.isNaN(given)) {
+    const what = typeof given === 'object' ? 'an object' : 'NaN';
+    running.call!.boundary.report('changed', `a value in ${index} is ${what}, which is looked up by its text`);
   }
+  return String(settled(given, `the index ${index}`));
 };
+
+/** The subject of a state's indexes. It is the same when they are built again after a restart. */
+class IndexedEntry implements Subject {
+  readonly step = -1;
+
+  constructor(
+    readonly key: string,
+    private readonly entry: Pick<Subject, 'logTime'>,
+  ) {}
+
+  /** A client that predicts a state notices whether the time is read. */
+  get logTime(): number | null {
+    return this.entry.logTime;
+  }
+}
 
 /** A projection's validated declaration. Its `step` is a pure function. */
 export class ProjectionDefinition {
@@ -238,6 +261,9 @@ export class ProjectionDefinition {
   readonly isDraft: boolean;
   /** The functions and settings that make states of events. See `codeHashOf`. */
   readonly code: readonly unknown[];
+  readonly boundary: Boundary;
+  /** See Skips. */
+  readonly skipsAhead = new Set<string>();
   private readonly instance: object;
   private readonly methods = new Map<string, Method>();
   private readonly indexes: readonly IndexFunction<unknown>[];
@@ -272,7 +298,10 @@ export class ProjectionDefinition {
     const bad = names.find((index) => !INDEX_NAME_PATTERN.test(index));
     if (bad !== undefined) throw rejected(`${what}: ${JSON.stringify(bad)} is no name for an index`);
     if (names.length > INDEXES_MAX) throw rejected(`${what}: at most ${INDEXES_MAX} indexes`);
+    if ([...Object.values(indexes), ...Object.values(sorted), key].some(isAsyncOrGenerator))
+      throw rejected(`${what}: key, indexes and sorted take ordinary functions, neither async nor generators`);
 
+    this.boundary = new Boundary({ kind: 'view', name, declaredAt: options[DECLARED_AT] ?? null }, [topic]);
     this.name = name;
     this.topic = topic;
     this.declared = isDeclaredTopic(options.topic) ? options.topic : undefined;
@@ -327,12 +356,23 @@ export class ProjectionDefinition {
   }
 
   /** Returns what becomes of a state of the version in `migration`. `ttlMs` is the rest of its lifetime. Throws nothing. */
-  migrate(key: Buffer, text: string, ttlMs: number | null): Step {
-    try {
-      const next = this.migrated(JSON.parse(text) as object, key.toString());
+  migrate(
+    { key, value, offset }: Pick<Entry, 'key' | 'value' | 'offset'>,
+    logTime: number,
+    ttlMs: number | null,
+  ): Step {
+    return this.guarded({ key: key.toString(), logTime, offset }, () => {
+      const next = this.migrated(JSON.parse(value.toString()) as object, key.toString());
       return next === null ? { effect: 'none' } : this.putOf(key, next, ttlMs);
+    });
+  }
+
+  /** Returns the result of work that calls the user's functions, or the step of its failure. */
+  guarded<Result>(subject: Subject, work: () => Result): Result | Extract<Step, Failure> {
+    try {
+      return this.boundary.run(subject, work);
     } catch (thrown) {
-      return { effect: 'error', message: messageOf(thrown) };
+      return { effect: 'error', ...this.boundary.failureOf(thrown) };
     }
   }
 
@@ -355,25 +395,16 @@ export class ProjectionDefinition {
     const { declared } = this;
     if (declared === undefined || event.bytes === null) return this.stepParsed(event, read);
     if (!this.takes(event.type) || !schemaOf(declared, event.type)) return { effect: 'none' };
-    try {
-      return this.stepParsed({ ...event, value: declaredValueOf(declared, event) }, read);
-    } catch (thrown) {
-      return { effect: 'error', message: messageOf(thrown) };
-    }
+    return this.guarded(event, () => this.apply({ ...event, value: declaredValueOf(declared, event) }, read));
   }
 
   /** Applies an event like `step`, and takes its value as it is. */
   stepParsed(event: ViewEvent, read: (key: Buffer) => string | null): Step {
-    const method = (event.type === null ? undefined : this.methods.get(event.type)) ?? this.methods.get(ANY);
-    if (method === undefined) return { effect: 'none' };
-    try {
-      return this.apply(method, event, read);
-    } catch (thrown) {
-      return { effect: 'error', message: messageOf(thrown) };
-    }
+    return this.takes(event.type) ? this.guarded(event, () => this.apply(event, read)) : { effect: 'none' };
   }
 
-  private apply(method: Method, event: ViewEvent, read: (key: Buffer) => string | null): Step {
+  private apply(event: ViewEvent, read: (key: Buffer) => string | null): Step {
+    const method = (event.type === null ? undefined : this.methods.get(event.type)) ?? this.methods.get(ANY)!;
     const key = this.stateKey(event);
     if (key === null) return { effect: 'none' };
     const before = read(key);
@@ -391,21 +422,37 @@ export class ProjectionDefinition {
     const ttlMs = expires ? next.ttlMs : defaultTtlMs;
     if (ttlMs !== null && !isTtl(ttlMs)) throw new RangeError(`a lifetime of ${String(ttlMs)} ms`);
     const value = encodeState(after);
+    checkStored(after, 'state');
     // Indexes see the state as parsed from its text, as after a restart: a Date is a string, and undefined fields are absent.
     const indexed = this.indexes.length === 0 ? [] : this.indexedBy(key, JSON.parse(value.toString()));
     return { effect: 'put', key, value, ttlMs, indexed };
   }
 
-  /** Returns the values by which the state is looked up, in the order of `indexNames`. @throws the error of an index function */
-  indexedBy(key: Buffer, state: unknown): readonly (readonly string[])[] {
+  /**
+   * Returns the values by which the state is looked up, in the order of `indexNames`. The functions get the time of the state's entry,
+   * which by default is that of the running call. @throws the error of an index function, or an Overrun
+   */
+  indexedBy(
+    key: Buffer,
+    state: unknown,
+    entry: Pick<Subject, 'logTime'> = running.call!.subject,
+  ): readonly (readonly string[])[] {
     if (this.indexes.length === 0) return [];
-    const name = key.toString();
+    const subject = new IndexedEntry(key.toString(), entry);
+    return (running.call?.boundary ?? this.boundary).run(subject, () => this.indexValuesOf(state, subject.key));
+  }
+
+  private indexValuesOf(state: unknown, name: string): readonly (readonly string[])[] {
     return this.indexes.map((index, i) => {
       const given = index(state, name);
       if (given === null || given === undefined) return [];
       const values =
         i < this.lookupNames.length
-          ? [...new Set((Array.isArray(given) ? given : [given]).map(String))]
+          ? [
+              ...new Set(
+                (Array.isArray(given) ? given : [given]).map((each) => textOfIndexed(each, this.indexNames[i])),
+              ),
+            ]
           : [sortableOf(given, this.indexNames[i])];
       if (values.length > INDEX_VALUES_MAX)
         throw new RangeError(`more than ${INDEX_VALUES_MAX} values in ${this.indexNames[i]}`);

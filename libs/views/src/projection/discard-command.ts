@@ -1,6 +1,8 @@
 import { TidelineError, asOffset, type Offset } from '#kernel';
 import { RecordCursor, forEachBatch, type RecordInput } from '#wire';
 import { parseJson } from '../types/json/json-text.js';
+import type { Halt } from './halt.js';
+import { stoppedCallOf } from './skips.js';
 
 /**
  * A record that makes a view forget parked events. Like a replay, it is appended to the view's topic and has no key. Only gateways write
@@ -14,6 +16,8 @@ import { parseJson } from '../types/json/json-text.js';
  * A view that has halted with a full list cannot reach the record. So a record without offset also acts backwards: an event that fails
  * while the list is full is dropped if such a record follows it anywhere in the log. No host passes the event before it has seen that
  * record, so all hosts have the same states at every offset.
+ *
+ * With "haltOffset", the record discards nothing. It is a *skip* (skips.ts), which is written only at LEVEL_OF.boundary.
  */
 export const DISCARD_TYPE = 'tideline.discard';
 
@@ -30,6 +34,7 @@ export interface DiscardCommand {
   readonly version: number;
   /** Offset of the parked event; null: all parked events. */
   readonly offset: Offset | null;
+  readonly haltOffset?: Offset;
 }
 
 export const encodeDiscard = ({ offset, ...rest }: DiscardCommand): RecordInput => ({
@@ -46,23 +51,31 @@ export const discardIn = (
 ): DiscardCommand | null => {
   if (record.type !== DISCARD_TYPE || record.key || record.op || !record.value) return null;
   const json = parseJson(Buffer.from(record.value));
-  const { topic: named, view, version, offset = null } = Object('value' in json ? json.value : null);
+  const { topic: named, view, version, offset = null, haltOffset } = Object('value' in json ? json.value : null);
   const isValid = typeof view === 'string' && typeof version === 'number';
   if (named !== topic || !isValid || (offset !== null && !Number.isSafeInteger(offset))) return null;
-  return { topic, view, version, offset: offset === null ? null : asOffset(offset) };
+  const skip = offset !== null && Number.isSafeInteger(haltOffset) && { haltOffset: asOffset(haltOffset) };
+  return { topic, view, version, offset: offset === null ? null : asOffset(offset), ...skip };
 };
 
-/** Returns the offset of the first record behind `after` that discards all of the view's parked events; null if the batches have none. */
-export const nextDiscardOfAll = (batches: Buffer, of: ViewVersion, after: Offset): Offset | null => {
+/**
+ * Returns the offset of the first record that ends a halt: the skip of the call that was stopped, or else a discard of all parked events.
+ * Returns null if the batches have none.
+ */
+export const nextRemedy = (batches: Buffer, of: ViewVersion, halt: Halt): Offset | null => {
+  const stopped = stoppedCallOf(halt);
+  const endsHalt = ({ version, offset, haltOffset }: DiscardCommand): boolean =>
+    stopped === null
+      ? version >= of.version && offset === null
+      : version === of.version && offset === stopped.offset && haltOffset === stopped.haltOffset;
   const cursor = new RecordCursor();
   let found: Offset | null = null;
   forEachBatch(batches, (at) => {
     try {
       cursor.reset(batches, at);
       while (found === null && cursor.next()) {
-        const command = cursor.offset > after ? discardIn(of.topic, cursor) : null;
-        if (command?.view === of.name && command.version >= of.version && command.offset === null)
-          found = cursor.offset;
+        const command = cursor.offset >= halt.offset ? discardIn(of.topic, cursor) : null;
+        if (command?.view === of.name && endsHalt(command)) found = cursor.offset;
       }
     } catch (error) {
       // A projection, too, skips the rest of a batch that does not parse.

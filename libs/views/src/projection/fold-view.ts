@@ -1,4 +1,5 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, asLogTime, asOffset, type LogTime } from '#kernel';
+import { printMistakes } from '../boundary/mistakes.js';
 import { definitionOf, type ViewType } from './definition.js';
 import { eventValueOf, type ViewEvent } from './view-event.js';
 
@@ -36,7 +37,7 @@ export const foldView = <State = unknown>(
   options: { readonly until?: number } = {},
 ): FoldedView<State> => {
   const definition = definitionOf(type);
-  const states = new Map<string, { text: string; expiresAt: number }>();
+  const states = new Map<string, { text: string; logTime: number; expiresAt: number }>();
   const deadLetters: { offset: number; error: string }[] = [];
   let now: LogTime = asLogTime(0);
   let offset = 0;
@@ -58,9 +59,10 @@ export const foldView = <State = unknown>(
     else if (step.effect === 'delete') states.delete(step.key.toString('latin1'));
     else if (step.effect === 'put') {
       const expiresAt = step.ttlMs === null ? Number.POSITIVE_INFINITY : now + step.ttlMs;
-      states.set(step.key.toString('latin1'), { text: step.value.toString(), expiresAt });
+      states.set(step.key.toString('latin1'), { text: step.value.toString(), logTime: now, expiresAt });
     }
   }
+  printMistakes(definition.boundary);
   now = asLogTime(Math.max(now, options.until ?? 0));
   const kept = [...states]
     .filter(([, { expiresAt }]) => expiresAt > now)
@@ -73,7 +75,9 @@ export const foldView = <State = unknown>(
       const number = definition.lookupNames.indexOf(index);
       if (number < 0) throw new RangeError(`no index ${index}`);
       return kept
-        .filter(([key, state]) => definition.indexedBy(key, state)[number].includes(String(value)))
+        .filter(([key, state]) =>
+          definition.indexedBy(key, state, states.get(key.toString('latin1'))!)[number].includes(String(value)),
+        )
         .map(([key]) => key.toString());
     },
   };

@@ -1,4 +1,6 @@
 import { TidelineError } from '#kernel';
+import { reporterOfInitial } from '../boundary/json-changes.js';
+import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
 import type { OutputOf } from '../topics/schema.js';
 import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/topic.js';
 import { Apply, View, type IndexFunction, type Next, type ViewOptions, type ViewType } from './definition.js';
@@ -86,6 +88,7 @@ export const fold = <
   const { initial, on, ...options } = given;
   // Each event gets its own copy, which its handler may change.
   const initialText = JSON.stringify(initial);
+  const reportInitial = reporterOfInitial(initial);
   const made = class {
     static readonly topic = topic;
     static readonly initial = initial;
@@ -94,11 +97,15 @@ export const fold = <
   const handlers = handlersOf(on);
   for (const [type, handler] of handlers) {
     const method = Symbol(type);
-    const value = (state: unknown, event: ViewEvent): unknown =>
-      event.bytes === null ? undefined : handler(state ?? JSON.parse(initialText), event.value, event);
+    const value = (state: unknown, event: ViewEvent): unknown => {
+      if (event.bytes === null) return undefined;
+      if (state === null) reportInitial();
+      return handler(state ?? JSON.parse(initialText), event.value, event);
+    };
     Object.defineProperty(made.prototype, method, { value });
     Apply(type)(made.prototype, method);
   }
-  View({ ...options, topic, functions: [initialText, ...handlers.flat()] })(made);
+  const placed = { ...options, [DECLARED_AT]: placeOfCaller(fold) };
+  View({ ...placed, topic, functions: [initialText, ...handlers.flat()] })(made);
   return made;
 };

@@ -1,6 +1,7 @@
-import { JSON_TYPE, confidential } from '#kernel';
+import { JSON_TYPE } from '#kernel';
+import { textOfFailure } from '../boundary/boundary.js';
 import type { MapView } from '../map/map-view.js';
-import { isReservedKey, type ProjectionDefinition } from './definition.js';
+import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 
 /** Keys that are carried over in one step. */
 const STEP_KEYS = 100;
@@ -9,13 +10,21 @@ const KEY_CHARS_SHOWN = 100;
 /**
  * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the dead
  * letters. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
+ * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too.
  */
 export function* migrateStates(
   definition: ProjectionDefinition,
   old: MapView,
   map: MapView,
+  { isLenient = false } = {},
 ): Generator<void, string | null, undefined> {
   const { logTime } = old;
+  const migrated = (entry: Parameters<ProjectionDefinition['migrate']>[0], ttlMs: number | null): Step => {
+    definition.boundary.isLenient = isLenient;
+    const step = definition.migrate(entry, logTime, ttlMs);
+    definition.boundary.isLenient = false;
+    return step;
+  };
   for (let from: number | null = 0; from !== null;) {
     const page = old.scanHashes({ from, limit: STEP_KEYS, time: logTime });
     for (const { key } of page.keys) {
@@ -24,12 +33,11 @@ export function* migrateStates(
         map.set(key, { value, isComputed: false }, { offset, logTime });
         continue;
       }
-      const step = definition.migrate(key, value.toString(), expiresAt === null ? null : expiresAt - logTime);
-      if (step.effect === 'error')
-        return confidential(
-          [definition.topic],
-          `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`,
-        );
+      const step = migrated({ key, value, offset }, expiresAt === null ? null : expiresAt - logTime);
+      if (step.effect === 'error') {
+        const message = `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`;
+        return textOfFailure([definition.topic], null, { ...step, message });
+      }
       if (step.effect === 'put')
         map.set(
           key,

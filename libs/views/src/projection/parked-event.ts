@@ -1,13 +1,14 @@
 import { asGroupId, asOffset, asTerm, readU32, writeU32, asLogTime, type Offset } from '#kernel';
 import { RecordCursor, encodeBatch, stampBatch, type ParkedEvent } from '#wire';
+import type { Failure } from '../boundary/boundary.js';
 import { RESERVED_KEY_PREFIX } from './definition.js';
 
 /**
  * Events that a projection could not apply, as entries of its own map, so that they are in its snapshots.
  *
  *     key    RESERVED_KEY_PREFIX · "parked/" · offset, 16 hex digits
- *     value  512 bytes of error text (UTF-8, padded with zeros) · u32 attempts · the event as a batch of one record.
- *            A failed lookup of a stream may have more records
+ *     value  512 bytes for the error (its message, a zero, its file and line; UTF-8, padded with zeros) · u32 attempts · the event as a
+ *            batch of one record. A failed lookup of a stream may have more records
  *
  *     key    RESERVED_KEY_PREFIX · "parked"
  *     value  the offsets of all parked events, ascending, each a 64-bit float
@@ -16,6 +17,7 @@ import { RESERVED_KEY_PREFIX } from './definition.js';
  * offset and length, and the text is padded to a fixed length.
  */
 const ERROR_BYTES = 512;
+const PLACE_CHARS_MAX = 100;
 const HEAD_BYTES = ERROR_BYTES + 4;
 const NUMBER_BYTES = 8;
 
@@ -51,28 +53,29 @@ export const batchOfEvent = (cursor: RecordCursor): Buffer =>
 /** Encodes a batch that has failed for the first time, and stamps it with its offset. */
 export const encodeParked = (
   batch: Buffer,
-  { offset, error, logTime }: { readonly offset: Offset; readonly error: string; readonly logTime: number },
+  { offset, failure, logTime }: { readonly offset: Offset; readonly failure: Failure; readonly logTime: number },
 ): Buffer => {
   stampBatch(batch, { firstOffset: offset, term: asTerm(0), logTime: asLogTime(logTime), group: asGroupId(0) });
   const bytes = Buffer.alloc(HEAD_BYTES + batch.length);
-  writeError(bytes, error);
+  writeError(bytes, failure);
   writeU32(bytes, ERROR_BYTES, 1);
   batch.copy(bytes, HEAD_BYTES);
   return bytes;
 };
 
 /** Returns a copy of the parked event with one more attempt counted, and with that attempt's error. */
-export const withFailedAttempt = (parked: Buffer, error: string): Buffer => {
+export const withFailedAttempt = (parked: Buffer, failure: Failure): Buffer => {
   const bytes = Buffer.from(parked);
   bytes.fill(0, 0, ERROR_BYTES);
-  writeError(bytes, error);
+  writeError(bytes, failure);
   writeU32(bytes, ERROR_BYTES, Math.min(0xffff_ffff, readU32(parked, ERROR_BYTES) + 1));
   return bytes;
 };
 
 /** A long error is cut at a character boundary, since `Buffer.write` never writes part of a character. */
-const writeError = (bytes: Buffer, error: string): void => {
-  bytes.write(error.replaceAll('\0', ' '), 0, ERROR_BYTES);
+const writeError = (bytes: Buffer, { message, place }: Failure): void => {
+  const end = Buffer.from(place ? `\0${place.slice(-PLACE_CHARS_MAX)}` : '');
+  end.copy(bytes, bytes.write(message.replaceAll('\0', ' '), 0, ERROR_BYTES - end.length));
 };
 
 /** Moves the cursor to the parked event's record. */
@@ -84,7 +87,7 @@ export const cursorAt = (parked: Buffer, cursor: RecordCursor): RecordCursor => 
 
 export const decodeParked = (parked: Buffer, partition: number): ParkedEvent => {
   const cursor = cursorAt(parked, new RecordCursor());
-  const end = parked.indexOf(0);
+  const [error, place] = parked.toString('utf8', 0, ERROR_BYTES).split('\0', 2);
   const contentType = cursor.headers.find(({ name }) => name.toLowerCase() === 'content-type');
   return {
     partition,
@@ -94,7 +97,8 @@ export const decodeParked = (parked: Buffer, partition: number): ParkedEvent => 
     key: cursor.key,
     value: cursor.value,
     contentType: contentType === undefined ? null : (contentType.value as Buffer).toString(),
-    error: parked.toString('utf8', 0, end < 0 || end > ERROR_BYTES ? ERROR_BYTES : end),
+    error,
+    ...(place && { place }),
     attempts: readU32(parked, ERROR_BYTES),
   };
 };

@@ -1,5 +1,6 @@
 import { NO_OFFSET, assert, type Offset } from '#kernel';
 import { RecordCursor, type ParkedEvent } from '#wire';
+import type { Failure } from '../boundary/boundary.js';
 import { MapView } from '../map/map-view.js';
 import type { Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
@@ -59,15 +60,16 @@ export class ParkedEvents {
     );
   }
 
-  /** Calls `attempt` with a cursor at each of these events. An event stays if it returns an error. */
-  retry(wanted: readonly Offset[], attempt: (cursor: RecordCursor) => string | null, at: Position): void {
-    const done = wanted.filter((offset) => {
+  /** Calls `attempt` with a cursor at each of these events. An event stays if it fails. A call that had to be stopped ends the round. */
+  retry(wanted: readonly Offset[], attempt: (cursor: RecordCursor) => Failure | null, at: Position): void {
+    const done: Offset[] = [];
+    for (const offset of wanted) {
       const value = Buffer.from(this.valueOf(offset));
-      const error = attempt(cursorAt(value, this.cursor));
-      if (error !== null)
-        this.map.set(parkedKey(offset), { value: withFailedAttempt(value, error), isComputed: false }, at);
-      return error === null;
-    });
+      const failure = attempt(cursorAt(value, this.cursor));
+      if (failure === null) done.push(offset);
+      else this.map.set(parkedKey(offset), { value: withFailedAttempt(value, failure), isComputed: false }, at);
+      if (failure?.overrun !== undefined) break;
+    }
     this.remove(done, at);
   }
 

@@ -273,7 +273,7 @@ describe('an event that cannot be applied', () => {
     expect(projection.applyWithin(batch, () => false)).toBe(true);
     expect([projection.offset, projection.halt]).toEqual([
       1,
-      { offset: 2, reason: expect.stringContaining('\uFFFAError: no\uFFFB') },
+      { offset: 2, reason: expect.stringContaining('\uFFFAError: no, for key "b"\uFFFB, at ') },
     ]);
     projection.applyBatches(source.timeRecord());
     expect(projection.offset).toBe(1);

@@ -7,7 +7,6 @@ import {
   assert,
   isHiddenKey,
   viewNameOf,
-  confidential,
   ownerOfPartials,
   type LogTime,
   type Offset,
@@ -24,6 +23,7 @@ import {
   type PlacedEntry,
   type EntryToArchive,
 } from '#wire';
+import { Overrun, textOfFailure, type Failure } from '../boundary/boundary.js';
 import type { ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
@@ -34,12 +34,15 @@ import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { DISCARD_TYPE, discardIn, type DiscardCommand } from './discard-command.js';
+import { NO_ROOM, type Halt } from './halt.js';
+import { noteMistake, recallMistake } from './noted-mistakes.js';
 import { batchOfEvent, encodeParked } from './parked-event.js';
 import { PARKED_EVENTS_MAX, ParkedEvents, type ParkedPage } from './parked-events.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
+import { SKIPPED, Skips, remedyOfOverrun, stoppedCallOf } from './skips.js';
 import { walkRange, type SortedRange } from './sorted-range.js';
 import { StateIndexes, keyOfItem } from './state-index.js';
-import { StepRule, switchIdOf } from './step-rule.js';
+import { NEW_PARTIALS, STRICT_BOUNDARY, StepRule } from './step-rule.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
@@ -56,18 +59,16 @@ export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'arc
   resultsMax: 1,
 });
 
-/** The offset at which a view stopped, and the reason. It stays stopped until it is restarted with other code, or `resume`d. */
-export interface Halt {
-  readonly offset: Offset;
+/** Why a view differs from those of other hosts, and the last offset at which it did not. */
+export interface Overruling {
+  readonly cause: 'start' | 'rule' | 'skip';
   readonly reason: string;
+  readonly goodThrough: Offset;
 }
 
-const NO_ROOM = 'skipped events are kept already';
-const NO_ROOM_OF_0_3 = 'dead letters are kept already';
-
-/** Whether the view has stopped only because it can park no more events. Descriptions of views carry nothing but the reason's text. */
-export const isHaltForRoom = ({ reason }: Pick<Halt, 'reason'>): boolean =>
-  new RegExp(`^(version \\d+: )?\\d+ (${NO_ROOM}|${NO_ROOM_OF_0_3})`).test(reason);
+interface KeyedFailure extends Failure {
+  readonly key: Buffer | null;
+}
 
 export interface LookupRequest {
   readonly index: string;
@@ -89,15 +90,19 @@ export type RangeRequest = Omit<LookupRequest, 'value'> & SortedRange;
 export class Projection {
   halt: Halt | null = null;
   readonly start: VersionStart;
-  readonly rule: StepRule;
-  /** Set once a start record says that the version begins elsewhere, or by another rule. The view applies nothing more, and must be built anew. */
-  isOverruled = false;
+  /** The changes of rule that concern this projection. */
+  readonly rules: readonly StepRule[];
+  /** Set once a record says that other hosts have other states. The view applies nothing more, and must be built anew. */
+  overruled: Overruling | null = null;
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
   private readonly cursor = new RecordCursor();
   private readonly indexes: StateIndexes;
   private readonly deferred = new DeferredStates();
   protected readonly parked: ParkedEvents;
+  protected readonly skips: Skips;
+  private readonly partialsRule: StepRule | null;
+  private readonly boundaryRule: StepRule;
   /** Offset of a record ahead that discards all parked events. Events before it that find no room are dropped. */
   private discardAhead: Offset = NO_OFFSET;
 
@@ -108,7 +113,11 @@ export class Projection {
     protected readonly partition: number,
   ) {
     this.start = startOf(map);
-    this.rule = new StepRule(definition, map);
+    this.partialsRule = definition.firstStep && new StepRule(NEW_PARTIALS, definition, map);
+    this.boundaryRule = new StepRule(STRICT_BOUNDARY, definition, map);
+    this.rules = [this.partialsRule, this.boundaryRule].filter((rule) => rule !== null);
+    this.skips = new Skips(map, partition, definition.skipsAhead);
+    recallMistake(map, definition);
     this.indexes = new StateIndexes(definition.indexNames);
     if (definition.indexNames.length > 0) {
       map.onChange((change) => {
@@ -132,17 +141,29 @@ export class Projection {
         values: true,
         time,
       });
-      for (const { key, value } of page.entries) {
-        try {
-          this.indexes.set(key, this.definition.indexedBy(key, JSON.parse(value.toString())));
-        } catch {
-          // The code has changed under the same version since the state was made. The state can then be found only by its key.
-        }
-      }
+      for (const entry of page.entries) if (!this.index(entry)) return;
       after = page.entries.at(-1)?.key ?? after;
       ({ more } = page);
       yield;
     }
+  }
+
+  /** Returns false if the view has halted. */
+  private index({ key, value, logTime }: Entry): boolean {
+    const { definition } = this;
+    try {
+      this.indexes.set(key, definition.indexedBy(key, JSON.parse(value.toString()), { logTime }));
+    } catch (thrown) {
+      // The code has changed under the same version since the state was made. If it throws, the state can be found only by its key.
+      if (!(thrown instanceof Overrun)) return true;
+      const failure = textOfFailure([definition.topic], key.toString(), definition.boundary.failureOf(thrown));
+      this.halt = { offset: asOffset(this.offset + 1), reason: `an index, ${failure}. Deploy code that mends this` };
+    }
+    return this.halt === null;
+  }
+
+  get isOverruled(): boolean {
+    return this.overruled !== null;
   }
 
   get offset(): Offset {
@@ -173,6 +194,18 @@ export class Projection {
    * caller then passes the same run again. Records that are applied already are skipped. A halted view applies nothing.
    */
   applyWithin(batches: Buffer, overdue: () => boolean): boolean {
+    const { definition } = this;
+    // All partitions of a host share the boundary, and each has its own rule.
+    definition.boundary.isLenient = this.boundaryRule.isFirst;
+    try {
+      return this.applyRun(batches, overdue);
+    } finally {
+      definition.boundary.isLenient = false;
+      noteMistake(this.map, definition);
+    }
+  }
+
+  private applyRun(batches: Buffer, overdue: () => boolean): boolean {
     const { map, cursor } = this;
     for (let at = 0; at < batches.length;) {
       const length = at + BATCH_HEADER_BYTES <= batches.length ? batchLength(batches, at) : 0;
@@ -190,7 +223,7 @@ export class Projection {
           while (cursor.next()) {
             offset = cursor.offset;
             if (offset <= map.offset || !this.applyRecord(logTime)) continue;
-            if (this.halt) {
+            if (this.halt || this.isOverruled) {
               this.advance({ offset: asOffset(offset - 1), logTime }, null);
               return true;
             }
@@ -217,13 +250,23 @@ export class Projection {
   }
 
   private stopsAt(batches: Buffer, at: number): boolean {
-    if (batchIsStart(batches, at)) {
-      const { definition, rule } = this;
-      if (startRecordAt(batches, at, switchIdOf(definition)) !== null) rule.switch();
-      const record = startRecordAt(batches, at, definition.id);
-      this.isOverruled = rule.isWrong || (record !== null && isOverruledBy(this.start, record));
-    }
+    if (batchIsStart(batches, at)) this.meetStartRecord(batches, at);
     return this.isOverruled || this.map.stopsAt(batches, at);
+  }
+
+  private meetStartRecord(batches: Buffer, at: number): void {
+    const { definition } = this;
+    const rule = this.rules.find(({ switchId }) => startRecordAt(batches, at, switchId) !== null);
+    rule?.switch();
+    definition.boundary.isLenient = this.boundaryRule.isFirst;
+    const record = startRecordAt(batches, at, definition.id);
+    if (rule?.isWrong === true) {
+      const reason = `other hosts have applied its first events by the rule of ${rule.change.release}`;
+      this.overruled = { cause: 'rule', reason, goodThrough: NO_OFFSET };
+    } else if (record !== null && isOverruledBy(this.start, record)) {
+      const reason = 'a start record says that its version begins elsewhere';
+      this.overruled = { cause: 'start', reason, goodThrough: NO_OFFSET };
+    }
   }
 
   private advance(position: Position, before: Offset | null): void {
@@ -244,32 +287,35 @@ export class Projection {
     const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
     if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
     if (!definition.takes(type)) return false;
-    const error = this.applyAt(cursor, cursor.offset, logTime);
-    if (error !== null) this.parkOrHalt(batchOfEvent(cursor), error, { offset: cursor.offset, logTime });
+    const { offset } = cursor;
+    const failure = this.skips.takes(offset, offset) ? SKIPPED : this.applyAt(cursor, offset, logTime);
+    if (failure !== null) this.parkOrHalt(batchOfEvent(cursor), { ...failure, key: cursor.key }, { offset, logTime });
     return true;
   }
 
-  /** Returns the error of the event at the cursor, or null if it was applied. `offset` is the event's own, or that of the replay record. */
-  protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): string | null {
+  /** Returns the failure of the event at the cursor, or null if it was applied. `offset` is the event's own, or that of the replay record. */
+  protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
     const read = eventOf(cursor, { partition: this.partition, logTime });
-    return 'problem' in read ? read.problem : this.apply(read.event, offset, logTime);
+    return 'problem' in read ? { message: read.problem } : this.apply(read.event, offset, logTime);
   }
 
-  private apply(event: ViewEvent, offset: Offset, logTime: LogTime): string | null {
+  private apply(event: ViewEvent, offset: Offset, logTime: LogTime): Failure | null {
     const { definition, deferred } = this;
     deferred.offset = offset;
     const read = (key: Buffer): string | null => this.map.read(key, logTime)?.valueText ?? null;
-    const step = this.rule.isFirst ? definition.firstStep!(event, read) : definition.step(event, read, deferred);
+    const step = this.partialsRule?.isFirst
+      ? definition.firstStep!(event, read)
+      : definition.step(event, read, deferred);
     return this.store(step, offset, logTime);
   }
 
-  /** Gives the step its effect, as that of the record at `offset`. Returns the step's error, or null. */
-  store(step: Step, offset: Offset, logTime: LogTime): string | null {
+  /** Gives the step its effect, as that of the record at `offset`. Returns the step's failure, or null. */
+  store(step: Step, offset: Offset, logTime: LogTime): Failure | null {
     switch (step.effect) {
       case 'none':
         return null;
       case 'error':
-        return step.message;
+        return step;
       case 'delete':
         this.map.set(step.key, null, { offset, logTime });
         return null;
@@ -286,20 +332,20 @@ export class Projection {
   /* ---- events that could not be applied ---- */
 
   /** Parks a batch that has failed at this position, and lists it under `offset`. */
-  protected parkOrHalt(batch: Buffer, error: string, at: Position, offset = at.offset): void {
+  protected parkOrHalt(batch: Buffer, failure: KeyedFailure, at: Position, offset = at.offset): void {
     const { definition, parked } = this;
-    if (definition.onError === 'halt') {
-      this.halt = { offset: at.offset, reason: confidential([definition.topic], error) };
-      return;
-    }
-    const value = encodeParked(batch, { offset, error, logTime: at.logTime });
+    this.boundaryRule.noteFailure();
+    const haltWith = (before: string, after: string): void => {
+      const text = textOfFailure([definition.topic], failure.key && failure.key.toString(), failure);
+      this.halt = { offset: at.offset, reason: before + text + after };
+    };
+    if (failure.overrun !== undefined) return haltWith('', `. ${remedyOfOverrun(definition.name, offset)}`);
+    if (definition.onError === 'halt' && failure.message !== SKIPPED.message) return haltWith('', '');
+    const value = encodeParked(batch, { offset, failure, logTime: at.logTime });
     if (parked.hasRoom(1, value.length)) parked.add(offset, value, at);
     else if (at.offset >= this.discardAhead) {
       const remedy = `to go on without them and all that have failed since: tideline view discard ${viewNameOf(definition.name)} --all`;
-      this.halt = {
-        offset: at.offset,
-        reason: `${this.parkedCount} ${NO_ROOM}; ${confidential([definition.topic], error)}; ${remedy}`,
-      };
+      haltWith(`${this.parkedCount} ${NO_ROOM}; `, `; ${remedy}`);
     }
   }
 
@@ -319,6 +365,7 @@ export class Projection {
 
   /** Forgets parked events, as the discard record at the cursor requests. */
   private discard(command: DiscardCommand, logTime: LogTime): boolean {
+    if (command.haltOffset !== undefined) return this.meetSkip(command, command.haltOffset);
     const { offset } = this.cursor;
     const carriedOverEnd = this.start.migrates ? this.start.firstOffset : NO_OFFSET;
     const end = command.version < this.definition.version ? carriedOverEnd : offset;
@@ -332,20 +379,26 @@ export class Projection {
     const at = { offset: this.cursor.offset, logTime };
     if (!isReservedKey(key) && ownerOfPartials(this.definition.name) === null) this.map.set(key, null, at);
     this.parked.remove(this.parked.offsetsOf(key), at);
+    this.definition.boundary.forget(key.toString());
     this.map.noteErasure(key, at.offset);
     return true;
   }
 
-  /** Ends a halt for lack of room. `discardOffset` is that of `nextDiscardOfAll`. The caller then passes the log again from `offset` on. */
-  resume(discardOffset: Offset): void {
-    assert(this.halt !== null && discardOffset > this.halt.offset, 'a view resumes by a discard before its halt');
-    this.discardAhead = discardOffset;
-    this.halt = null;
+  private meetSkip({ version, offset }: DiscardCommand, haltOffset: Offset): boolean {
+    const isOwn = version === this.definition.version && haltOffset >= this.start.firstOffset;
+    if (!isOwn || this.skips.meet({ haltOffset, offset: offset! })) return false;
+    const reason = `it has applied offset ${offset}, which was skipped since other hosts were too slow for it`;
+    this.overruled = { cause: 'skip', reason, goodThrough: asOffset(haltOffset - 1) };
+    return true;
   }
 
-  /** The error of the oldest parked event; null if there is none. */
-  get firstParkedError(): string | null {
-    return this.parked.page({ limit: 1 }).events[0]?.error ?? null;
+  /** Ends a halt. `remedyOffset` is that of `nextRemedy`. The caller then passes the log again from `offset` on. */
+  resume(remedyOffset: Offset): void {
+    assert(this.halt !== null && remedyOffset >= this.halt.offset, 'a view resumes by a record before its halt');
+    const stopped = stoppedCallOf(this.halt);
+    if (stopped === null) this.discardAhead = remedyOffset;
+    else this.skips.foresee(stopped);
+    this.halt = null;
   }
 
   /** See `ParkedEvents.share`. */

@@ -1,53 +1,79 @@
+import { LEVEL_OF } from '#kernel';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from './definition.js';
 import { startOf } from './version-start.js';
 
-const NOTE = 'rule';
-/** The projection has begun with `step`, because its log had no switch then. */
+/** The projection has begun with the new rule, because its log had no switch then. */
 const PRESUMED = Buffer.from('presumed');
-/** The projection is past its switch, or has begun at a start record, which only a cluster of level 6 or higher has. */
+/** As PRESUMED, but no event has failed yet, so the old rule would have given the same states. */
+const UNUSED = Buffer.from('unused');
+/** The projection is past its switch, or has begun where no host could have the old rule. */
 const SETTLED = Buffer.from('settled');
 
-/** Returns the id under which the log keeps a projection's switch, as a start record (libs/wire start-record.ts). */
-export const switchIdOf = ({ id }: Pick<ProjectionDefinition, 'id'>): string => `${id}/rule`;
+/** A change of what projections compute from the same events. */
+export interface RuleChange {
+  /** Names the map's note, and ends the id of the switch. */
+  readonly name: string;
+  /** The level from which all hosts know the new rule. */
+  readonly level: number;
+  /** The last release that has only the old rule. */
+  readonly release: string;
+}
+
+/** Partial aggregates are computed by `step` instead of `firstStep`. */
+export const NEW_PARTIALS: RuleChange = { name: 'rule', level: LEVEL_OF.derivedRules, release: '0.3.0' };
+/** The boundary around users' functions is strict: an event whose result loses data fails, and no two calls share an argument. */
+export const STRICT_BOUNDARY: RuleChange = { name: 'boundary', level: LEVEL_OF.boundary, release: '0.4.0' };
 
 /**
- * Whether one partition of a projection computes by `firstStep`, as 0.3.0 does, or by `step`.
+ * Whether one partition of a projection computes by the rule before a change, or by the one after it.
  *
- * All hosts must change rules at the same offset. So once the cluster has LEVEL_OF.derivedRules, a host that follows the first rule appends
- * a *switch* to the partition's log. A version without a switch has `step` for its whole history. The map's note `rule` says that `step`
- * holds, so snapshots of 0.3.0 lack it, and the children of a split inherit it.
+ * All hosts must change rules at the same offset. So once the cluster has the change's level, a host that follows the old rule appends
+ * a *switch* to the partition's log. A version without a switch has the new rule for its whole history. A note of the map says that the
+ * new rule holds, so snapshots of earlier releases lack it, and the children of a split inherit it.
  */
 export class StepRule {
-  /** Whether events are applied by `firstStep`. */
-  isFirst = false;
-  /** Set if the projection has begun with `step` and then met a switch. Other hosts have other states, so it must be built anew. */
+  /** Whether events are applied by the old rule. */
+  isFirst: boolean;
+  /** Set if the projection has begun with the new rule and then met a switch. Other hosts have other states, so it must be built anew. */
   isWrong = false;
+  /** The id under which the log keeps the switch, as a start record (libs/wire start-record.ts). */
+  readonly switchId: string;
 
   constructor(
-    private readonly definition: ProjectionDefinition,
+    readonly change: RuleChange,
+    { id }: Pick<ProjectionDefinition, 'id'>,
     private readonly map: MapView,
   ) {
-    if (definition.firstStep === null || map.notes.has(NOTE)) return;
-    if (startOf(map).since !== null) map.notes.set(NOTE, SETTLED);
-    else this.isFirst = map.offset > 0;
+    const { since, firstOffset } = startOf(map);
+    this.switchId = `${id}/${change.name}`;
+    // Only a cluster that knows the new partial aggregates has start records.
+    if (change === NEW_PARTIALS && since !== null && !map.notes.has(change.name)) map.notes.set(change.name, SETTLED);
+    this.isFirst = !map.notes.has(change.name) && map.offset >= firstOffset;
   }
 
   /** Whether the projection has applied nothing yet, and its host must call `begin`. */
   get isUndecided(): boolean {
-    return this.definition.firstStep !== null && !this.isFirst && !this.map.notes.has(NOTE);
+    return !this.isFirst && !this.map.notes.has(this.change.name);
   }
 
   begin({ isFirst }: { readonly isFirst: boolean }): void {
     this.isFirst = isFirst;
-    if (!isFirst) this.map.notes.set(NOTE, PRESUMED);
+    if (!isFirst) this.map.notes.set(this.change.name, this.change === STRICT_BOUNDARY ? UNUSED : PRESUMED);
+  }
+
+  /** Called when an event fails, which by the old rule it might not have. */
+  noteFailure(): void {
+    const { map, change } = this;
+    if (map.notes.get(change.name)?.equals(UNUSED) === true) map.notes.set(change.name, PRESUMED);
   }
 
   /** Called when the projection meets its switch in the log. */
   switch(): void {
-    this.isWrong = this.map.notes.get(NOTE)?.equals(PRESUMED) === true;
+    const { map, change } = this;
+    this.isWrong = map.notes.get(change.name)?.equals(PRESUMED) === true;
     if (this.isWrong) return;
     this.isFirst = false;
-    this.map.notes.set(NOTE, SETTLED);
+    map.notes.set(change.name, SETTLED);
   }
 }

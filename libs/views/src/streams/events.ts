@@ -1,4 +1,5 @@
 import { TidelineError } from '#kernel';
+import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
 import type { AggregateStep, ChainStep, RowFunction } from '../derived/steps.js';
 import { Rows, type Aggregated, type Aggregates, type ForeignKey, type Table } from '../derived/table.js';
 import type { Next } from '../projection/definition.js';
@@ -159,7 +160,8 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   ): Stream<OutputOf<Schemas[Type]>>;
   to(topic: string, options: StreamOptions & { readonly type?: string }): Stream<NonNullable<Value>>;
   to(target: string | DeclaredTopic, options: StreamStep['options']): Stream<unknown> {
-    const stream = { input: this.step, target, options };
+    // oxlint-disable-next-line typescript/unbound-method -- The method is not called.
+    const stream = { input: this.step, target, options: { ...options, [DECLARED_AT]: placeOfCaller(this.to) } };
     checkStream(stream);
     return new Stream(stream);
   }

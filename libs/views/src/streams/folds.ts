@@ -1,3 +1,5 @@
+import { ownCopy } from '../boundary/copies.js';
+import { checkStored } from '../boundary/json-changes.js';
 import { columnsProblem, functionProblem } from '../derived/chain-checks.js';
 import { shown } from '../derived/rows.js';
 import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps.js';
@@ -182,11 +184,12 @@ export const joining = (
       const at = timeOf(options, value, event);
       // Both sides pass through JSON, so that `combine` gets the same values whichever has come first.
       const stored: unknown = JSON.parse(JSON.stringify(value));
+      checkStored(value, 'value that waits for its partner');
       const own = { isLeft, value: stored, at, until: logTime + ms + graceMs + 1, isMatched: false };
       for (const other of buffer.filter((each) => each.isLeft !== isLeft && Math.abs(each.at - at) <= ms)) {
         const [left, right] = isLeft ? [own, other] : [other, own];
         left.isMatched = true;
-        emit(combine(left.value, right.value, key), { timestamp: Math.max(at, other.at) });
+        emit(combine(ownCopy(left.value), ownCopy(right.value), key), { timestamp: Math.max(at, other.at) });
       }
       return kept([...buffer, own], logTime);
     },

@@ -1,15 +1,19 @@
-import { asLogTime, type Offset } from '#kernel';
+import { TidelineError, asLogTime, type Offset } from '#kernel';
+import { packedFailure, textOfFailure, type Failure } from '../boundary/boundary.js';
+import { ownCopy } from '../boundary/copies.js';
+import { reporterOfInitial, settled } from '../boundary/json-changes.js';
+import { running, type Subject } from '../boundary/running-call.js';
 import { flowThrough, resultsOf, returned, type Flow } from '../derived/operator.js';
 import { parseRow } from '../derived/rows.js';
 import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { checkedTime } from '../derived/windows.js';
-import { checkedKey, messageOf, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import { checkedKey, type ProjectionDefinition, type Step } from '../projection/definition.js';
 import { handlersOf } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
 import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
 import type { StreamRecord } from './stream-output.js';
-import { stepsUpTo, type Emit, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
+import type { Emit, FoldStep, LookupStep, StreamStep } from './stream-steps.js';
 
 /** A value that waits for the stream's first lookup. */
 export interface Waiting {
@@ -46,7 +50,7 @@ export interface WantedRows {
   readonly keys: readonly Buffer[];
 }
 
-/** Work that yields the rows that it needs, and is given their texts. It returns the records of each event, or its error. */
+/** Work that yields the rows that it needs, and is given their texts. It returns the records of each event, or its `packedFailure`. */
 export type Lookups = Generator<WantedRows, (readonly StreamRecord[] | string)[], readonly (string | null)[]>;
 
 interface Lookup {
@@ -89,10 +93,9 @@ export class StreamChain {
 
   constructor(
     stream: StreamStep,
-    private readonly definition: Pick<ProjectionDefinition, 'putOf' | 'ttlMs'>,
+    private readonly definition: Pick<ProjectionDefinition, 'putOf' | 'ttlMs' | 'guarded' | 'boundary'>,
   ) {
-    const hasFold = stepsUpTo(stream.input).some(({ kind }) => kind === 'fold');
-    const target = new StreamTarget(stream, { hasFold });
+    const target = new StreamTarget(stream);
     this.first = this.flowOf(stream.input, (value, event) => this.give(target.recordOf(value, event), null));
   }
 
@@ -107,14 +110,14 @@ export class StreamChain {
 
   /** `read` gives the JSON text of the live state under a key. */
   apply(event: StreamEvent, read: Read): Outcome {
-    return this.run(read, () => this.first(event.value, event));
+    return this.run(event, read, () => this.first(event.value, event));
   }
 
   /** Calls the fold's `expired`. A state that it does not replace is deleted. */
   expire({ key, text, logTime, partition, offset }: DueState): Outcome {
-    return this.run(NO_STATES, () => {
+    const own = { key: textOfKey(key), keyBytes: key, partition, offset, logTime: asLogTime(logTime) };
+    return this.run(own, NO_STATES, () => {
       const { step, next } = this.fold ?? {};
-      const own = { key: textOfKey(key), keyBytes: key, partition, offset, logTime: asLogTime(logTime) };
       const none = { type: null, value: undefined, bytes: null, ttlMs: null, headers: NO_HEADERS, recordHeaders: [] };
       const emit = emitter(next!, { ...own, ...none, timestamp: logTime });
       this.change(key, step?.expired?.(JSON.parse(text) as never, { key: own.key, logTime, emit }) ?? null);
@@ -123,7 +126,7 @@ export class StreamChain {
 
   /** Takes up a value again that has failed at the sender, before a lookup or as a complete record. */
   resume(isBeforeLookup: boolean, event: StreamEvent): Outcome {
-    return this.run(NO_STATES, () => {
+    return this.run(event, NO_STATES, () => {
       if (isBeforeLookup !== this.hasLookups)
         throw new TypeError(
           `the event has failed ${isBeforeLookup ? 'in a lookup, and this version has none' : 'in a version without a lookup'}`,
@@ -132,13 +135,16 @@ export class StreamChain {
     });
   }
 
-  /** Runs the rest of the chain for the waiting values of some events. Each lookup asks once for the rows of all of them. */
+  /**
+   * Runs the rest of the chain for the waiting values of some events. Each lookup asks once for the rows of all of them.
+   * @throws TidelineError `view-halted` if a call had to be stopped. The next attempt fails that event at once, and so gets further
+   */
   *lookUp(events: readonly (readonly Waiting[])[]): Lookups {
     let results: (readonly Pick<Output, 'waiting'>[] | string)[] = events.map((all) =>
       all.map((waiting) => ({ waiting })),
     );
     for (const lookup of this.lookups) {
-      const keyed = results.map((outputs) => (typeof outputs === 'string' ? outputs : keysOf(lookup, outputs)));
+      const keyed = results.map((outputs) => (typeof outputs === 'string' ? outputs : this.keysOf(lookup, outputs)));
       const keys = new Map<string, Buffer>();
       for (const { key } of keyed.flatMap((each) => (typeof each === 'string' ? [] : each)))
         if (key !== null) keys.set(key.toString('latin1'), key);
@@ -159,28 +165,56 @@ export class StreamChain {
     keyed: readonly Keyed[],
     rows: ReadonlyMap<string, string | null>,
   ): readonly Output[] | string {
-    const outcome = this.run(NO_STATES, () => {
+    if (keyed.length === 0) return [];
+    const outcome = this.run(this.subjectOf(step, keyed[0], 'combine'), NO_STATES, () => {
       for (const { value, event, key } of keyed) {
         const text = key && rows.get(key.toString('latin1'))!;
         const [row = null] = text === null ? [] : rowsOf(parseRow(text), textOfKey(key!));
-        next(returned(step.combine(value, row, event), 'lookup'), event);
+        // The value stays in the outbox, and is combined again if its record cannot be sent.
+        const own = ownCopy(value);
+        const seen = value === event.value ? { ...event, value: own } : event;
+        next(returned(step.combine(own, row, seen), 'lookup'), seen);
       }
     });
-    return outcome.step.effect === 'error' ? outcome.step.message : outcome.outputs;
+    return outcome.step.effect === 'error' ? this.failedLookup(keyed[0], outcome.step) : outcome.outputs;
   }
 
-  private run(read: Read, work: () => void): Outcome {
+  /** Returns the values of one event with the keys of their rows, or the event's failure. */
+  private keysOf({ step }: Lookup, outputs: readonly Pick<Output, 'waiting'>[]): Keyed[] | string {
+    if (outputs.length === 0) return [];
+    const keyed = this.definition.guarded(this.subjectOf(step, outputs[0].waiting!, 'on'), () =>
+      outputs.map(({ waiting }) => {
+        const given = step.on(waiting!.value, waiting!.event) ?? '';
+        return { ...waiting!, key: given === '' ? null : keyBytesOf(given, 'lookup') };
+      }),
+    );
+    return Array.isArray(keyed) ? keyed : this.failedLookup(outputs[0].waiting!, keyed);
+  }
+
+  private subjectOf(
+    step: LookupStep,
+    { event: { key, logTime, partition, offset } }: Waiting,
+    part: 'on' | 'combine',
+  ): Subject {
+    const number = 2 * this.lookups.findIndex((each) => each.step === step) + Number(part === 'combine');
+    return { key, logTime, partition, offset, step: number };
+  }
+
+  /** One host decides the result of a lookup and tells the others through the log, so a call that was stopped may simply fail. */
+  private failedLookup({ event }: Waiting, failure: Failure): string {
+    if (failure.overrun?.isFresh !== true) return packedFailure(failure);
+    throw new TidelineError('view-halted', textOfFailure(this.definition.boundary.sources, event.key, failure));
+  }
+
+  private run(subject: Subject, read: Read, work: () => void): Outcome {
     this.read = read;
     this.step = NOTHING;
     this.outputs = [];
     this.outputBytes = 0;
     this.isLate = false;
-    try {
-      work();
-      return { step: this.step, outputs: this.outputs, isLate: this.isLate };
-    } catch (thrown) {
-      return { step: { effect: 'error', message: messageOf(thrown) }, outputs: [], isLate: false };
-    }
+    const failure = this.definition.guarded(subject, work);
+    if (failure !== undefined) return { step: failure, outputs: [], isLate: false };
+    return { step: this.step, outputs: this.outputs, isLate: this.isLate };
   }
 
   private give(record: StreamRecord, waiting: Waiting | null): void {
@@ -206,8 +240,8 @@ export class StreamChain {
           next(value, { ...event, key: typeof given === 'string' ? given : textOfKey(keyBytes), keyBytes });
         });
       case 'fold':
-        this.fold = { step, next };
-        return this.flowOf(step.input, this.folding(step, next));
+        this.fold = { step, next: step.call === 'fold' ? withOwnCopy(next) : next };
+        return this.flowOf(step.input, this.folding(step, this.fold.next));
       case 'lookup':
         this.lookups.unshift({ step, view: viewOfLookup(step), rowsOf: resultsOf(rowStepsOf(step.other).steps), next });
         return this.flowOf(step.input, (value, event) => {
@@ -220,7 +254,8 @@ export class StreamChain {
         const left = this.flowOf(step.input, (value, event) => next({ isLeft: true, value }, event));
         const right = this.flowOf(step.other, (value, event) => next({ isLeft: false, value }, event));
         return (value, event) => {
-          left(value, event);
+          const copy = ownCopy(value);
+          left(copy, { ...event, value: copy });
           right(value, event);
         };
       }
@@ -235,6 +270,7 @@ export class StreamChain {
     const handlers = new Map(handlersOf(on));
     // Each event gets its own copy, which its handler may change.
     const initialText = JSON.stringify(initial);
+    const reportInitial = reporterOfInitial(initial);
     const late = (): void => void (this.isLate = true);
     return (value, event) => {
       const handler = handlers.get(event.type ?? '') ?? handlers.get('');
@@ -244,32 +280,31 @@ export class StreamChain {
       // After flatMap, an earlier value of the event may have changed the state.
       const { step } = this;
       const text = step.effect === 'none' ? this.read(key) : step.effect === 'put' ? step.value.toString() : null;
+      if (text === null) reportInitial();
       const seen = foldEventOf(event, emitter(next, event), late);
       this.change(key, handler(JSON.parse(text ?? initialText), value, seen));
     };
   }
 }
 
+/** A user's fold may emit a part of its state, which the calls after it must not change. */
+const withOwnCopy =
+  (next: Flow<StreamEvent>): Flow<StreamEvent> =>
+  (value, event) =>
+    next(value === event.value ? value : ownCopy(value), event);
+
 const emitter =
   (next: Flow<StreamEvent>, event: StreamEvent): Emit<unknown> =>
   (value, { timestamp } = {}) => {
+    if (running.call === null) throw new TypeError('emit was called after its handler had returned');
     if (value === undefined) throw new TypeError('emit takes a value, not undefined');
-    next(value, timestamp === undefined ? event : { ...event, timestamp: Math.floor(checkedTime(timestamp)) });
+    next(
+      settled(value, 'emit'),
+      timestamp === undefined ? event : { ...event, timestamp: Math.floor(checkedTime(timestamp)) },
+    );
   };
 
 interface Keyed extends Waiting {
   /** The key of the row; null if the value asks for none. */
   readonly key: Buffer | null;
 }
-
-/** Returns the values of one event with the keys of their rows, or the event's error. */
-const keysOf = ({ step }: Lookup, outputs: readonly Pick<Output, 'waiting'>[]): Keyed[] | string => {
-  try {
-    return outputs.map(({ waiting }) => {
-      const given = step.on(waiting!.value, waiting!.event) ?? '';
-      return { ...waiting!, key: given === '' ? null : keyBytesOf(given, 'lookup') };
-    });
-  } catch (thrown) {
-    return messageOf(thrown);
-  }
-};

@@ -1,4 +1,5 @@
 import { viewOfStream } from '#kernel';
+import { DECLARED_AT } from '../boundary/places.js';
 import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
 import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { nameOfTopic } from '../topics/topic.js';
@@ -39,17 +40,25 @@ export class StreamDefinition extends ProjectionDefinition {
     readonly stream: StreamStep,
     edition = '',
   ) {
-    const { name, version, from, onError = 'dead-letter', type } = stream.options;
+    const { name, version, from, onError = 'dead-letter', type, [DECLARED_AT]: place = null } = stream.options;
     const steps = stepsUpTo(stream.input);
     const source = steps[0] as EventsStep;
     const fold = steps.find((step): step is FoldStep => step.kind === 'fold');
     const optional = { ...(from && { from }), ...(fold?.ttlMs !== undefined && { ttlMs: fold.ttlMs }) };
-    const options = { name: viewOfStream(name), version, onError, topic: source.topic, ...optional };
+    const options = {
+      name: viewOfStream(name),
+      version,
+      onError,
+      topic: source.topic,
+      ...optional,
+      [DECLARED_AT]: place,
+    };
     // The sides of a join have different types.
     super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
     this.target = nameOfTopic(stream.target);
     this.shape = fold?.shape ?? STATELESS;
     this.lookedUp = steps.flatMap((step) => (step.kind === 'lookup' ? viewOfLookup(step) : []));
+    this.boundary.sources = [this.topic, ...this.lookedUp];
     this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type];
     this.chain = new StreamChain(stream, this);
   }

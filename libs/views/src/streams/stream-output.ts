@@ -1,11 +1,13 @@
 import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
 import type { RecordHeader, RecordInput } from '#wire';
-import { encodeRow, shown } from '../derived/rows.js';
+import { running } from '../boundary/running-call.js';
+import { encodeRow, shown, unrounded } from '../derived/rows.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
+import { parseJson } from '../types/json/json-text.js';
 import { JSON_HEADER, ONLY_JSON, type StreamEvent } from './stream-event.js';
-import type { StreamStep } from './stream-steps.js';
+import { stepsUpTo, type StreamStep } from './stream-steps.js';
 
 export interface StreamRecord extends RecordInput {
   readonly key: Buffer | null;
@@ -33,18 +35,39 @@ export const keyBytesOf = (given: unknown, call: string): Buffer => {
   return key;
 };
 
+/** Whether an event's own value still says what its bytes say. A function may have changed it in place. */
+const isIntact = (value: unknown, bytes: Buffer): boolean => {
+  if (typeof value !== 'object' || value === bytes) return true;
+  const [text, own] = [bytes.toString(), JSON.stringify(value)];
+  const json = own === text ? null : parseJson(bytes, text);
+  return json === null || ('value' in json && own === JSON.stringify(unrounded(json.value, text)));
+};
+
+export interface RecordOptions {
+  /** Default: that of the event. */
+  readonly type?: string | undefined;
+  /** False if the value has met no function whose job is to change it. */
+  readonly mayHaveChanged?: boolean;
+  /** See `checkStored`. */
+  readonly keepsTypes?: boolean;
+}
+
 /** Returns the record of a value, with the key, type, time and headers of its event. A value that no call has changed keeps its bytes. */
-export const recordOf = (value: unknown, event: StreamEvent, type = event.type ?? undefined): StreamRecord => {
+export const recordOf = (
+  value: unknown,
+  event: StreamEvent,
+  { type = event.type ?? undefined, mayHaveChanged = true, keepsTypes = true }: RecordOptions = {},
+): StreamRecord => {
   const { keyBytes: key, recordHeaders: own, bytes } = event;
   const timestamp = event.timestamp >= 0 && event.timestamp <= TIMESTAMP_MAX ? event.timestamp : event.logTime;
-  const isUnchanged = value === event.value && bytes !== null;
+  const isUnchanged = value === event.value && bytes !== null && (!mayHaveChanged || isIntact(value, bytes));
   if (isUnchanged && (value === bytes || own === ONLY_JSON || own.some(isContentType)))
     return { key, value: bytes, type, timestamp, headers: own };
   const others = own === ONLY_JSON ? [] : own.filter((header) => !isContentType(header));
   if (value === null || value instanceof Uint8Array)
     return { key, value: value && Buffer.from(value), type, timestamp, headers: others };
   const headers = others.length === 0 ? ONLY_JSON : [...others, JSON_HEADER];
-  return { key, value: isUnchanged ? bytes : encodeRow(value, OF_RECORD), type, timestamp, headers };
+  return { key, value: isUnchanged ? bytes : encodeRow(value, OF_RECORD, keepsTypes), type, timestamp, headers };
 };
 
 export const bytesOfRecord = ({ key, value, headers, type = '' }: StreamRecord): number => {
@@ -65,25 +88,29 @@ export class StreamTarget {
   private readonly declared: DeclaredTopic | null;
   /** The type of all records; null: they have none; undefined: each keeps that of its event. */
   private readonly type: string | null | undefined;
+  private readonly options: RecordOptions;
 
-  constructor({ target, options }: StreamStep, { hasFold }: { readonly hasFold: boolean }) {
+  constructor({ input, target, options }: StreamStep) {
+    const steps = stepsUpTo(input);
+    const hasFold = steps.some(({ kind }) => kind === 'fold');
     const declared = (this.declared = isDeclaredTopic(target) ? target : null);
     const types = declared?.kind === 'events' ? Object.keys(declared.events) : [];
     const hasNone = hasFold || declared?.kind === 'values';
     this.type = options.type ?? (types.length === 1 ? types[0] : hasNone ? null : undefined);
+    const mayHaveChanged = steps.some(({ kind }) => !['events', 'filter', 'keyBy'].includes(kind));
+    this.options = { type: this.type ?? undefined, mayHaveChanged, keepsTypes: declared !== null };
   }
 
   /** @throws TypeError, RangeError, or TidelineError `invalid-value` */
   recordOf(value: unknown, event: StreamEvent): StreamRecord {
     const { declared, type } = this;
-    const record = recordOf(
-      value,
-      type === null && event.type !== null ? { ...event, type } : event,
-      type ?? undefined,
-    );
+    const record = recordOf(value, type === null && event.type !== null ? { ...event, type } : event, this.options);
     if (record.key === null && record.value === null) throw new TypeError('null is a tombstone, which needs a key');
-    // Hosts of 0.4.0 send a record that lacks a generated field, and all hosts of a stream must give the same records.
-    if (declared !== null) checkWrite(declared, record, true);
+    if (declared === null) return record;
+    // The rule of 0.4.0 sends a record that lacks a generated field. The check is a call of its own, because how many random numbers it
+    // draws depends on what this host has checked before.
+    const { boundary } = running.call!;
+    boundary.run(event, () => checkWrite(declared, record, boundary.isLenient));
     return record;
   }
 }

@@ -1,9 +1,11 @@
 import { NO_OFFSET, asOffset, type LogTime, type Offset } from '#kernel';
 import { batchFirstOffset, encodeBatch, streamNoteAt, type RecordCursor, type RecordHeader } from '#wire';
+import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { encodeParked } from '../projection/parked-event.js';
 import { Projection } from '../projection/projection.js';
+import { SKIPPED } from '../projection/skips.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
 import type { Entry } from '../state/view-query.js';
 import type { Outcome } from './stream-chain.js';
@@ -31,6 +33,8 @@ export const streamNoteOf = ({ notes }: MapView): StreamNote | null =>
 /** A dead letter that is no event of the source has this header. A replay takes it up where it has failed. */
 const FAILED_IN = 'tideline-failed-in';
 const failedIn = (part: 'timer' | 'lookup' | 'target'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
+
+const SKIPPED_TIMER: Outcome = { step: { effect: 'error', ...SKIPPED }, outputs: [], isLate: false };
 
 /** Returns the dead letter for the records of one event whose lookup has failed, or that the target does not take. */
 export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
@@ -108,7 +112,8 @@ export class StreamProjection extends Projection {
     const position = { offset: batchFirstOffset(batches, at), logTime };
     if ('error' in note) {
       // The sender has looked for room. No code could pass a halt here, since the failure is in the log.
-      this.parked.add(position.offset, encodeParked(note.records, { ...position, error: note.error }), position);
+      const failure = unpackedFailure(note.error);
+      this.parked.add(position.offset, encodeParked(note.records, { ...position, failure }), position);
       this.listedFailures++;
     } else if (note.version > this.definition.version) {
       this.map.advance(position, null);
@@ -140,19 +145,15 @@ export class StreamProjection extends Projection {
     const { map, partition, parked } = this;
     const time = expiresAt!;
     const at = { offset: asOffset(map.offset + 1), logTime: map.logTime };
-    const { step, ...rest } = this.definition.chain.expire({
-      key,
-      text: value.toString(),
-      logTime: time,
-      partition,
-      offset,
-    });
+    const { step, ...rest } = this.skips.takes(at.offset, offset)
+      ? SKIPPED_TIMER
+      : this.definition.chain.expire({ key, text: value.toString(), logTime: time, partition, offset });
     if (step.effect === 'error') {
       // Only the states that one record has replayed share an offset. They are listed under the free ones before it.
       let listed = offset;
-      while (parked.offsets.includes(listed)) listed = asOffset(listed - 1);
+      while (step.overrun === undefined && parked.offsets.includes(listed)) listed = asOffset(listed - 1);
       const headers = [JSON_HEADER, failedIn('timer')];
-      this.parkOrHalt(encodeBatch([{ key, value, headers }], { createTime: time }), step.message, at, listed);
+      this.parkOrHalt(encodeBatch([{ key, value, headers }], { createTime: time }), { ...step, key }, at, listed);
       if (this.halt !== null) return;
     }
     const ttlMs = step.effect === 'put' && step.ttlMs !== null ? step.ttlMs + time - at.logTime : null;
@@ -160,19 +161,19 @@ export class StreamProjection extends Projection {
     this.send(rest, this.outbox.nextPlace('timer', time, offset), at.offset);
   }
 
-  protected override applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): string | null {
+  protected override applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
     const place = this.outbox.nextPlace('event', logTime, offset);
     const event = streamEventOf(cursor, this.partition, logTime);
-    if (typeof event === 'string') return event;
+    if (typeof event === 'string') return { message: event };
     const part = cursor.offset === offset ? undefined : event.headers[FAILED_IN];
     if (part === undefined && event.bytes === null) return null;
     const outcome =
       part === undefined
         ? this.definition.chain.apply(event, (key) => this.map.read(key, logTime)?.valueText ?? null)
         : this.retry(part, event, cursor);
-    const error = this.store(outcome.step, offset, logTime);
+    const failure = this.store(outcome.step, offset, logTime);
     this.send(outcome, place, offset);
-    return error;
+    return failure;
   }
 
   /** Replays a dead letter of a timer or of the sender. The cursor is at its first record. */

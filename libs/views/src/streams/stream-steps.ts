@@ -1,3 +1,4 @@
+import type { Placed } from '../boundary/places.js';
 import type { ChainStep, RowFunction } from '../derived/steps.js';
 import type { Expiring, Next, ViewStart } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
@@ -115,7 +116,7 @@ export interface StreamMigration {
 export interface StreamStep {
   readonly input: ChainStep;
   readonly target: string | DeclaredTopic;
-  readonly options: StreamOptions & { readonly type?: string };
+  readonly options: StreamOptions & Placed & { readonly type?: string };
 }
 
 /** Returns the steps on the way of the events, from the source on. Of a join, it has those of the left side. */

@@ -64,7 +64,7 @@ describe('a stream without states', () => {
     [clicks.keyBy(() => null as never), 'the key of keyBy is a text, a number or bytes, not null'],
     [clicks.keyBy(() => 'k'.repeat(5000)), 'more than 4096 bytes'],
     [clicks.map(() => ({ n: Number.NaN })), 'has the number NaN'],
-    [clicks.map(() => Promise.resolve(1)), 'a promise is no record'],
+    [clicks.map(() => Promise.resolve(1)), 'map returned a promise'],
     [clicks.flatMap(() => Array.from({ length: 10_001 }, () => 1)), 'more than 10000 records'],
     [clicks.flatMap(() => Array.from({ length: 9 }, () => 'v'.repeat(1e6))), 'more than 8388608 bytes'],
   ])('lists an event whose records cannot be sent (%#)', (chain, error) => {

@@ -1,6 +1,7 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError, revealed } from '#kernel';
 import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, stampBatch } from '#wire';
+import { unpackedFailure } from '../boundary/boundary.js';
 import { MapView } from '../map/map-view.js';
 import type { FoldedEvent } from '../projection/fold-view.js';
 import { projectionMapOptions } from '../projection/projection.js';
@@ -95,8 +96,9 @@ export class TestStream {
     }
     return step.value.flatMap((result, i) => {
       if (typeof result !== 'string') return result;
-      if (this.definition.onError === 'halt') throw this.halted(result);
-      this.failedLookups.push({ key: events[i][0].waiting!.event.key, error: result });
+      const { message } = unpackedFailure(result);
+      if (this.definition.onError === 'halt') throw this.halted(message);
+      this.failedLookups.push({ key: events[i][0].waiting!.event.key, error: message });
       return [];
     });
   }

@@ -1,4 +1,5 @@
 import { TidelineError, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
+import { placeOfCaller, type Place } from '../boundary/places.js';
 import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
@@ -148,11 +149,17 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const { value, events, check = 'node', upgrade, ...settings } = options;
   const schemas = events === undefined ? { kind: 'values', value } : { kind: 'events', events };
   const declared = { name, settings, check, ...schemas, ...(upgrade !== undefined && { upgrade }) };
-  return Object.defineProperty(declared, DECLARED, { value: true }) as DeclaredTopic;
+  return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }
 
 export const isDeclaredTopic = (value: unknown): value is DeclaredTopic =>
   typeof value === 'object' && value !== null && DECLARED in value;
+
+/** The place of the call that has declared the topic. A copy of this library from before 0.5.0 notes none. */
+export const placeOfTopic = (declared: DeclaredTopic): Place | null => {
+  const noted = Reflect.get(declared, DECLARED) as Place | true | null;
+  return noted === true ? null : noted;
+};
 
 export const nameOfTopic = (given: string | DeclaredTopic): string => (isDeclaredTopic(given) ? given.name : given);
 

@@ -24,7 +24,7 @@ import { page, pageRange } from './view-service-v1.js';
 /** The calls about projections, version 1; part of a materializer's service (view-service-v1.ts). */
 
 /** An event that a projection could not apply. */
-const parkedEvent = message({
+const parkedFields = message({
   partition: varint,
   offset,
   logTime,
@@ -37,6 +37,8 @@ const parkedEvent = message({
   /** Number of attempts to apply the event. */
   attempts: varint,
 });
+/** `place` is the file and line of the user's code, as `views.ts:12`. */
+const parkedEvent = joined(parkedFields, optionalField(LEVEL_OF.boundary, 'place', text));
 export type ParkedEvent = Decoded<typeof parkedEvent>;
 
 /** A percentage, written in tenths of a percent. */

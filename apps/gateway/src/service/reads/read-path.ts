@@ -8,6 +8,7 @@ import {
   isTidelineError,
   partitionOf,
   ownerOfPartials,
+  viewNameOf,
   disclosedJson,
   type LogTime,
   type Offset,
@@ -497,6 +498,12 @@ export class ReadPath {
           ? { ...rest, stream: { ...stream, lookups: stream.lookups.filter((view) => user.mayKnow(view)) } }
           : rest,
       );
+  }
+
+  /** Describes the projections that apply events for a view, which are hidden ones for a derived view. Nothing in it is withheld. */
+  async appliersOf(name: string): Promise<readonly ProjectionDescription[]> {
+    const all = await this.parts.views.projections();
+    return all.filter(({ view, derived }) => viewNameOf(view) === name && derived === undefined);
   }
 
   private observe(beganMs: number): void {

@@ -276,6 +276,7 @@ export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): s
   text += key === null ? ',"key":null' : `,${bytesMember('key', key)}`;
   text += value === null ? ',"value":null' : `,${valueMember(value, contentType, isJson)}`;
   text += `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
+  if (event.place !== undefined) text += `,"place":${JSON.stringify(event.place)}`;
   if (event.isWithheld) text += ',"isWithheld":true';
   return `${text},${source ? `"topic":${JSON.stringify(source.topic)},"topicPartition":${source.partition}` : '"isRow":true'}}`;
 };

@@ -5,6 +5,7 @@ import {
   REPLAY_TYPE,
   checkWrite,
   invalidValue,
+  withinSchemas,
   type DeclaredTopic,
   type DeclaredTopics,
   type WrittenRecord,
@@ -23,7 +24,8 @@ const isPosition = ({ key, value, op }: RecordCursor): boolean =>
   op === undefined && POSITION_KEY.test(key?.toString() ?? '') && /^\d+$/.test(value?.toString() ?? '');
 
 const checkRecord = (declared: DeclaredTopic, record: WrittenRecord): void => {
-  if (record.key || record.op || record.type !== REPLAY_TYPE) checkWrite(declared, record);
+  if (record.key || record.op || record.type !== REPLAY_TYPE)
+    withinSchemas(declared, record, () => checkWrite(declared, record));
 };
 
 /** A topic without a map view may have folds, so the key is checked whatever the topic's view. */
@@ -109,6 +111,8 @@ const errorOfBatch = (batch: Buffer, check: (record: WrittenRecord) => void): Ti
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value')) throw error;
       if (!isPosition(cursor) && !invalid.add(cursor.index, error)) break;
+      // The next record may hold up the node as well, so it waits for the client's next attempt.
+      if (error.details['isStopped'] === true) break;
     }
   }
   return invalid.error;

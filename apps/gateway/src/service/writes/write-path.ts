@@ -22,9 +22,16 @@ import {
   type EntryCondition,
   type RecordInput,
 } from '#wire';
-import type { AppendResult, CommandLog, PartitionLeader, ProducerSessions, Target } from '#command-log';
+import type { AppendResult, CommandLog, LogTopic, PartitionLeader, ProducerSessions, Target } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
-import { encodeDiscard, encodeReplay, encodeErasure, type ApplyResult, type ViewQuery } from '#views';
+import {
+  encodeDiscard,
+  encodeErasure,
+  encodeReplay,
+  type ApplyResult,
+  type DiscardCommand,
+  type ViewQuery,
+} from '#views';
 import { EXCEPTIONS, type Admission, type Admitted, type Exception } from './admission.js';
 import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
@@ -368,6 +375,13 @@ export class WritePath {
     return { partition, offset: lastOffset };
   }
 
+  /** Appends a record that makes a projection, which may be a hidden one of the view, skip a call that was stopped. */
+  async skip(user: User, viewName: string, partition: number, skip: Required<DiscardCommand>): Promise<void> {
+    user.allowAll('admin', viewName);
+    this.parts.level.assert(LEVEL_OF.boundary, 'the skipping of a record');
+    await this.appendCommand(user, await this.parts.topics.topic(skip.topic), partition, encodeDiscard(skip));
+  }
+
   private async commandDeadLetters(
     user: User,
     viewName: string,
@@ -379,12 +393,15 @@ export class WritePath {
     checkPartition({ ...places[0].topic, partitions: places.length }, number);
     const { view, topic, partition } = places[number];
     if (topic.derived) throw rowsStayListed(view);
-    const target = { topic: topic.name, partition };
+    const offset = await this.appendCommand(user, topic, partition, recordFor(view, topic.name));
+    return { partition: number, offset, ...this.parts.topics.leaderOf({ topic: topic.name, partition }), result: null };
+  }
+
+  private async appendCommand(user: User, topic: LogTopic, partition: number, record: RecordInput): Promise<Offset> {
     const { admission, producer } = this.parts;
-    const allowed = admission.allow(user, topic.name, [recordFor(view, topic.name)], EXCEPTIONS.deadLetters);
+    const allowed = admission.allow(user, topic.name, [record], EXCEPTIONS.deadLetters);
     const admitted = allowed.map(admission.into(user, topic, partition, EXCEPTIONS.deadLetters));
-    const { lastOffset } = await producer.append(target, admitted, 'quorum');
-    return { partition: number, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
+    return (await producer.append({ topic: topic.name, partition }, admitted, 'quorum')).lastOffset;
   }
 
   /**

@@ -1,6 +1,6 @@
 import { stableOffsetOf, type CommandLog, type Target } from '#command-log';
 import { TidelineError, asOffset, type Offset, type Scheduler } from '#kernel';
-import { nextDiscardOfAll, type ProjectionDefinition } from '#views';
+import { nextRemedy, type Halt, type ProjectionDefinition } from '#views';
 import { defer, filter, map, repeat, retry, take, type Observable } from 'rxjs';
 import { after } from './scheduled.js';
 
@@ -10,33 +10,32 @@ const RESTART_DELAY_MS = 1_000;
 interface Halted {
   readonly target: Target;
   readonly definition: ProjectionDefinition;
-  /** The offset of the event at which the projection has halted. */
-  readonly offset: Offset;
+  readonly halt: Halt;
 }
 
-/** Whether `discardAhead` finds a record in the log as it is now. */
-export const hasDiscardAhead = async ({ target, definition, offset }: Halted, log: CommandLog): Promise<boolean> => {
+/** Whether `remedyAhead` finds a record in the log as it is now. */
+export const hasRemedyAhead = async ({ target, definition, halt }: Halted, log: CommandLog): Promise<boolean> => {
   const end = stableOffsetOf(await log.barrier(target, { isUntimed: true }));
-  for (let from = offset; from <= end;) {
+  for (let from = halt.offset; from <= end;) {
     const { batches, nextOffset } = await log.fetch(target, from, {
       maxBytes: CREDIT_BYTES,
       maxWaitMs: RESTART_DELAY_MS,
     });
-    if (nextDiscardOfAll(batches, definition, offset) !== null) return true;
+    if (nextRemedy(batches, definition, halt) !== null) return true;
     if (nextOffset <= from) throw new TidelineError('not-ready', `offset ${from} of the log cannot be read yet`);
     from = asOffset(nextOffset);
   }
   return false;
 };
 
-/** Follows the log behind the event at which a projection has halted, and emits the offset of the first record that discards all its dead letters. */
-export const discardAhead = (
+/** Follows the log behind the event at which a projection has halted, and emits the offset of the first record that ends the halt. */
+export const remedyAhead = (
   halted: Halted,
   { log, scheduler }: { readonly log: Pick<CommandLog, 'tail'>; readonly scheduler: Scheduler },
 ): Observable<Offset> =>
-  defer(() => log.tail(halted.target, halted.offset, { creditBytes: CREDIT_BYTES })).pipe(
+  defer(() => log.tail(halted.target, halted.halt.offset, { creditBytes: CREDIT_BYTES })).pipe(
     map((chunk) => {
-      const found = nextDiscardOfAll(chunk.batches, halted.definition, halted.offset);
+      const found = nextRemedy(chunk.batches, halted.definition, halted.halt);
       chunk.release();
       return found;
     }),

@@ -1,0 +1,67 @@
+import { promiseHooks } from 'node:v8';
+import { framesOf, placeIn, running, type Call } from '#views';
+
+/*
+ * An error that nobody catches ends a node, since it may have left work half done. An error of a user's code has not, and would end all
+ * hosts at once. So the process finds out whose error it is:
+ *
+ *     a call has made the promise or the timer    that call's, with its view and its key
+ *     the stack has a file of `--views`           the user's, with no view
+ *     the stack has a file of this program        the node's own
+ *     neither, as for a socket without listener   taken as the user's: no code of the node was running
+ */
+
+/** Takes an error that is not the node's own. `call` is null if it is not known which one has left it. */
+export type StrayReport = (thrown: unknown, call: Call | null) => void;
+
+/** The folder of this program: that above `dist`, or above the sources that its source maps name. */
+const programFolder = (): string => framesOf(new Error().stack)[0].file.replace(/^(.*[/\\])(dist|libs)[/\\].*/, '$1');
+
+const TIMERS = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'] as const;
+type Callback = (...args: unknown[]) => unknown;
+
+/**
+ * Follows the promises and timers that users' functions make, for the rest of the process. Returns the function that reports an uncaught
+ * error and returns true, unless it is the node's own.
+ */
+export const followStrays = (report: StrayReport): ((thrown: unknown, promise?: unknown) => boolean) => {
+  const makers = new WeakMap<object, Call>();
+  let timerOf: Call | null = null;
+  promiseHooks.onInit((promise) => {
+    const call = running.call ?? timerOf;
+    if (call !== null) makers.set(promise, call);
+  });
+
+  const followed = (callback: Callback, call: Call): Callback =>
+    function (this: unknown, ...args) {
+      timerOf = call;
+      try {
+        callback.apply(this, args);
+      } catch (thrown) {
+        report(thrown, call);
+      }
+      timerOf = null;
+    };
+  for (const name of TIMERS) {
+    const real = globalThis[name] as Callback;
+    const set: Callback = (callback, ...rest) => {
+      const call = running.call ?? timerOf;
+      return real(
+        call === null || typeof callback !== 'function' ? callback : followed(callback as Callback, call),
+        ...rest,
+      );
+    };
+    // The properties include the form that util.promisify gives.
+    Object.assign(globalThis, { [name]: Object.defineProperties(set, Object.getOwnPropertyDescriptors(real)) });
+  }
+
+  const folder = programFolder();
+  return (thrown, promise) => {
+    const call = makers.get(promise as object) ?? null;
+    const stack = (thrown as Error | null)?.stack;
+    const isOwn =
+      call === null && placeIn(stack) === null && framesOf(stack).some(({ file }) => file.startsWith(folder));
+    if (!isOwn) report(thrown, call);
+    return !isOwn;
+  };
+};

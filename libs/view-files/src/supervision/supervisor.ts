@@ -1,0 +1,131 @@
+import { join } from 'node:path';
+import { VERSION, viewNameOf, withheld, type Scheduler } from '#kernel';
+import { Boundary, MISTAKE_KINDS, textOfFailure, textOfMistake, type Call, type Overrun } from '#views';
+import type { Mistake, ViewBoundary } from '#views';
+import { STOPPED_CALLS_FILE, recallStoppedCalls, saveStoppedCalls } from './stopped-calls.js';
+import { followStrays } from './stray-errors.js';
+import { watchCalls } from './watchdog.js';
+
+const LOG_EVERY_MS = 1_000;
+
+/** The part of a node's platform that a supervisor works with. */
+export interface SupervisedNode {
+  readonly options: { readonly viewTimeMax: number; readonly dataDir: string };
+  readonly machine: { readonly scheduler: Scheduler; readonly hasThreads: boolean; fatal(error: Error): void };
+  readonly logger: { warn(message: string): void; error(message: string): void };
+  /** Present if the process is the node's own. It keeps the process up for the uncaught errors for which a function returns true. */
+  readonly errorClaims?: Set<(thrown: unknown, promise?: unknown) => boolean> | undefined;
+}
+
+export interface SupervisedCode {
+  readonly views: readonly ViewBoundary[];
+  /** A hash of the files of `--views`; null if the application has registered the code, whose changes cannot be told. */
+  readonly hash: string | null;
+}
+
+export interface CodeProblem {
+  readonly code: 'view-mistake';
+  readonly view: string;
+  readonly detail: string;
+}
+
+/** Keeps a node up whatever its users' functions do by mistake, and reports those mistakes. See libs/views boundary.ts. */
+export class Supervisor {
+  private code: SupervisedCode = { views: [], hash: null };
+  /** The boundaries of schemas, and that of errors which belong to no call. They are known only from their mistakes. */
+  private readonly others = new Set<Boundary>();
+  /** An error that belongs to no call may quote any source. */
+  private readonly ofFiles = new Boundary({ kind: 'files', name: '', declaredAt: null }, ['*']);
+  private readonly logged = new WeakSet<Mistake>();
+  private stopWatching: (() => void) | null = null;
+  private cancelLog: (() => void) | null = null;
+
+  constructor(private readonly node: SupervisedNode) {}
+
+  /** Takes the code at the start, before any of its functions is called, and after each reload. */
+  follow(code: SupervisedCode): void {
+    this.code = code;
+    this.others.clear();
+    this.ofFiles.mistakes.clear();
+    if (this.cancelLog === null) this.start();
+    if (code.hash !== null) recallStoppedCalls(this.file, this.codeId, code.views);
+  }
+
+  private start(): void {
+    const { options, machine, logger, errorClaims } = this.node;
+    this.log();
+    errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call)));
+    if (!machine.hasThreads) return;
+    this.stopWatching = watchCalls({
+      timeMaxMs: options.viewTimeMax,
+      stopped: (call, overrun, canBeStopped) => this.stopped(call, overrun, canBeStopped),
+      failed: ({ message }) => logger.error(`--view-time-max is not enforced, since its thread has failed: ${message}`),
+    });
+  }
+
+  private get file(): string {
+    return join(this.node.options.dataDir, STOPPED_CALLS_FILE);
+  }
+
+  private get codeId(): string {
+    return [this.code.hash, this.node.options.viewTimeMax, VERSION].join();
+  }
+
+  private stopped({ boundary, subject }: Call, overrun: Overrun, canBeStopped: boolean): void {
+    const { logger, machine } = this.node;
+    const failure = boundary.failureOf(overrun);
+    const text = `${boundary.title}: ${textOfFailure(boundary.sources, subject.key, failure)}`;
+    if (boundary.owner.kind === 'topic') this.note(boundary, 'stopped', { key: subject.key, ...failure });
+    else logger.error(text);
+    try {
+      if (this.code.hash !== null) saveStoppedCalls(this.file, this.codeId, this.code.views);
+    } catch (error) {
+      logger.warn(`a restart will run that call again: ${(error as Error).message}`);
+    }
+    if (!canBeStopped)
+      machine.fatal(
+        new Error(withheld(`${text}. It is inside a generator or an async function, where it cannot be stopped`)),
+      );
+  }
+
+  private stray(thrown: unknown, call: Call | null): void {
+    const boundary = call?.boundary ?? this.ofFiles;
+    this.note(boundary, 'stray', { key: call?.subject.key ?? null, ...boundary.failureOf(thrown) });
+  }
+
+  private note(boundary: Boundary, kind: 'stray' | 'stopped', mistake: Mistake): void {
+    if (boundary.owner.kind !== 'view') this.others.add(boundary);
+    if (!boundary.mistakes.has(kind)) boundary.mistakes.set(kind, mistake);
+  }
+
+  private get boundaries(): Boundary[] {
+    return [...this.code.views.map(({ boundary }) => boundary), ...this.others];
+  }
+
+  /** Each view and topic that has mistakes, with the gravest. */
+  get problems(): CodeProblem[] {
+    const found = new Map<string, CodeProblem>();
+    for (const kind of MISTAKE_KINDS) {
+      for (const boundary of this.boundaries.filter(({ mistakes }) => mistakes.has(kind))) {
+        const view = viewNameOf(boundary.owner.name);
+        if (!found.has(view)) found.set(view, { code: 'view-mistake', view, detail: textOfMistake(boundary, kind) });
+      }
+    }
+    return [...found.values()];
+  }
+
+  private log(): void {
+    this.cancelLog = this.node.machine.scheduler.after(LOG_EVERY_MS, () => this.log());
+    for (const boundary of this.boundaries) {
+      for (const [kind, mistake] of boundary.mistakes) {
+        if (!this.logged.has(mistake)) this.node.logger.warn(textOfMistake(boundary, kind));
+        this.logged.add(mistake);
+      }
+    }
+  }
+
+  close(): void {
+    this.cancelLog?.();
+    this.stopWatching?.();
+  }
+}

@@ -1,0 +1,221 @@
+/**
+ * The boundary around users' functions. Every handler, filter, key, index, migration and schema that a node runs is called in `run`.
+ *
+ *     it does not return            a watchdog (libs/view-files) stops it, and `run` throws an Overrun
+ *     it throws                     `failureOf` adds the file and the line
+ *     it reads Date or Math.random  it gets the record's time, and numbers seeded by the record (record-clock.ts)
+ *     JSON would change its result  the boundary keeps a Mistake, or the record fails (json-changes.ts)
+ *     it changes its arguments      whatever is given to two calls is copied (copies.ts)
+ *
+ * This guards against mistakes. It is no sandbox.
+ */
+import { createHash } from 'node:crypto';
+import { TidelineError, confidential, murmur2, viewNameOf } from '#kernel';
+import { placeIn, textOfPlace, type Place } from './places.js';
+import { recordDateFor, recordRandom } from './record-clock.js';
+import { Cell, running, stoppable, type Subject } from './running-call.js';
+
+/** A call that was stopped. Hosts differ in speed, so another host may have finished it. */
+export class Overrun extends Error {
+  /** Whether the call has just cost its time, and was not refused at once because it is remembered. */
+  isFresh = true;
+
+  constructor(
+    message: string,
+    readonly place: string | null = null,
+    /** The key of the call, unless the overrun is only remembered. */
+    readonly key: string | null = null,
+  ) {
+    super(message);
+  }
+}
+
+/** Why a record or a row has no result. */
+export interface Failure {
+  readonly message: string;
+  /** The file and the line, as `views.ts:12`. */
+  readonly place?: string | null;
+  readonly overrun?: Overrun;
+}
+
+/**
+ * The gravest first. `stray`: an error came after the call. `stopped`: the check of a write was stopped. `lost` and `changed`: JSON does not
+ * keep a value. `clock`: a row without a time asked for one.
+ */
+export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'clock'] as const;
+export type MistakeKind = (typeof MISTAKE_KINDS)[number];
+
+/** What a function has done wrong, although no view has halted or skipped a record for it. */
+export interface Mistake extends Failure {
+  readonly key: string | null;
+}
+
+export interface BoundaryOwner {
+  /** The schemas of a topic check writes with the real clock and random numbers. `files` stands for code that no call has run. */
+  readonly kind: 'view' | 'topic' | 'files';
+  readonly name: string;
+  /** Stands for the declaration where a stack trace has no line of the user's. */
+  readonly declaredAt: Place | null;
+}
+
+const KEY_CHARS_SHOWN = 100;
+const MESSAGE_CHARS_SHOWN = 400;
+const OVERRUNS_MAX = 100;
+
+export const messageOf = (thrown: unknown): string => {
+  try {
+    return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : `thrown: ${String(thrown)}`;
+  } catch {
+    return 'something that cannot be shown was thrown';
+  }
+};
+
+const stackOf = (thrown: unknown): unknown => {
+  try {
+    // A value that does not fit its schema is no fault of a line, and a view may meet a million of them.
+    return thrown instanceof TidelineError ? '' : (thrown as Error | null)?.stack;
+  } catch {
+    return '';
+  }
+};
+
+/** Returns a failure as one text, for a record that has room for no more. A release before 0.5.0 shows the zero as a space. */
+export const packedFailure = ({ message, place }: Failure): string =>
+  message.slice(0, MESSAGE_CHARS_SHOWN).replaceAll('\0', ' ') + (place ? `\0${place}` : '');
+
+export const unpackedFailure = (text: string): Failure => {
+  const [message, place = null] = text.split('\0');
+  return { message, place };
+};
+
+/** Returns a failure as the status shows it. The key, and a message of the user's code, are only for readers of the sources. */
+export const textOfFailure = (sources: readonly string[], key: string | null, failure: Failure): string => {
+  const message = failure.message.slice(0, MESSAGE_CHARS_SHOWN);
+  const named = key === null ? '' : `key ${JSON.stringify(key.slice(0, KEY_CHARS_SHOWN))}`;
+  const place = failure.place ? `, at ${failure.place}` : '';
+  if (failure.overrun === undefined) return confidential(sources, message + (named && `, for ${named}`)) + place;
+  return message + (named && `, for ${confidential(sources, named)}`) + place;
+};
+
+/** The boundary of one version of a view, or of a topic's schemas, on one node. */
+export class Boundary {
+  /** Set while records are applied by the rule of 0.4.0, which stores a value although it loses data (step-rule.ts). */
+  isLenient = false;
+  /** Set where nobody sees the skipped events, as in the trial of a release. */
+  reportsLosses = false;
+  /** The first mistake of each kind. */
+  readonly mistakes = new Map<MistakeKind, Mistake>();
+  /** The calls that were stopped, by the hashes of their names. They are not run again. */
+  readonly overruns = new Map<string, Overrun>();
+  private readonly number: number;
+
+  constructor(
+    readonly owner: BoundaryOwner,
+    /** The topics and views whose keys and values the functions get. */
+    public sources: readonly string[],
+  ) {
+    this.number = murmur2(Buffer.from(owner.name)) | 0;
+  }
+
+  /** Names the owner in a message. */
+  get title(): string {
+    const { kind, name } = this.owner;
+    return kind === 'files' ? 'the code of --views' : `${kind} ${viewNameOf(name)}`;
+  }
+
+  /** The work must change nothing that outlasts it, since it may be stopped anywhere. @throws what the work throws, or an Overrun */
+  run<Result>(subject: Subject, work: () => Result): Result {
+    const outer = running.call;
+    if (outer === null && this.overruns.size > 0) this.assertNotStopped(subject);
+    running.call = { boundary: this, subject, outer, random: null };
+    if (outer === null) return this.runOutermost(work);
+    try {
+      return work();
+    } finally {
+      running.call = outer;
+    }
+  }
+
+  private runOutermost<Result>(work: () => Result): Result {
+    const { cells } = running;
+    const date = Date;
+    const { random } = Math;
+    if (this.owner.kind === 'view') {
+      globalThis.Date = recordDateFor(date);
+      Math.random = recordRandom;
+    }
+    cells[Cell.owner] = this.number;
+    cells[Cell.call] = running.calls = (running.calls & 0xfff_ffff) + 1;
+    try {
+      return stoppable(work);
+    } finally {
+      cells[Cell.call] = 0;
+      running.call = null;
+      globalThis.Date = date;
+      Math.random = random;
+    }
+  }
+
+  /** Returns a text that is the same for this call on every host, and differs from that of other calls. */
+  nameOf({ key, logTime, partition, offset, step }: Subject): string {
+    return [this.owner.name, logTime, partition, offset, step, key].join();
+  }
+
+  private hashOf(subject: Subject): string {
+    return createHash('sha256').update(this.nameOf(subject)).digest('base64url');
+  }
+
+  private assertNotStopped(subject: Subject): void {
+    const known = this.overruns.get(this.hashOf(subject));
+    if (known !== undefined) throw Object.assign(new Overrun(known.message, known.place), { isFresh: false });
+  }
+
+  /** Remembers that the call was stopped. A write has no time that tells it from the next one of its key, so it is not remembered. */
+  remember(subject: Subject, overrun: Overrun): void {
+    const { overruns } = this;
+    if (this.owner.kind !== 'view') return;
+    overruns.set(this.hashOf(subject), overrun);
+    if (overruns.size > OVERRUNS_MAX) overruns.delete(overruns.keys().next().value!);
+  }
+
+  /** Returns the innermost line of the user's in a stack trace, or else that of the declaration. */
+  placeOf(stack: unknown): string | null {
+    const { declaredAt } = this.owner;
+    const place = placeIn(stack, declaredAt) ?? declaredAt;
+    return place && textOfPlace(place);
+  }
+
+  failureOf(thrown: unknown): Failure {
+    if (thrown instanceof Overrun) return { message: thrown.message, place: thrown.place, overrun: thrown };
+    return { message: messageOf(thrown), place: this.placeOf(stackOf(thrown)) };
+  }
+
+  /** Takes an erased key out of the mistakes. The message of a stray error may quote its value, so that report goes as a whole. */
+  forget(key: string): void {
+    for (const [kind, mistake] of this.mistakes) {
+      if (mistake.key !== key) continue;
+      if (kind === 'stray') this.mistakes.delete(kind);
+      else this.mistakes.set(kind, { ...mistake, key: null });
+    }
+  }
+
+  /** Notes a mistake of the running call. */
+  report(kind: MistakeKind, message: string): void {
+    if (this.mistakes.has(kind)) return;
+    this.mistakes.set(kind, {
+      key: running.call?.subject.key ?? null,
+      message,
+      place: this.placeOf(new Error().stack),
+    });
+  }
+}
+
+/** Whether the running call follows the rule of 0.4.0. */
+export const isLenient = (): boolean => running.call?.boundary.isLenient === true;
+
+/** Fails the running call for a result that loses data. By the rule of 0.4.0 it is only reported. @throws TypeError */
+export const refuseLoss = (message: string): void => {
+  const boundary = running.call?.boundary;
+  if (boundary?.isLenient === true || boundary?.reportsLosses === true) boundary.report('lost', message);
+  if (boundary?.isLenient !== true) throw new TypeError(message);
+};

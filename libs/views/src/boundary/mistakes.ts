@@ -1,0 +1,27 @@
+import { revealed } from '#kernel';
+import { textOfFailure, type Boundary, type Mistake, type MistakeKind } from './boundary.js';
+
+const ADVICE: Readonly<Record<MistakeKind, string>> = {
+  changed: 'Readers do not get the type that the code has. Return plain JSON, such as date.toISOString()',
+  lost: 'Such an event is skipped once all nodes run 0.5.0 or later. Return plain JSON, and raise the version',
+  clock: 'Take the time from a column, such as a max',
+  stray: 'Nobody has awaited or caught that. Do such work in a consumer',
+  stopped: 'The write was refused. Deploy a schema that returns for it',
+};
+
+/** Returns the sentences that report the boundary's mistake of this kind. */
+export const textOfMistake = (boundary: Boundary, kind: MistakeKind): string => {
+  const mistake = boundary.mistakes.get(kind)!;
+  return `${boundary.title}: ${textOfFailure(boundary.sources, mistake.key, mistake)}. ${ADVICE[kind]}`;
+};
+
+const printed = new WeakSet<Mistake>();
+
+/** Prints the mistakes that are new, for a test of views, which has no status. */
+export const printMistakes = (boundary: Boundary): void => {
+  for (const [kind, mistake] of boundary.mistakes) {
+    // oxlint-disable-next-line no-console -- Test runners show the console beside the test that has written to it.
+    if (!printed.has(mistake)) console.warn(`tideline: ${revealed(textOfMistake(boundary, kind))}`);
+    printed.add(mistake);
+  }
+};

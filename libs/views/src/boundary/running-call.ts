@@ -1,0 +1,69 @@
+import type { Boundary, Overrun } from './boundary.js';
+
+/** The record, row or timer for which users' functions are called. An event is one. */
+export interface Subject {
+  readonly key: string | null;
+  /** The time that the functions get from the clock; null if the subject has none on which hosts agree. */
+  readonly logTime: number | null;
+  readonly partition?: number;
+  readonly offset?: number;
+  /** Tells apart the calls for one row: the number of the step, or the index. */
+  readonly step?: number;
+}
+
+export interface Call {
+  readonly boundary: Boundary;
+  readonly subject: Subject;
+  /** The call that this one is made in, as that of an index is made in that of a handler. */
+  readonly outer: Call | null;
+  /** The state of the call's random numbers; null before the first. */
+  random: Uint32Array | null;
+}
+
+/** The cells that a watchdog reads from its own thread. */
+export const Cell = {
+  /** The number of the outermost call that is running; 0 between calls. */
+  call: 0,
+  /** A number that stands for the call's view or topic. */
+  owner: 1,
+  /** Counts the ticks at which the watchdog has found a call still running. */
+  slowTicks: 2,
+  count: 3,
+} as const;
+
+interface Running {
+  call: Call | null;
+  calls: number;
+  /** A watchdog puts shared memory here. */
+  cells: Int32Array;
+  /** Set by a watchdog before it restarts the frame of `stoppable`. */
+  overrun: Overrun | null;
+}
+
+const RUNNING = Symbol.for('tideline.running-call');
+/** This is process-wide, because an application and the node that hosts its views may each bundle this library. */
+export const running: Running = ((globalThis as { [RUNNING]?: Running })[RUNNING] ??= {
+  call: null,
+  calls: 0,
+  cells: new Int32Array(Cell.count),
+  overrun: null,
+});
+
+/** The name by which a watchdog finds the frame of `stoppable`. It is that of a method, which no bundler changes. */
+export const STOPPABLE_FRAME = 'tidelineBoundary';
+
+/**
+ * Runs the work. A watchdog stops it by having V8 restart this frame: the frames above it are dropped, without their `catch` and `finally`,
+ * and the second run throws. So the work must change nothing that outlasts it.
+ */
+export const { tidelineBoundary: stoppable } = {
+  tidelineBoundary<Result>(this: void, work: () => Result): Result {
+    const { overrun } = running;
+    if (overrun === null) return work();
+    running.overrun = null;
+    throw overrun;
+  },
+};
+
+/** Returns a number that changes whenever a call has taken some tens of milliseconds. Work in steps then ends its turn early. */
+export const slowTicks = (): number => running.cells[Cell.slowTicks];
