@@ -1,7 +1,15 @@
 import { blocksOf } from '../packages/page-steps.js';
 
 /** The pages whose TypeScript blocks are declarations, and calls that use a `client` and a test `node` with those. */
-export const PROGRAM_PAGES = ['concepts', 'modelling', 'topics', 'projections', 'derived-views', 'transactions'];
+export const PROGRAM_PAGES = [
+  'concepts',
+  'modelling',
+  'topics',
+  'projections',
+  'derived-views',
+  'mistakes',
+  'transactions',
+];
 
 /** Returns the lines that the code promises to print, in comments behind `console.log`. */
 export const promisedLinesOf = (code: string): string[] =>

@@ -584,6 +584,9 @@ export const MUTANTS = {
       replace: 'if (this.discardAhead > 0) return; const value = encodeParked(',
     },
   ],
+  'finished-calls-are-not-skipped': [
+    { file: 'libs/views/src/projection/skips.js', find: 'return agrees;', replace: 'return true;' },
+  ],
   'discard-of-one-takes-all': [
     {
       file: 'libs/views/src/projection/projection.js',
@@ -693,6 +696,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'migration-skips-the-replay': 'versions',
   'discards-cover-later-events': 'discards',
   'discard-of-one-takes-all': 'discards',
+  'finished-calls-are-not-skipped': 'skips',
   'may-stop-trusts-leases': 'hasty-restarts',
   'heirs-are-ready-at-once': 'takeover',
   'markers-before-parts': 'split-stale-producer',

@@ -4,6 +4,7 @@ import type { HomeScript, Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { DISCARDS } from './discards.js';
+import { SKIPS } from './skips.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
@@ -54,6 +55,7 @@ export const SCENARIOS = {
   'hasty-restarts': HASTY_RESTARTS,
   takeover: TAKEOVER,
   discards: DISCARDS,
+  skips: SKIPS,
   versions: versionsOfView(false),
   'versions-across-a-split': versionsOfView(true),
   'stream-changes': STREAM_CHANGES,

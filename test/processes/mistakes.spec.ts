@@ -1,0 +1,261 @@
+import { execFile } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
+import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
+import { runTideline } from '../support/command-line.js';
+import { startRealCluster } from '../support/real-cluster.js';
+import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
+import { untilTrue } from '../support/until-true.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'tideline-mistakes-'));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const stops: (() => Promise<unknown>)[] = [];
+afterEach(async () => {
+  for (const stop of stops.splice(0)) await stop();
+});
+
+const TITLE = 'Everything that somebody should understand about training dragons properly?';
+const HEAD = `import { randomUUID } from 'node:crypto';
+import { fold, table, topic } from 'tideline/views';
+const schema = (check = (value) => value) => ({ '~standard': { version: 1, vendor: 'own', validate: (value) => ({ value: check(value) }) } });
+const counting = (name, mistake) => fold(topic(name + '-log', { events: { e: schema() } }), { name, version: 1, initial: 0, on: (n, bad) => (bad && mistake(), n + 1) });
+`;
+const FIRST_LINE = HEAD.split('\n').length;
+
+let made = 0;
+/** Writes a file of views, one declaration on each line. */
+const declare = (lines: string[], file = join(folder, `views-${made++}.ts`)): string => {
+  writeFileSync(file, HEAD + lines.map((line, i) => `export const view${i} = ${line};`).join('\n'));
+  return file;
+};
+
+const restOf = (url: string) => {
+  const ask = async (method: string, path: string, body?: unknown): Promise<any> => {
+    const sent =
+      body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
+    const response = await fetch(`${url}/v1/${path}`, { method, ...sent });
+    return response.status === 204 ? null : response.json();
+  };
+  const details = async (): Promise<string[]> =>
+    (await ask('GET', 'cluster')).problems.map(({ detail }: any) => detail.replace(/^nodes? [\d, and]+: /, ''));
+  return {
+    ask,
+    details,
+    append: (view: string, key: string, value: unknown) =>
+      ask('POST', `topics/${view}-log/records`, { records: [{ key, type: 'e', value }] }),
+    problem: async (pattern: RegExp): Promise<string> => {
+      await untilTrue(String(pattern), async () => (await details()).some((detail) => pattern.test(detail)));
+      return (await details()).find((detail) => pattern.test(detail))!;
+    },
+  };
+};
+
+const start = async (file: string, { data = join(folder, `data-${made++}`), flags = [] as string[] } = {}) => {
+  const program = [
+    ...flags,
+    'apps/cli/bin/tideline.cjs',
+    'start',
+    '--data-dir',
+    data,
+    '--views',
+    file,
+    '--view-time-max',
+    '1s',
+  ];
+  const started: NodeProcess = await startNodeProcess(program);
+  stops.push(() => started.stop('SIGKILL'));
+  const cli = (...words: string[]) => runTideline(['--address', `127.0.0.1:${started.basePort + 1}`, ...words]);
+  return { ...started, ...restOf(started.url), data, cli };
+};
+
+/** With these flags, the node runs in the main thread. Without them, an early Node runs it in another. */
+const MAIN_THREAD = ['--max-semi-space-size=64', '--initial-old-space-size=256'];
+const OTHER_NODES = (process.env['TIDELINE_TEST_NODES'] ?? '').split(delimiter).filter(Boolean);
+
+test.each([process.execPath, ...OTHER_NODES.map((bin) => join(bin, 'node'))])(
+  'calls of every shape are stopped, in any thread of %s',
+  async (node) => {
+    const shapes = ['empty', 'recursion', 'expression', 'expressions', 'json', 'copy', 'sort', 'wait'];
+    for (const where of ['main', 'thread']) {
+      const { stdout } = await promisify(execFile)(node, ['dist/test/processes/endless-calls.js', where]);
+      expect(stdout).toBe(shapes.map((shape) => `${shape} was stopped and other work went on\n`).join(''));
+    }
+  },
+);
+
+describe('a function that does not return', () => {
+  const HANGS = [
+    "counting('loop', () => { for (;;) try { for (;;); } catch {} })",
+    `counting('regex', () => /^(\\w+\\s?)*$/.test('${TITLE}'))`,
+    "counting('greedy', () => { for (const all = []; ; ) all.push(1.5); })",
+    "topic('titles', { value: schema((title) => (/^(\\w+\\s?)*$/.test(title), title)) })",
+    "table('default').filter((title) => /^(\\w+\\s?)*$/.test(title)).view({ name: 'plain', version: 1 })",
+  ];
+
+  test.each([
+    ['as the command starts it', {}],
+    ['in the main thread', { flags: MAIN_THREAD }],
+  ])('harms only its view or its write, %s', async (_how, options) => {
+    const node = await start(declare(HANGS), options);
+    for (const [i, view] of ['loop', 'regex', 'greedy'].entries()) {
+      await node.append(view, 'good', false);
+      await node.append(view, 'bad', true);
+      const at = `views-\\d+\\.ts:${FIRST_LINE + i}`;
+      expect(await node.problem(new RegExp(`^view ${view} halted`))).toMatch(
+        new RegExp(
+          `a function (did not return within 1000 ms|took more than \\d+ MiB).*, for key "bad", at .*${at}\\. .*tideline view skip ${view}$`,
+        ),
+      );
+    }
+    expect((await node.ask('PUT', 'views/titles/entries/a', TITLE)).detail).toMatch(
+      new RegExp(
+        `^topic titles, key "a": in its schema, a function did not return within 1000 ms.*:${FIRST_LINE + 3}$`,
+      ),
+    );
+    expect(await node.ask('PUT', 'views/titles/entries/a', 'Dragons')).toHaveProperty('offset');
+    await node.problem(/^topic titles: a function did not return/);
+
+    await node.ask('PUT', 'views/default/entries/a', TITLE);
+    expect(await node.problem(/^view plain has halted/)).toMatch(
+      new RegExp(`filter, row "a": .*:${FIRST_LINE + 4}\\. Correct or delete that row`),
+    );
+    await node.ask('PUT', 'views/default/entries/a', 'Dragons');
+    expect(await node.ask('GET', 'views/plain/entries/a')).toBe('Dragons');
+
+    await node.append('regex', 'good', false);
+    expect(await node.cli('view', 'skip', 'regex')).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('regex-log'),
+    });
+    expect(await node.ask('GET', 'views/regex/entries/good')).toBe(2);
+    expect(await node.cli('view', 'skip', 'regex')).toMatchObject({
+      stderr: expect.stringContaining('has not halted'),
+    });
+  });
+
+  test('is remembered until the code changes, and ends the node once if it cannot be stopped', async () => {
+    const file = declare(["counting('lazy', () => [...(function* () { for (;;); })()])"]);
+    const first = await start(file);
+    // The node may end before it answers.
+    await Promise.allSettled([first.append('lazy', 'bad', true)]);
+    expect(await first.process.ended).toBe(1);
+    expect(first.process.lastLines()).toMatch(/fatal: view lazy: a function did not return.*cannot be stopped/);
+    const memory = join(first.data, 'stopped-calls.json');
+    expect(readFileSync(memory, 'utf8')).not.toContain('"bad"');
+
+    const second = await start(file, { data: first.data });
+    await second.problem(/^view lazy halted.*for key "bad"/);
+    await second.stop();
+    const third = await start(declare(["counting('lazy', () => undefined)"], file), { data: first.data });
+    expect([await third.ask('GET', 'views/lazy/entries/bad'), existsSync(memory)]).toEqual([1, false]);
+  });
+
+  test('holds up a node for few rows of a table, however many have the fault', async () => {
+    const node = await start(declare([HANGS[4]]));
+    const records = Array.from({ length: 500 }, (_, i) => ({ key: `a${i}`, value: [TITLE] }));
+    await node.ask('POST', 'topics/default/records', { records });
+    await node.problem(/^view plain has halted.*as for 10 rows before/);
+  });
+
+  (runsOn(POSIX, 'a stopped process') ? test : test.skip)(
+    'is not one whose process was stopped for longer than the limit',
+    async () => {
+      const marker = JSON.stringify(join(folder, 'inside'));
+      const waits = `() => { require('node:fs').writeFileSync(${marker}, ''); while (require('node:fs').existsSync(${marker})); }`;
+      const node = await start(declare([`counting('patient', ${waits})`]));
+      const appended = node.append('patient', 'a', true);
+      await untilTrue('the call', async () => existsSync(JSON.parse(marker)));
+      node.process.child.kill('SIGSTOP');
+      const untilMs = Date.now() + 2000;
+      await untilTrue('twice the limit', async () => Date.now() > untilMs);
+      rmSync(JSON.parse(marker));
+      node.process.child.kill('SIGCONT');
+      await appended;
+      expect([
+        await node.ask('GET', 'views/patient/entries/a'),
+        (await node.details()).filter((detail) => detail.includes('patient')),
+      ]).toEqual([1, []]);
+    },
+  );
+});
+
+test('what a function leaves behind is reported with its view and key, and the node stays up', async () => {
+  const strays = {
+    rejects: 'void (async () => undefined.coupon)()',
+    text: "void Promise.reject('no')",
+    later: "void (async () => { await new Promise((done) => setTimeout(done, 1)); throw new Error('late'); })()",
+    timer: "void setTimeout(() => setImmediate(() => { throw new Error('tick'); }))",
+    // The error has no frame of the file.
+    reads: "void require('node:fs/promises').readFile(__dirname + '/missing')",
+  };
+  const lines = Object.entries(strays).map(([view, stray]) => `counting('${view}', () => ${stray})`);
+  const node = await start(declare(lines));
+  for (const [i, view] of Object.keys(strays).entries()) {
+    await node.append(view, 'bob', true);
+    const line = view === 'text' || view === 'reads' ? FIRST_LINE - 1 : FIRST_LINE + i;
+    expect(await node.problem(new RegExp(`^view ${view}: `))).toMatch(
+      new RegExp(`, for key "bob", at .*views-\\d+\\.ts:${line}\\. Nobody has awaited`),
+    );
+    expect(await node.ask('GET', `views/${view}/entries/bob`)).toBe(1);
+  }
+});
+
+test('an error that no call can be blamed for leaves the node up too', async () => {
+  const node = await start(
+    declare(["counting('reads', () => void require('node:fs').createReadStream(__dirname + '/missing'))"]),
+  );
+  await node.append('reads', 'bob', true);
+  await node.problem(/^the code of --views: Error: ENOENT/);
+  expect(await node.ask('GET', 'views/reads/entries/bob')).toBe(1);
+});
+
+test('a changed type stays in the status through a restart, a dry run prints it, and a skipped event has its line', async () => {
+  const dated =
+    "fold(topic('dated-log', { events: { e: schema() } }), { name: 'dated', version: 1, initial: null, on: () => ({ at: new Date() }) })";
+  const file = declare([dated, "counting('throws', () => undefined.name)"]);
+  const first = await start(file);
+  await first.append('dated', 'vase', true);
+  await first.append('throws', 'ann', true);
+  const changed = `view dated: field at of the state is a Date, which JSON stores as a text, for key "vase", at \\S+:${FIRST_LINE}\\.`;
+  await first.problem(new RegExp(changed));
+  await first.problem(new RegExp(`^view throws leaves out .*TypeError.*, for key "ann", at \\S+:${FIRST_LINE + 1}\\)`));
+  expect((await first.cli('view', 'dead-letters', 'throws')).stdout).toContain(`.ts:${FIRST_LINE + 1}`);
+  expect(await first.cli('apply', file, '--dry-run')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(changed),
+  });
+  expect(await first.cli('apply', declare(["counting('throws', () => { for (;;); })"]), '--dry-run')).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/view throws: a function did not return .*for key "ann"/),
+  });
+  expect((await first.cli('snapshot', 'create', '--view', 'dated')).code).toBe(0);
+  await first.stop();
+  await (await start(file, { data: first.data })).problem(/^view dated: field at of the state is a Date/);
+});
+
+test('three nodes agree on the clock and on random numbers, say where they differ, and skip a record together', async () => {
+  const stamped = (name: string, id: string) =>
+    `fold(topic('${name}-log', { events: { e: schema() } }), { name: '${name}', version: 1, initial: null, on: () => [Date.now(), ${id}] })`;
+  const views = declare([
+    stamped('pins', 'Math.random()'),
+    stamped('ids', 'randomUUID()'),
+    "table('pins').map(() => randomUUID()).view({ name: 'rows', version: 1 })",
+    "counting('loop', () => { for (;;); })",
+  ]);
+  const cluster = await startRealCluster({ given: { views, 'view-time-max': '1s', 'digest-interval-ms': '200' } });
+  stops.push(() => cluster.stop());
+  const nodes = cluster.launcher.processes.map(({ url }) => restOf(url));
+  const onAll = (path: string) => Promise.all(nodes.map(({ ask }) => ask('GET', `views/${path}`)));
+  for (const view of ['pins', 'ids']) await nodes[0].append(view, 'k', true);
+  for (const view of ['ids', 'rows']) await nodes[0].problem(new RegExp(`^view ${view} differs between nodes`));
+  expect(new Set((await onAll('pins/entries/k')).map(String)).size).toBe(1);
+  expect((await nodes[0].details()).filter((detail) => detail.includes('pins'))).toEqual([]);
+
+  for (const isBad of [false, true, false]) await nodes[0].append('loop', 'k', isBad);
+  await nodes[0].problem(/^view loop halted/);
+  await untilTrue('the skip', async () => (await nodes[0].ask('POST', 'views/loop/skip')).skipped?.length === 1);
+  await untilTrue('both good events', async () => (await onAll('loop/entries/k')).every((count) => count === 2));
+});
