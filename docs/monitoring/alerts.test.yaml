@@ -232,6 +232,22 @@ tests:
       - eval_time: 20m
         alertname: TidelineProblem
 
+  - name: a view that has differed between nodes is an alert for a while, although it was built anew
+    interval: 1m
+    input_series:
+      - series: 'tideline_view_digest_mismatches_total{job="tideline", instance="a", view="totals", partition="0"}'
+        values: 0x2 1x30
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TidelineViewsDiffer
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tideline, view: totals }
+            exp_annotations:
+              summary: View totals has differed between nodes
+              description: 'Its functions use something besides their arguments, the nodes run different code, or memory was damaged.'
+      - eval_time: 25m
+        alertname: TidelineViewsDiffer
+
   - name: dead letters are one alert for each view, under its name, until they are gone
     interval: 1m
     input_series:

@@ -61,6 +61,14 @@ groups:
           summary: 'View {{ $labels.view }} does not answer as it should ({{ $labels.code }})'
           description: 'The nodes stay ready for their other views. `tideline cluster status` says why.'
 
+      # A difference that a rebuild mends each time never lasts long enough to be a problem in the status.
+      - alert: TidelineViewsDiffer
+        expr: sum by (job, view) (increase(tideline_view_digest_mismatches_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'View {{ $labels.view }} has differed between nodes'
+          description: 'Its functions use something besides their arguments, the nodes run different code, or memory was damaged.'
+
       # The label becomes the name by which the view is read, also for a version (totals@2) or the first stage of an aggregate of events.
       - alert: TidelineDeadLetters
         expr: |
