@@ -315,7 +315,7 @@ export class TidelineClient {
    * A call within another transaction's function of this client joins that transaction: it resolves when its own function has returned,
    * and its writes commit with the outer one's. If it throws, only its own writes are dropped. Inner functions run one after another, and
    * the outer one's `tx.get` and commit wait for them, each for `timeoutMs` at most. All other writes of a client commit by themselves. So
-   * `update` and `decide` refuse to change an entry that the transaction has read, and other writes to one end it after four runs.
+   * `update` and `decide` change an entry that the transaction has read in one run at most, and other writes to one end it after four.
    *
    * A run may see entries of different moments, but its writes, result and error count only if all its reads held at one moment.
    * Transactions of one client that compete for a key take turns. An unanswered commit is repeated, and takes effect once. A plain write

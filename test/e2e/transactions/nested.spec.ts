@@ -152,18 +152,26 @@ describe('a transaction inside another', () => {
 describe("a write of the client within a transaction's function", () => {
   const decrease = (key: string) => client.topic(accounts).update(key, (cents) => (cents ?? 50) - 1);
 
-  test('is refused if it updates what the transaction has read, and other callers of that key are not', async () => {
+  test('is refused if it updates again what the transaction has read, and other callers of that key are not', async () => {
     const { opened, open } = gate();
     const beside = opened.then(() => decrease('ann'));
     const call = client.transaction(async (tx) => {
       await tx.get(accounts, 'ann');
-      await decrease('bob');
       open();
+      await beside;
       await decrease('ann');
     });
     await expect(call).rejects.toMatchObject({ code: 'bad-request', message: expect.stringContaining('with tx') });
     await beside;
-    expect(await balances()).toEqual([999, 999]);
+    expect(await balances()).toEqual([998, 1000]);
+  });
+
+  test('may repair an entry that the transaction has read', async () => {
+    await client.transaction(async (tx) => {
+      if ((await tx.get(accounts, 'ann')) === 1000) await decrease('ann');
+      await take(tx, 'ann', 9);
+    });
+    expect(await balances()).toEqual([990, 1000]);
   });
 
   test('may create an entry that the transaction has missed', async () => {

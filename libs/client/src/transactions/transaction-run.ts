@@ -98,6 +98,8 @@ export class TransactionRun implements TransactionScope {
     private readonly reader: EntryReader,
     /** The record whose offset the transaction commits. */
     readonly consumed: Consumed | null,
+    /** The entries that earlier runs of the same call have `bypassed`. */
+    readonly bypassedBefore: ReadonlySet<string>,
   ) {}
 
   async get(topic: GivenTopic, key: KeyInput): Promise<never> {

@@ -138,12 +138,15 @@ export class Transactions {
   }
 
   /**
-   * A change that builds on an entry's value would take effect again in each run that it causes. One that creates the entry causes one run.
+   * A change that builds on an entry's value would take effect again in each run that it causes. The first one passes, since it may create
+   * or repair the entry, and then causes only one run.
    * @throws TidelineError `bad-request`
    */
   refuseBypass(topic: string, key: string): void {
-    if (this.noteBypass(topic, key)?.condition.kind !== 'offset') return;
-    const why = 'this write would commit by itself, and make the transaction run again';
+    if (this.noteBypass(topic, key) === null) return;
+    if (!this.nesting.current!.run.bypassedBefore.has(entryName(topic, keyBytes(key)))) return;
+    const why =
+      'this write has committed by itself in an earlier run, and would make the transaction run again and again';
     throw new TidelineError(
       'bad-request',
       `a transaction has read ${describeEntry(topic, Buffer.from(key))}, and ${why}: write it with tx, or with a transaction, which joins`,
@@ -191,14 +194,16 @@ export class Transactions {
     await this.parts.needLevel(LEVEL_OF.transactions, 'transactions across partitions');
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const wanted = new Set<string>();
+    const bypassedBefore = new Set<string>();
     let turn: Turn | null = null;
     try {
       for (let runs = 1, bypassingRuns = 0; ; runs++) {
         const startMs = clock.monotonicMs();
-        const run = new TransactionRun(this, consumed);
+        const run = new TransactionRun(this, consumed, bypassedBefore);
         const ending = await this.runOnce(call, run, turn);
         if ('result' in ending) return ending.result;
         const { contested, isChanged } = ending;
+        for (const name of run.bypassed) bypassedBefore.add(name);
         const bypassed = contested.find(([name]) => run.bypassed.has(name));
         if (bypassed !== undefined && ++bypassingRuns === BYPASSING_RUNS_MAX) throw keepsBypassing(bypassed[1], runs);
         const leftMs = (): number => deadlineMs - clock.monotonicMs();
