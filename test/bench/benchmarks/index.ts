@@ -20,6 +20,7 @@ import { leaderKill } from './leader-kill.js';
 import { memory } from './memory.js';
 import { kafkaCreate, start } from './partitions.js';
 import { putGrpc } from './put-grpc.js';
+import { putDeclared } from './put-declared.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
 import { quota } from './quota.js';
@@ -39,6 +40,7 @@ export const benchmarks: readonly Benchmark[] = [
   putRest,
   getRest,
   putNative,
+  putDeclared,
   getNative,
   putGrpc,
   latency,
