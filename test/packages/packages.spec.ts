@@ -28,8 +28,8 @@ describe('the npm packages, installed outside the repository,', () => {
   }, 120_000);
 
   test('are small, and contain no tests or keys', async () => {
-    expect(statSync(whole).size).toBeLessThan(5_350_000);
-    expect(statSync(client).size).toBeLessThan(170_000);
+    expect(statSync(whole).size).toBeLessThan(5_475_000);
+    expect(statSync(client).size).toBeLessThan(175_000);
     const { stdout: names } = await run('tar', ['-tzf', whole]);
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });

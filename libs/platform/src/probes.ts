@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest, FastifySchema } from 'fastify';
-import { TidelineError, disclosedJson, type MayRead } from '#kernel';
+import { TidelineError, disclosedJson } from '#kernel';
 import type { HealthRegistry } from './health.js';
 import type { Metrics } from './metrics.js';
 import { isLoopback } from './options/address.js';
@@ -14,7 +14,7 @@ declare module 'fastify' {
     /** True if the caller may monitor. Undefined in a process without users: then loopback callers and trusted networks may. */
     mayMonitor?: boolean;
     /** Undefined in a process without users, which shows no confidential part of a check. */
-    mayRead?: MayRead;
+    mayRead?: (source: string) => boolean;
   }
 }
 
