@@ -106,6 +106,21 @@ export const upgradedWrite = (declared: DeclaredTopic, record: RecordName, { sto
   });
 };
 
+/**
+ * Returns what readers will get for a value that a node is given. It may have the earlier form that `upgrade` converts, since instances of
+ * the application's last release go on writing until they are replaced.
+ * @throws TidelineError `invalid-value`
+ */
+export const acceptedValue = (declared: DeclaredTopic, record: RecordName, stored: unknown): unknown => {
+  const schema = schemaFor(declared, record);
+  const own = validate(schema, stored);
+  if (!('problem' in own)) return upgradedWrite(declared, record, { stored, output: own.value });
+  const present = upgradeOf(declared, record.type) && upgraded(declared, record.type, stored);
+  const result = present === undefined || 'problem' in present ? own : validate(schema, present.value);
+  if ('problem' in result) throw invalidValue(declared, record, own);
+  return result.value;
+};
+
 /** Refuses a value that would differ from read to read. `reading` was made of `bytes`. @throws TidelineError `invalid-value` */
 export const checkNotGenerated = (
   declared: DeclaredTopic,

@@ -3,11 +3,11 @@ import { ALSO, CLEAR, DEL_IF, GUARD, PUT_IF, STEPS, decodeOp, type Op, type Reco
 import { isReadCommand, otherKeysOf } from '../types/built-in-types.js';
 import { decodeStep } from '../types/steps/step.js';
 import {
+  acceptedValue,
   checkNotGenerated,
   invalidValue,
   missingKey,
   storedJson,
-  upgradedWrite,
   writtenValue,
 } from './topic-values.js';
 import type { RecordName } from './topic-values.js';
@@ -51,7 +51,7 @@ const checkCommand = (declared: DeclaredTopic, key: Uint8Array | null, { name, a
 
 const checkValue = (declared: DeclaredTopic, record: RecordName, bytes: Buffer, allowsGenerated: boolean): void => {
   const stored = storedJson(declared, record, bytes);
-  const output = upgradedWrite(declared, record, { stored, output: writtenValue(declared, record, stored) });
+  const output = acceptedValue(declared, record, stored);
   if (!allowsGenerated) checkNotGenerated(declared, record, bytes, { stored, output });
 };
 

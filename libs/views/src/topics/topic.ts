@@ -110,7 +110,8 @@ const problemOf = ({ value, events, check, upgrade, ...settings }: GivenOptions)
  *
  * - It runs before the schema at every read, on a copy of the stored JSON: in typed clients, and in the views and streams that name this
  *   declaration. It must be pure and synchronous. If it throws, the value counts as one that does not fit.
- * - It also gets values of the present form. A write must fit the schema without it, and is refused if it would change a written field.
+ * - It also gets values of the present form. A write of one is refused if it would change a written field.
+ * - Nodes also accept a write that fits only after it, as one of an older instance does. A typed client writes only the present form.
  * - Nothing is rewritten. REST, the other protocols, the console, `tideline history` and exports show what is stored.
  * - Its text is part of the code of the projections and streams that read the topic, as `view-code-changed` compares it.
  *

@@ -103,9 +103,10 @@ test.each([
   expect(() => topic('t', options as never)).toThrow(`topic t: ${problem}`);
 });
 
-test('a write must fit the schema without the upgrade, which may add to it but not change it', () => {
+test('a node takes a write of the earlier form, and one of the present form that the upgrade does not change', () => {
   const strict = topic('t', { value: paid, upgrade: (stored) => ({ cents: 0, ...stored }) });
-  expect(write(strict, {})).toThrow('field cents');
+  expect(write(strict, {})).not.toThrow();
+  expect(write(strict, { cents: 'five' })).toThrow('field cents');
   expect(write(users, { name: 'Ann' })).not.toThrow();
   const overwriting = topic('t', { value: user, upgrade: (stored) => ({ ...stored, language: 'en' }) });
   expect(write(overwriting, {})).not.toThrow();
