@@ -157,6 +157,15 @@ describe('the graph', () => {
     expect(boxOf(view('totals', 'x'), problems).troubles).toEqual([]);
   });
 
+  test("takes a function's mistake and a difference between nodes from there too", () => {
+    const problems = [
+      { code: 'view-mistake', detail: 'node 1: view totals: field at of the state is a Date' },
+      { code: 'view-differs', detail: 'nodes 1, 2: view totals differs between nodes' },
+    ];
+    const { troubles } = boxOf(view('totals', 'x'), problems);
+    expect(troubles.map(({ title }) => title)).toEqual(['differs between nodes', 'mistake in its code']);
+  });
+
   test('names a silent topic, and a group without members, which is bad only while records wait', () => {
     const groups = [group('done', [place('x', 0, 0)], 0), group('stopped', [place('x', 0, 2)], 0)];
     const { boxes } = graph({ topics: [topic('x', {}, [1, null])], groups });

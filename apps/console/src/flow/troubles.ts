@@ -27,10 +27,11 @@ const omittedText = ({ derived, deadLetters = 0 }: View): string => {
   return kinds.has('events') ? `${deadLetters} left out or skipped` : countOf(deadLetters, 'left-out row');
 };
 
-/** Only the cluster's status knows that a view waits for memory, its archive or the topic of `expiredTo`, and names the view in its text. */
-const stallOf = ({ view }: View, ofCluster: Cluster['problems']): string | undefined =>
-  ofCluster.find(({ code, detail }) => code === 'view-stalled' && /\bview ([\w.-]+)/.exec(detail)?.[1] === view)
-    ?.detail;
+/** Only the cluster's status knows of some faults, such as a wait for memory or a mistake of a function. It names the view in its text. */
+const problemOf = (wanted: string, { view }: View, ofCluster: Cluster['problems']): string | undefined =>
+  ofCluster.find(({ code, detail }) => code === wanted && /\bview ([\w.-]+)/.exec(detail)?.[1] === view)?.detail;
+
+const TITLES_OF_PROBLEMS = { 'view-differs': 'differs between nodes', 'view-mistake': 'mistake in its code' };
 
 export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trouble[] => {
   const { state, rejection, halted = [], restoring = [], building, derived, stream, deadLetters = 0 } = view;
@@ -42,11 +43,15 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
   else if (building)
     troubles.push(busy('being built', `version ${building.version}, ${Math.round(building.percent)} %`));
   else if (state === 'building' || restoring.length > 0) troubles.push(busy('being built'));
-  const stall = stream?.problem || stallOf(view, ofCluster);
+  const stall = stream?.problem || problemOf('view-stalled', view, ofCluster);
   if (stall) troubles.push(bad('paused', stall));
   for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
     if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
   if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));
+  for (const [code, title] of Object.entries(TITLES_OF_PROBLEMS)) {
+    const detail = problemOf(code, view, ofCluster);
+    if (detail !== undefined) troubles.push(bad(title, detail));
+  }
   if (deadLetters > 0) troubles.push({ ...bad(omittedText(view)), isListed: true });
   return worstFirst(troubles);
 };
