@@ -259,3 +259,85 @@ test('three nodes agree on the clock and on random numbers, say where they diffe
   await untilTrue('the skip', async () => (await nodes[0].ask('POST', 'views/loop/skip')).skipped?.length === 1);
   await untilTrue('both good events', async () => (await onAll('loop/entries/k')).every((count) => count === 2));
 });
+
+test('with separate programs, a split waits for the skip of a halted view, and only readers of the source learn the key', async () => {
+  const views = declare([
+    "counting('loop', () => { for (;;); })",
+    "topic('titles', { value: schema((title) => { while (title === 'bad'); }) })",
+  ]);
+  const cluster = await startRealCluster({ nodes: 1, split: true, given: { views, 'view-time-max': '1s' } });
+  stops.push(() => cluster.stop());
+  const [{ url }] = cluster.launcher.gateways;
+  const gateway = restOf(url);
+  expect((await gateway.ask('PUT', 'views/titles/entries/a', 'bad')).detail).toContain(
+    'in its schema, a function did not return',
+  );
+  const keys = [...'abcdefgh'];
+  for (const key of keys) await gateway.append('loop', key, key === 'd');
+  await gateway.problem(/^view loop halted.*for key "d"/);
+  const splitting = runTideline([
+    '--address',
+    cluster.addresses[0],
+    'topic',
+    'alter',
+    'loop-log',
+    '--partitions',
+    '2',
+    '--yes',
+  ]);
+  await untilTrue('the split', async () => (await gateway.ask('GET', 'topics/loop-log')).nextPartitions === 2);
+  expect((await gateway.ask('POST', 'views/loop/skip')).skipped).toMatchObject([{ topic: 'loop-log', partition: 0 }]);
+  expect((await splitting).code).toBe(0);
+  const counted = async (): Promise<string> =>
+    (await gateway.ask('GET', 'views/loop/entries')).entries?.map(({ key }: any) => key).join('');
+  await untilTrue('the other events', async () => (await counted()) === 'abcefgh');
+  expect((await gateway.ask('GET', 'views/loop/dead-letters')).events).toMatchObject([{ key: 'd' }]);
+
+  await gateway.append('loop', 'secret', true);
+  await gateway.problem(/^view loop halted.*for key "secret"/);
+  const as = async (token: string, path: string, body?: object): Promise<string> => {
+    const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
+    return (
+      await fetch(`${url}/v1/${path}`, { headers, ...(body && { method: 'POST', body: JSON.stringify(body) }) })
+    ).text();
+  };
+  const root = JSON.parse(await as('', 'users', { name: 'root', allow: ['admin'], token: true })).token;
+  const { token } = JSON.parse(await as(root, 'users', { name: 'intern', allow: ['read loop'], token: true }));
+  expect(await as(token, 'views/loop')).toMatch(/did not return.*for \[only for readers of loop-log\], at /);
+  expect(await as(token, 'views/loop/skip', {})).toContain('forbidden');
+});
+
+const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
+if (RELEASE === undefined)
+  process.stderr.write('skipped: the upgrade of a view that stores NaN needs TIDELINE_TEST_RELEASE_040\n');
+
+(RELEASE === undefined ? test.skip : test)(
+  'hosts of 0.4.0 and of this release store the same for NaN, until the last one is upgraded',
+  async () => {
+    const views = declare([
+      "fold(topic('debts-log', { events: { e: schema() } }), { name: 'debts', version: 1, initial: {}, on: ({ cents }, price) => ({ cents: (cents ?? 0) + Number(price) }) })",
+    ]);
+    const given = { views, 'digest-interval-ms': '200' };
+    const cluster = await startRealCluster({ given, releaseOfLast: join(RELEASE!, 'dist/image') });
+    stops.push(() => cluster.stop());
+    const { processes } = cluster.launcher;
+    const nodes = processes.map(({ url }) => restOf(url));
+    const debts = () => Promise.all(nodes.map(async ({ ask }) => (await ask('GET', 'views/debts/entries/bob')).cents));
+    for (const price of [5, {}, 7]) await nodes[0].append('debts', 'bob', price);
+    expect(await debts()).toEqual([7, 7, 7]);
+    await nodes[0].problem(/^view debts: field cents of the state is NaN.*skipped once all nodes run 0.5.0/);
+
+    await processes[2].stop();
+    processes[2].dist = processes[0].dist;
+    processes[2].start();
+    await cluster.launcher.ready();
+    await untilTrue('the level', async () => (await nodes[0].ask('GET', 'cluster')).level === 7);
+    await untilTrue('the switch', async () => {
+      await nodes[0].append('debts', 'probe', {});
+      return (await nodes[0].ask('GET', 'views/debts/dead-letters')).events.length > 0;
+    });
+    for (const price of [{}, 1]) await nodes[0].append('debts', 'bob', price);
+    expect(await debts()).toEqual([8, 8, 8]);
+    for (const each of processes) expect(readFileSync(each.logFile, 'utf8')).not.toContain('Digests');
+  },
+);
