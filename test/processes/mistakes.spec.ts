@@ -188,6 +188,7 @@ test('what a function leaves behind is reported with its view and key, and the n
     text: "void Promise.reject('no')",
     later: "void (async () => { await new Promise((done) => setTimeout(done, 1)); throw new Error('late'); })()",
     timer: "void setTimeout(() => setImmediate(() => { throw new Error('tick'); }))",
+    spins: 'void setTimeout(() => { for (;;); })',
     // The error has no frame of the file.
     reads: "void require('node:fs/promises').readFile(__dirname + '/missing')",
   };

@@ -1,5 +1,5 @@
 import { promiseHooks } from 'node:v8';
-import { framesOf, placeIn, running, type Call } from '#views';
+import { framesOf, placeIn, running, type Boundary, type Call } from '#views';
 
 /*
  * An error that nobody catches ends a node, since it may have left work half done. An error of a user's code has not, and would end all
@@ -22,13 +22,16 @@ type Callback = (...args: unknown[]) => unknown;
 
 /**
  * Follows the promises and timers that users' functions make, for the rest of the process. Returns the function that reports an uncaught
- * error and returns true, unless it is the node's own.
+ * error and returns true, unless it is the node's own. The callbacks of those timers run in `ofTimers`, and so have the limit in time.
  */
-export const followStrays = (report: StrayReport): ((thrown: unknown, promise?: unknown) => boolean) => {
+export const followStrays = (
+  report: StrayReport,
+  ofTimers: Boundary,
+): ((thrown: unknown, promise?: unknown) => boolean) => {
   const makers = new WeakMap<object, Call>();
   let timerOf: Call | null = null;
   promiseHooks.onInit((promise) => {
-    const call = running.call ?? timerOf;
+    const call = timerOf ?? running.call;
     if (call !== null) makers.set(promise, call);
   });
 
@@ -36,7 +39,7 @@ export const followStrays = (report: StrayReport): ((thrown: unknown, promise?: 
     function (this: unknown, ...args) {
       timerOf = call;
       try {
-        callback.apply(this, args);
+        ofTimers.run({ key: call.subject.key, logTime: null }, () => callback.apply(this, args));
       } catch (thrown) {
         report(thrown, call);
       }
@@ -45,7 +48,7 @@ export const followStrays = (report: StrayReport): ((thrown: unknown, promise?: 
   for (const name of TIMERS) {
     const real = globalThis[name] as Callback;
     const set: Callback = (callback, ...rest) => {
-      const call = running.call ?? timerOf;
+      const call = timerOf ?? running.call;
       return real(
         call === null || typeof callback !== 'function' ? callback : followed(callback as Callback, call),
         ...rest,

@@ -54,7 +54,7 @@ export class Supervisor {
   private start(): void {
     const { options, machine, logger, errorClaims } = this.node;
     this.log();
-    errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call)));
+    errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call), this.ofFiles));
     if (!machine.hasThreads) return;
     this.stopWatching = watchCalls({
       timeMaxMs: options.viewTimeMax,
