@@ -1,5 +1,5 @@
 import { promiseHooks } from 'node:v8';
-import { framesOf, placeIn, running, type Boundary, type Call } from '#views';
+import { Cell, framesOf, nextCallNumber, placeIn, running, type Boundary, type Call } from '#views';
 
 /*
  * An error that nobody catches ends a node, since it may have left work half done. An error of a user's code has not, and would end all
@@ -22,33 +22,45 @@ type Callback = (...args: unknown[]) => unknown;
 
 /**
  * Follows the promises and timers that users' functions make, for the rest of the process. Returns the function that reports an uncaught
- * error and returns true, unless it is the node's own. The callbacks of those timers run in `ofTimers`, and so have the limit in time.
+ * error and returns true, unless it is the node's own. The callbacks of those timers run in `ofTimers`, and those of the promises are shown to the watchdog.
  */
 export const followStrays = (
   report: StrayReport,
   ofTimers: Boundary,
 ): ((thrown: unknown, promise?: unknown) => boolean) => {
   const makers = new WeakMap<object, Call>();
-  let timerOf: Call | null = null;
+  // Only a process whose functions have made a promise pays for these two hooks.
+  let isFollowingCallbacks = false;
+  const before = (promise: object): void => {
+    running.leftover = makers.get(promise) ?? null;
+    if (running.leftover !== null) running.cells[Cell.call] = -nextCallNumber();
+  };
+  const after = (): void => {
+    if (running.leftover !== null) running.cells[Cell.call] = 0;
+    running.leftover = null;
+  };
   promiseHooks.onInit((promise) => {
-    const call = timerOf ?? running.call;
-    if (call !== null) makers.set(promise, call);
+    const call = running.leftover ?? running.call;
+    if (call === null) return;
+    makers.set(promise, call);
+    if (!isFollowingCallbacks) promiseHooks.createHook({ before, after });
+    isFollowingCallbacks = true;
   });
 
   const followed = (callback: Callback, call: Call): Callback =>
     function (this: unknown, ...args) {
-      timerOf = call;
+      running.leftover = call;
       try {
         ofTimers.run({ key: call.subject.key, logTime: null }, () => callback.apply(this, args));
       } catch (thrown) {
         report(thrown, call);
       }
-      timerOf = null;
+      running.leftover = null;
     };
   for (const name of TIMERS) {
     const real = globalThis[name] as Callback;
     const set: Callback = (callback, ...rest) => {
-      const call = timerOf ?? running.call;
+      const call = running.leftover ?? running.call;
       return real(
         call === null || typeof callback !== 'function' ? callback : followed(callback as Callback, call),
         ...rest,

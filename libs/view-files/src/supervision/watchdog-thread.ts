@@ -9,7 +9,7 @@
  *                └───► still inside a regular expression ─► terminate, and restart that frame
  *
  * V8 restarts a frame only from a statement or during a termination, and ends the termination there. It refuses if a generator or an async
- * function is on the stack above that frame.
+ * function is on the stack above that frame, and the callback of a promise that a call has left has no such frame. Then the process ends.
  */
 import { EventEmitter, once } from 'node:events';
 import type { Debugger, Runtime, Session } from 'node:inspector';
@@ -23,6 +23,8 @@ const STEP_MS = 20;
 const INTERRUPTIONS = 3;
 /** After a stop, the other calls of that view or topic get a part of the limit for a while, since many records may have the same fault. */
 const AFTER_STOP = { ms: 60_000, share: 1 / 10, limitMsMin: 250 };
+const TOLD_MS_MAX = 5_000;
+const LAST_LINES_MS = 500;
 const UNUSED_MS = 2_000;
 
 const { cells, cell, limit, threadId, frameName, stopName, growthBytesMax } = workerData as WatchdogData;
@@ -109,18 +111,28 @@ const stepOn = async (inspector: Inspector): Promise<{ frames: Debugger.CallFram
   }
 };
 
+/** The node exits when it is told. If it runs in a thread, that exit waits for the call, so the process is killed once it has said why. */
+const endProcess = async (told: Promise<unknown>): Promise<false> => {
+  await Promise.race([told.catch(() => undefined), sleep(TOLD_MS_MAX)]);
+  await sleep(LAST_LINES_MS);
+  process.kill(process.pid, 'SIGKILL');
+  return false;
+};
+
 /** Returns false if the call has ended by itself. */
 const restartCall = async (inspector: Inspector, call: number, why: string): Promise<boolean> => {
   await inspector.post('Debugger.enable');
   await Promise.all([inspector.nextPause(), inspector.post('Debugger.pause')]);
   if (Atomics.load(cells, cell.call) !== call) return false;
   const { frames, isAtStatement } = await stepOn(inspector);
-  const frame = frames.findLast(({ functionName }) => functionName === frameName);
+  const frame = call < 0 ? frames[0] : frames.findLast(({ functionName }) => functionName === frameName);
   if (frame === undefined || Atomics.load(cells, cell.call) !== call) return false;
   const { callFrameId, location, canBeRestarted } = frame as Debugger.CallFrame & { readonly canBeRestarted: boolean };
-  const expression = `globalThis[Symbol.for('${stopName}')](${JSON.stringify(why)}, ${canBeRestarted})`;
-  await inspector.post('Debugger.evaluateOnCallFrame', { callFrameId, expression });
-  if (!canBeRestarted) return false;
+  const canBeStopped = call > 0 && canBeRestarted;
+  const expression = `globalThis[Symbol.for('${stopName}')](${JSON.stringify(why)}, ${canBeStopped})`;
+  const told = inspector.post('Debugger.evaluateOnCallFrame', { callFrameId, expression });
+  if (!canBeStopped) return endProcess(told);
+  await told;
   // A breakpoint discards all optimized code that contains the frame. V8 aborts if it restarts a frame in code that it has kept.
   await inspector.post('Debugger.setBreakpoint', { location });
   // The termination is answered only when the task has ended, which is after the session.
@@ -163,7 +175,7 @@ const watch = async (): Promise<void> => {
     Atomics.add(cells, cell.slowTicks, 1);
     const residentBytes = process.memoryUsage.rss();
     seen.residentBytes ||= residentBytes;
-    const isAfterStop = nowMs - (stoppedAtMs.get(owner) ?? -Infinity) < AFTER_STOP.ms;
+    const isAfterStop = call > 0 && nowMs - (stoppedAtMs.get(owner) ?? -Infinity) < AFTER_STOP.ms;
     const shortMs = Math.min(limitMs, Math.max(AFTER_STOP.limitMsMin, Math.round(limitMs * AFTER_STOP.share)));
     const allowedMs = isAfterStop ? shortMs : limitMs;
     const isTooLarge = residentBytes - seen.residentBytes > growthBytesMax;

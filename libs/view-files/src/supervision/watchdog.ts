@@ -39,13 +39,14 @@ const stopCall = (why: string, canBeStopped: boolean): void => {
   Error.stackTraceLimit = STACK_FRAMES_MAX;
   const { stack } = new Error();
   Error.stackTraceLimit = stackTraceLimit;
-  let call = running.call!;
+  let call = running.call ?? running.leftover!;
   while (call.outer !== null) call = call.outer;
   const overrun = new Overrun(`a function ${why}`, call.boundary.placeOf(stack), call.subject.key);
   call.boundary.remember(call.subject, overrun);
   if (canBeStopped) running.overrun = overrun;
   // What follows is the node's own code, which needs the real clock.
   running.call = null;
+  if (!canBeStopped) running.leftover = null;
   for (const user of users) user.stopped(call, overrun, canBeStopped);
 };
 

@@ -13,7 +13,7 @@ import { createHash } from 'node:crypto';
 import { TidelineError, confidential, murmur2, viewNameOf } from '#kernel';
 import { placeIn, textOfPlace, type Place } from './places.js';
 import { recordDateFor, recordRandom } from './record-clock.js';
-import { Cell, running, stoppable, type Subject } from './running-call.js';
+import { Cell, nextCallNumber, running, stoppable, type Subject } from './running-call.js';
 
 /** A call that was stopped. Hosts differ in speed, so another host may have finished it. */
 export class Overrun extends Error {
@@ -145,7 +145,7 @@ export class Boundary {
       Math.random = recordRandom;
     }
     cells[Cell.owner] = this.number;
-    cells[Cell.call] = running.calls = (running.calls & 0xfff_ffff) + 1;
+    cells[Cell.call] = nextCallNumber();
     try {
       return stoppable(work);
     } finally {

@@ -22,7 +22,7 @@ export interface Call {
 
 /** The cells that a watchdog reads from its own thread. */
 export const Cell = {
-  /** The number of the outermost call that is running; 0 between calls. */
+  /** The number of the outermost call that is running; 0 between calls. It is negative for a leftover. */
   call: 0,
   /** A number that stands for the call's view or topic. */
   owner: 1,
@@ -33,6 +33,8 @@ export const Cell = {
 
 interface Running {
   call: Call | null;
+  /** The call that has left the promise or timer whose callback is running. */
+  leftover: Call | null;
   calls: number;
   /** A watchdog puts shared memory here. */
   cells: Int32Array;
@@ -44,10 +46,13 @@ const RUNNING = Symbol.for('tideline.running-call');
 /** This is process-wide, because an application and the node that hosts its views may each bundle this library. */
 export const running: Running = ((globalThis as { [RUNNING]?: Running })[RUNNING] ??= {
   call: null,
+  leftover: null,
   calls: 0,
   cells: new Int32Array(Cell.count),
   overrun: null,
 });
+
+export const nextCallNumber = (): number => (running.calls = (running.calls & 0xfff_ffff) + 1);
 
 /** The name by which a watchdog finds the frame of `stoppable`. It is that of a method, which no bundler changes. */
 export const STOPPABLE_FRAME = 'tidelineBoundary';
