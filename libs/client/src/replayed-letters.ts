@@ -109,7 +109,7 @@ export class ReplayedLetters {
       if (signal.aborted) return;
       if (delivery === null)
         this.logger.error(
-          `group ${group} has missed the dead letter at offset ${letter.offset} of topic ${deadLetterTopic}: it was removed before its replay`,
+          `group ${group} has missed the dead letter at offset ${letter.offset} of topic ${deadLetterTopic}: it was removed before its replay, or its key was erased`,
         );
       else if (!(await this.inTurn(partition, signal, () => settle(delivery)))) return;
       handled = letter.id;

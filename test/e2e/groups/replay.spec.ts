@@ -194,3 +194,27 @@ test('a long replay goes on with its cursor, and is refused with its limit when 
   await failAll();
   expect(keys).toEqual([...KEYS, ...KEYS]);
 });
+
+test('the letters of a key that was erased are not given again, but its later ones are', async () => {
+  await node.client.createTopic('mails');
+  await node.client.createTopic('dead-mails', { partitions: 2 });
+  const send = (...values: string[]) =>
+    node.client.append(
+      'mails',
+      values.map((value) => ({ key: value[0], value })),
+    );
+  await send('a1', 'b1', 'a2');
+  await runOnce('mailer', refuse, 'mails', 'dead-mails');
+  const erased = await fetch(`${node.url}/v1/topics/dead-mails/erase`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{"key":"a"}',
+  });
+  expect(erased.status).toBe(200);
+  await send('a3');
+  await runOnce('mailer', refuse, 'mails', 'dead-mails');
+  await rest.replay('mailer');
+  const seen: string[] = [];
+  await runOnce('mailer', ({ value }) => void seen.push(String(value)), 'mails', 'dead-mails');
+  expect(seen.sort()).toEqual(['a3', 'b1']);
+});

@@ -8,10 +8,14 @@ import { terminalText } from '../terminal-text.js';
 
 const pathOf = (group: string): string => `/v1/groups/${encodeURIComponent(group)}`;
 
-const printSetback = ({ topic, partition, stuckSince, failure }: PartitionProgress): void => {
+const printSetback = ({ topic, partition, committedOffset, stuckSince, failure }: PartitionProgress): void => {
   if (stuckSince === undefined && failure === undefined) return;
   const state = `\n${topic}/${partition} ${stuckSince === undefined ? 'is tried again' : `is stuck since ${stuckSince}`}`;
-  if (failure === undefined) return console.log(`${state}: records wait, and the member commits nothing`);
+  const next = `tideline tail ${topic} --partition ${partition} --from ${committedOffset ?? 'earliest'} --limit 1`;
+  if (failure === undefined)
+    return console.log(
+      `${state}: records wait, and the member commits nothing. Its handler may hang at the next one: ${next}`,
+    );
   const { offset, attempts, stopped, lastAttemptAt, error, stack = '', record } = failure;
   console.log(`${state}${stopped ? ', and the last attempt has stopped the consumer' : ''}`);
   printObject('table', {

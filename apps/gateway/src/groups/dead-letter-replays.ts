@@ -5,10 +5,9 @@ import { LINEARIZABLE, partitionsOf } from '#view-reads';
 import { deadLetterOriginOf, levelOfMember, type ReplayedLetter } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { ErasedLetters, pageOfLetters } from './erased-letters.js';
 import { recordAt } from './failed-records.js';
 import { letterIdOf, type Lane, type QueuedLetter, type ReplaySource } from './replay-queue.js';
-
-const PAGE = { limit: 2_000, maxBytes: 1024 * 1024, waitMs: 0 };
 
 interface Consumer {
   readonly group: string;
@@ -33,12 +32,16 @@ const endsOf = (cursor: string): Ends => {
  * A letter leaves the queue when that member has handled it, or has made a new dead letter of it.
  */
 export class DeadLetterReplays {
+  private readonly erased: ErasedLetters;
+
   constructor(
     private readonly parts: Pick<
       GatewayServices,
       'groups' | 'topics' | 'records' | 'recordsEnd' | 'level' | 'limits' | 'time'
     >,
-  ) {}
+  ) {
+    this.erased = new ErasedLetters(parts);
+  }
 
   /**
    * Queues the group's letters that have not been queued before. It returns a cursor if it has run out of time.
@@ -97,14 +100,16 @@ export class DeadLetterReplays {
     user: User,
     asked: Consumer & { readonly partition: number; readonly handled: string | null },
   ): Promise<ReplayedLetter | null> {
-    const { groups, records } = this.parts;
+    const { groups, records, topics } = this.parts;
     const { group, partition, handled } = asked;
     const lane = await this.laneOf(user, asked);
     if (handled !== null) await groups.replays.remove(group, lane, handled);
     const letter = await groups.replays.first(group, lane, partition, LINEARIZABLE);
     if (letter?.partition !== partition) return null;
     const target = { topic: asked.deadLetterTopic, partition: letter.letterPartition };
-    const record = await recordAt(records, target, letter.letterOffset);
+    const found = await recordAt(records, target, letter.letterOffset);
+    const place = found?.key && { partition: target.partition, offset: letter.letterOffset, key: found.key };
+    const record = place && (await this.erased.has(await topics.topic(target.topic), place)) ? null : found;
     return {
       id: letterIdOf(lane, letter),
       log: `${lane.deadLetterTopicId}.${letter.letterPartition}`,
@@ -171,20 +176,14 @@ export class DeadLetterReplays {
     group: string,
     log: { readonly topic: string; readonly letters: LogTopic; readonly partition: number; readonly end: number },
   ): Promise<number | null> {
-    const { groups, topics, records } = this.parts;
+    const { groups, topics } = this.parts;
     const state = await groups.replays.stateOf(group);
     const source = state.sources.find(({ topic }) => topic === log.topic);
     const name = `${log.letters.id}/${log.partition}`;
     const from = asOffset(source?.next[name] ?? 1);
     if (source?.deadLetterTopicId !== log.letters.id || from >= log.end) return null;
     const target = { topic: log.letters.name, partition: log.partition };
-    const page = await records
-      .read(SYSTEM_USER, target, { kind: 'offset', offset: from }, { ...PAGE, committedBelow: asOffset(log.end) })
-      .catch((error: unknown) => {
-        const nextOffset = isTidelineError(error, 'offset-out-of-range') ? error.details['logStartOffset'] : null;
-        if (typeof nextOffset !== 'number') throw error;
-        return { records: [], nextOffset };
-      });
+    const page = await pageOfLetters(this.parts, target, { from, end: log.end });
     if (page.nextOffset <= from) return null;
     const { partitions } = await topics.topic(log.topic);
     const found = page.records.flatMap(({ headers, offset }): QueuedLetter[] => {
