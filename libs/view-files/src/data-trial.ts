@@ -1,5 +1,5 @@
 import { isTidelineError } from '#kernel';
-import { checkNotGenerated, type DeclaredTopic } from '#views';
+import { acceptedValue, checkNotGenerated, withinSchemas, type DeclaredTopic } from '#views';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
 
 export type DataScope = 'all' | 'entries';
@@ -8,7 +8,7 @@ export type DataScope = 'all' | 'entries';
 export interface DataFinding {
   readonly topic: string;
   readonly stored: StoredKind;
-  readonly action: 'do not fit' | 'differ at each read' | 'are skipped' | 'not read';
+  readonly action: 'do not fit' | 'differ at each read' | 'cannot be written back' | 'are skipped' | 'not read';
   /** The values that this is about, among `of` that were read. It is 0 for `not read`. */
   readonly count: number;
   readonly of: number;
@@ -42,10 +42,19 @@ const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null 
   }
   try {
     checkNotGenerated(declared, value, value.bytes, value.reading);
-    return null;
   } catch (error) {
     if (!isTidelineError(error, 'invalid-value')) throw error;
     return { action: 'differ at each read', note: noteOf(error) };
+  }
+  if (declared.upgrade === undefined) return null;
+  try {
+    // An upgrade that spoils values of the present form would refuse the release's own writes.
+    const { output } = value.reading;
+    withinSchemas(declared, value, () => acceptedValue(declared, value, JSON.parse(JSON.stringify(output) ?? 'null')));
+    return null;
+  } catch (error) {
+    if (!isTidelineError(error, 'invalid-value')) throw error;
+    return { action: 'cannot be written back', note: noteOf(error) };
   }
 };
 

@@ -109,7 +109,9 @@ const walkPartition = async (
     });
     for (const record of records) {
       const { key, value: bytes, op, type = null, logTime } = record;
-      if (op === undefined && bytes !== null)
+      // Replays, discards and skips are Tideline's own.
+      const isCommand = key === null && type?.startsWith('tideline.') === true;
+      if (op === undefined && bytes !== null && !isCommand)
         visit(parsed(declared, { key, type: kind === 'events' ? type : null, bytes, logTime, record }));
     }
     if (nextOffset <= from) return `partition ${partition} has an open transaction at offset ${from}`;

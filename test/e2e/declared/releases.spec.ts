@@ -162,6 +162,14 @@ describe('the trial of a release on the stored data', () => {
     expect([trial, german]).toEqual([{ findings: [], entries: 2499, records: 0 }, 23]);
   });
 
+  test('finds an upgrade that spoils the values which it has made', async () => {
+    const value = z.object({ heading: z.string() });
+    const posts = topic('posts', { value, upgrade: ({ title, ...rest }) => ({ ...rest, heading: title }) });
+    expect((await tried(posts, 'entries')).findings).toMatchObject([
+      { action: 'cannot be written back', count: 2499, note: expect.stringContaining('must return them as they are') },
+    ]);
+  });
+
   test('finds values that lack a generated field', async () => {
     const value = z.object({ language: z.string().default(() => randomUUID()) });
     expect((await tried(topic('posts', { value }), 'entries')).findings).toMatchObject([

@@ -30,7 +30,7 @@ const lineOfFinding = ({ topic, stored, action, count, of, note }: DataFinding):
     ? `topic ${topic}: its ${stored} are not read${of > 0 ? ` beyond the first ${of}` : ''}: ${note}`
     : `topic ${topic}: ${count} of ${of} ${stored} ${action}, such as ${note}`;
 
-const isHarmful = ({ action }: DataFinding): boolean => action === 'do not fit' || action === 'differ at each read';
+const isHarmful = ({ action }: DataFinding): boolean => action !== 'are skipped' && action !== 'not read';
 
 const linesOfTrial = ({ findings, entries, records }: DataTrial): string[] =>
   findings.length === 0 && entries + records > 0
