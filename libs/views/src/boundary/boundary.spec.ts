@@ -9,6 +9,8 @@ import { definitionOf, expiring, type ViewOptions } from '../projection/definiti
 import { foldView } from '../projection/fold-view.js';
 import { fold } from '../projection/fold.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
+import { withinSchemas } from '../topics/schema-boundary.js';
+import { checkWrite } from '../topics/topic-writes.js';
 import { topic } from '../topics/topic.js';
 import { Overrun } from './boundary.js';
 import { printMistakes } from './mistakes.js';
@@ -446,4 +448,30 @@ describe('a function that changes its arguments', () => {
     const { outputs } = running.apply({ ...event, recordHeaders: [], timestamp: 0, logTime: 0 }, () => null);
     expect(outputs.map(({ record }) => record.value)).toEqual([bytes, bytes]);
   });
+});
+
+test('a check or an upgrade that throws is reported with its error and its own line, not that of the topic', () => {
+  const throwing = (): never => {
+    throw new RangeError('no shelf');
+  };
+  for (const declared of [topic('t', { value: n.refine(throwing) }), topic('t', { value: n, upgrade: throwing })]) {
+    const record = { key: STATE.key, value: Buffer.from('{"n":1}') };
+    const write = () => withinSchemas(declared, record, () => checkWrite(declared, record));
+    expect(write).toThrow(/has thrown: RangeError: no shelf.*, at .*boundary\.spec/);
+  }
+  const definition = definitionOf(
+    fold(topic('t', { events: { sold: n.refine(throwing) } }), { ...v1, initial: 0, on: () => 1 }),
+  );
+  const step = definition.step({ type: 'sold', key: 'k', bytes: STATE.value, value: { n: 1 } } as any, () => null);
+  const { place } = step as { place: string };
+  const thrownAt = definition.boundary.failureOf(
+    (() => {
+      try {
+        throwing();
+      } catch (error) {
+        return error;
+      }
+    })(),
+  ).place;
+  expect(place).toBe(thrownAt);
 });

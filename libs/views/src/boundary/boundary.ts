@@ -72,8 +72,8 @@ export const messageOf = (thrown: unknown): string => {
 
 const stackOf = (thrown: unknown): unknown => {
   try {
-    // A value that does not fit its schema is no fault of a line, and a view may meet a million of them.
-    return thrown instanceof TidelineError ? '' : (thrown as Error | null)?.stack;
+    // A value that does not fit its schema is no fault of a line, unless a check has thrown. A view may meet a million of them.
+    return ((thrown instanceof TidelineError ? thrown.cause : thrown) as Error | null | undefined)?.stack ?? '';
   } catch {
     return '';
   }

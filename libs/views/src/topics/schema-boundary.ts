@@ -1,3 +1,4 @@
+import { isTidelineError } from '#kernel';
 import { Boundary, Overrun } from '../boundary/boundary.js';
 import type { Subject } from '../boundary/running-call.js';
 import { invalidValue } from './topic-values.js';
@@ -33,6 +34,8 @@ export const withinSchemas = <Result>(declared: DeclaredTopic, record: Checked, 
   try {
     return boundary.run(new Written(record.key), check);
   } catch (thrown) {
+    if (isTidelineError(thrown, 'invalid-value') && thrown.cause !== undefined)
+      thrown.message += `, at ${boundary.failureOf(thrown).place}`;
     if (!(thrown instanceof Overrun)) throw thrown;
     const problem = `in its schema, ${thrown.message}${thrown.place === null ? '' : `, at ${thrown.place}`}`;
     const error = invalidValue(

@@ -32,6 +32,8 @@ export interface Misfit {
   /** The path of the first wrong member, as `items.0.cents`; null if the value is wrong as a whole. */
   readonly field: string | null;
   readonly problem: string;
+  /** What the user's code has thrown, if that is the reason. */
+  readonly cause?: unknown;
 }
 
 /** Validators quote the value in their messages, which may be of any length. */
@@ -74,17 +76,32 @@ export const isAsynchronous = (schema: Schema): boolean =>
     return 'problem' in result && result.problem === ASYNCHRONOUS;
   });
 
+/** zod's standard call answers with a promise if a check throws. Its synchronous call throws that error, or its own for an async check. */
+const rethrowOfZod = (schema: Schema, value: unknown): void => {
+  if (schema['~standard'].vendor !== 'zod') return;
+  try {
+    (schema as Schema & { safeParse?(value: unknown): unknown }).safeParse?.(value);
+  } catch (thrown) {
+    if (!/synchronous parse/.test(String(thrown))) throw thrown;
+  }
+};
+
 /** Returns the schema's output for the value, or why there is none. Throws nothing. */
 export const validate = (schema: Schema, value: unknown): { readonly value: unknown } | Misfit => {
   try {
     const result = resultOf(schema, value);
     if ('then' in result) {
       result.catch(() => undefined);
+      rethrowOfZod(schema, value);
       return { field: null, problem: ASYNCHRONOUS };
     }
     return result.issues ? misfitOf(result.issues[0]) : result;
   } catch (thrown) {
-    return { field: null, problem: `the schema has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}` };
+    return {
+      field: null,
+      problem: `the schema has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}`,
+      cause: thrown,
+    };
   }
 };
 

@@ -18,7 +18,7 @@ const shown = (text: string): string => JSON.stringify(text.slice(0, SHOWN_CHARS
 export const invalidValue = (
   { name }: DeclaredTopic,
   record: RecordName,
-  { field, problem }: Misfit,
+  { field, problem, cause }: Misfit,
 ): TidelineError => {
   const key = record.key === null || typeof record.key === 'string' ? record.key : Buffer.from(record.key).toString();
   const parts = [
@@ -29,6 +29,7 @@ export const invalidValue = (
   ];
   return new TidelineError('invalid-value', `${parts.filter(Boolean).join(', ')}: ${problem}`, {
     details: { topic: name, key, field },
+    cause,
   });
 };
 

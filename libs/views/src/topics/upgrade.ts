@@ -48,7 +48,7 @@ export const upgraded = (
   try {
     value = upgrade(copyOfValue(stored), declared.kind === 'events' ? type : null);
   } catch (thrown) {
-    return { field: null, problem: `upgrade has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}` };
+    return { field: null, problem: `upgrade has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}`, cause: thrown };
   }
   if (value === undefined)
     return { field: null, problem: 'upgrade has returned nothing: return the stored value if it needs no change' };
