@@ -10,7 +10,9 @@ import { onSeededNodes } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 
 const BLOCKS = blocksOf('docs/erasing.md');
-const [ERASE, SHORTEN] = BLOCKS.filter(({ language }) => language === 'sh').map(({ code }) => code.trim().split('\n'));
+const [ERASE, SHORTEN, RESTORE] = BLOCKS.filter(({ language }) => language === 'sh').map(({ code }) =>
+  code.trim().split('\n'),
+);
 
 /** The page's declarations, and every other way in which a value reaches a file. */
 const VIEWS = `${BLOCKS[0].code}
@@ -112,6 +114,7 @@ test(
           expect([view, ...new Set(text.match(/\w+@/g))]).toEqual([view, 'bob@']);
         }
       }
+      for (const line of RESTORE) await run(line);
       const lines = nodes.map(({ process }) => process!.output.stderr).join('');
       expect(lines).toContain('view picky leaves out');
       expect(lines).not.toMatch(/@example|u17/);
