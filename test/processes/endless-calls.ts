@@ -1,8 +1,8 @@
 /** A program that has the watchdog stop calls of many shapes, and prints what became of each. With the argument `thread`, it runs in one. */
 import { setImmediate } from 'node:timers/promises';
 import { Worker, isMainThread } from 'node:worker_threads';
+import { watchCalls } from '#view-files';
 import { Boundary, Overrun } from '#views';
-import { watchCalls } from '../../libs/view-files/src/supervision/watchdog.js';
 
 const WARM_UP_CALLS = 20_000;
 const rows = Array.from({ length: 400_000 }, (_, i) => ({ i }));

@@ -4,3 +4,4 @@ export { tryOnStoredData, type DataFinding, type DataScope, type DataTrial } fro
 export { ViewFiles } from './view-files.js';
 export type { ViewStep } from './view-forecast.js';
 export { Supervisor } from './supervision/supervisor.js';
+export { watchCalls } from './supervision/watchdog.js';

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { DeadLetter, DeadLetterPage, View } from '#api';
+import type { DeadLetterPage, View } from '#api';
 import { getJson, send } from '../api';
 import { keyOf, keyText } from '../bytes';
 import { refresh, views } from '../cluster-state';
@@ -29,14 +29,15 @@ const pathOf = (view: string): string => `/v1/views/${encodeURIComponent(view)}/
 const placeOf = ({ first: { topicPartition, offset, position } }: LeftOut): string =>
   topicPartition === undefined ? position : `${topicPartition}:${offset}`;
 
-const errorOf = ({ error, place }: DeadLetter): string => (place === undefined ? error : `${error} (${place})`);
-
 /** Shows the key, the value and each distinct error of an item. */
 const Cells = ({ of: { first, failures }, hasViews }: { of: LeftOut; hasViews: boolean }): JSX.Element => {
   const key = keyOf(first);
-  const errors = [...new Set(failures.map(({ letter }) => errorOf(letter)))];
+  const errors = [...new Set(failures.map(({ letter }) => letter.error))];
   const viewsWith = (error: string): string[] => [
-    ...new Set(failures.flatMap(({ view, letter }) => (errorOf(letter) === error ? view : []))),
+    ...new Set(failures.flatMap(({ view, letter }) => (letter.error === error ? view : []))),
+  ];
+  const placesOf = (error: string): string[] => [
+    ...new Set(failures.flatMap(({ letter }) => (letter.error === error ? (letter.place ?? []) : []))),
   ];
   return (
     <>
@@ -52,6 +53,7 @@ const Cells = ({ of: { first, failures }, hasViews }: { of: LeftOut; hasViews: b
                   <a href={deadLettersLink(view)}>{view}</a>
                 </span>
               ))}
+            {placesOf(error).length > 0 && `, at ${placesOf(error).join(' and ')}`}
           </div>
         ))}
         {!first.isWithheld && <code class="line">{valueLine(first)}</code>}

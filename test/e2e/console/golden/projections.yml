@@ -41,16 +41,17 @@
           - columnheader "Attempts"
           - columnheader "Actions"
       - rowgroup:
-        - 'row "orders # placed order-bad RangeError: many is no quantity in pieces {\"qty\":\"many\"} # Replay Discard"':
+        - 'row "orders # placed order-bad RangeError: many is no quantity in pieces, at dist/test/e#e/console/node.js:# {\"qty\":\"many\"} # Replay Discard"':
           - rowheader "orders #":
             - link "orders #":
               - /url: "#/topics/orders?open=#%#A#"
           - cell "placed"
           - cell "order-bad"
-          - 'cell "RangeError: many is no quantity in pieces {\"qty\":\"many\"}"':
+          - 'cell "RangeError: many is no quantity in pieces, at dist/test/e#e/console/node.js:# {\"qty\":\"many\"}"':
             - text: "RangeError: many is no quantity in"
             - link "pieces":
               - /url: "#/views/pieces/dead-letters"
+            - text: ", at dist/test/e#e/console/node.js:#"
             - code: "{\"qty\":\"many\"}"
           - cell "#"
           - cell "Replay Discard":
