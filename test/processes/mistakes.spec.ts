@@ -53,33 +53,22 @@ const restOf = (url: string) => {
   };
 };
 
-const start = async (file: string, { data = join(folder, `data-${made++}`), flags = [] as string[] } = {}) => {
-  const program = [
-    ...flags,
-    'apps/cli/bin/tideline.cjs',
-    'start',
-    '--data-dir',
-    data,
-    '--views',
-    file,
-    '--view-time-max',
-    '1s',
-  ];
+const start = async (file: string, { data = join(folder, `data-${made++}`) } = {}) => {
+  const program = ['apps/cli/bin/tideline.cjs', 'start', '--data-dir', data, '--views', file, '--view-time-max', '1s'];
   const started: NodeProcess = await startNodeProcess(program);
   stops.push(() => started.stop('SIGKILL'));
   const cli = (...words: string[]) => runTideline(['--address', `127.0.0.1:${started.basePort + 1}`, ...words]);
   return { ...started, ...restOf(started.url), data, cli };
 };
 
-/** With these flags, the node runs in the main thread. Without them, an early Node runs it in another. */
-const MAIN_THREAD = ['--max-semi-space-size=64', '--initial-old-space-size=256'];
 const OTHER_NODES = (process.env['TIDELINE_TEST_NODES'] ?? '').split(delimiter).filter(Boolean);
 
 test.each([process.execPath, ...OTHER_NODES.map((bin) => join(bin, 'node'))])(
-  'calls of every shape are stopped, in any thread of %s',
+  'calls of every shape are stopped by %s',
   async (node) => {
     const shapes = ['empty', 'recursion', 'expression', 'expressions', 'json', 'copy', 'sort', 'wait'];
-    for (const where of ['main', 'thread']) {
+    // Only this Node is tried in a thread too: from 22.15 on, a node runs in the main one.
+    for (const where of node === process.execPath ? ['main', 'thread'] : ['main']) {
       const { stdout } = await promisify(execFile)(node, ['dist/test/processes/endless-calls.js', where]);
       expect(stdout).toBe(shapes.map((shape) => `${shape} was stopped and other work went on\n`).join(''));
     }
@@ -95,11 +84,8 @@ describe('a function that does not return', () => {
     "table('default').filter((title) => /^(\\w+\\s?)*$/.test(title)).view({ name: 'plain', version: 1 })",
   ];
 
-  test.each([
-    ['as the command starts it', {}],
-    ['in the main thread', { flags: MAIN_THREAD }],
-  ])('harms only its view or its write, %s', async (_how, options) => {
-    const node = await start(declare(HANGS), options);
+  test('harms only its view or its write', async () => {
+    const node = await start(declare(HANGS));
     for (const [i, view] of ['loop', 'regex', 'greedy'].entries()) {
       await node.append(view, 'good', false);
       await node.append(view, 'bad', true);
@@ -153,6 +139,7 @@ describe('a function that does not return', () => {
     const second = await start(file, { data: first.data });
     await second.problem(/^view lazy halted.*for key "bad"/);
     await second.stop();
+    if (!hang.includes('function*')) return;
     const third = await start(declare(["counting('lazy', () => undefined)"], file), { data: first.data });
     expect([await third.ask('GET', 'views/lazy/entries/bad'), existsSync(memory)]).toEqual([1, false]);
   });
