@@ -16,7 +16,7 @@ import { TypedValue } from './values.js';
  * which a spread copies. A field is not kept if `upgrade` reads or removes it, or if it would change what readers get.
  */
 
-/** What a schema has stripped from an object or an array, and from all within it. */
+/** The fields that a schema has stripped from an object or an array, at any depth. */
 interface Rest {
   readonly depth: number;
   readonly fields: ReadonlyMap<string, unknown>;

@@ -31,7 +31,7 @@ export class TidelineLogger implements LoggerService {
     const pretty = options.logFormat === 'pretty' || (options.logFormat === 'auto' && sink.isTTY === true);
     this.#pretty = pretty;
     const out = pretty ? new PrettySink(sink) : sink;
-    // Nobody can erase a user's data from lines that were shipped elsewhere, so only a terminal, or a log for debugging or --watch, quotes any.
+    // Shipped log lines cannot be erased. So keys and values appear only in a terminal, at the levels debug and trace, or with --watch.
     const isDebugging =
       options.logLevel === 'debug' || options.logLevel === 'trace' || options.watch === true || sink.isTTY === true;
     const shown = (line: string): string =>

@@ -4,7 +4,7 @@ import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluste
 
 export type DataScope = 'all' | 'entries';
 
-/** What a release will make of some of a topic's entries or records. */
+/** The effect of a release on some of a topic's entries or records. */
 export interface DataFinding {
   readonly topic: string;
   readonly stored: StoredKind;

@@ -21,7 +21,7 @@ interface Standstill {
   readonly waitsSinceMs: number | null;
 }
 
-/** What has been seen of a group. The times are monotonic. */
+/** The observations of one group. The times are monotonic. */
 interface Watched {
   readonly generation: number;
   /** The time of the last change of the generation, and of the last sign of a member. */

@@ -87,7 +87,7 @@ export class TransactionRun implements TransactionScope {
   private readonly entries = new Map<string, Promise<ViewEntry | null>>();
   /** The values that typed gets have given, by their entries' names. */
   private readonly edited = new Map<string, EditedValue>();
-  /** What deletions have removed from `edited`, in case they are taken back. */
+  /** The values that deletions have removed from `edited`. They return there if a deletion is taken back. */
   private readonly forgotten = new Map<Write, EditedValue>();
   private readonly results = new Map<Write, ApplyResultMessage | null>();
   private bytes = 0;

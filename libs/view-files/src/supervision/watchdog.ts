@@ -2,7 +2,7 @@ import { getHeapStatistics } from 'node:v8';
 import { Worker, threadId } from 'node:worker_threads';
 import { Cell, Overrun, STOPPABLE_FRAME, running, type Call } from '#views';
 
-/** What watchdog-thread.ts gets. It imports nothing of the program, so that it starts quickly. */
+/** The data that watchdog-thread.ts starts with. That thread imports nothing of the program, so that it starts quickly. */
 export interface WatchdogData {
   readonly cells: Int32Array;
   readonly cell: typeof Cell;
@@ -44,7 +44,7 @@ const stopCall = (why: string, canBeStopped: boolean): void => {
   const overrun = new Overrun(`a function ${why}`, call.boundary.placeOf(stack), call.subject.key);
   call.boundary.remember(call.subject, overrun);
   if (canBeStopped) running.overrun = overrun;
-  // What follows is the node's own code, which needs the real clock.
+  // The listeners are the node's own code, and need the real clock.
   running.call = null;
   if (!canBeStopped) running.leftover = null;
   for (const user of users) user.stopped(call, overrun, canBeStopped);

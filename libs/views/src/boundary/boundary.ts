@@ -45,7 +45,7 @@ export interface Failure {
 export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'clock'] as const;
 export type MistakeKind = (typeof MISTAKE_KINDS)[number];
 
-/** What a function has done wrong, although no view has halted or skipped a record for it. */
+/** A fault of a user's function that has neither halted a view nor skipped a record. */
 export interface Mistake extends Failure {
   readonly key: string | null;
 }

@@ -6,7 +6,7 @@ import { running } from './running-call.js';
 export interface JsonChange {
   /** The names on the way to the member, the innermost first. */
   readonly path: string[];
-  /** What it is and what it becomes, as a phrase. */
+  /** A phrase that names the member's type and its form in JSON, such as "a Date, which JSON stores as a text". */
   readonly change: string;
   /** Whether its data is gone, as that of a filled Set. A Date only changes its type. */
   readonly isLoss: boolean;

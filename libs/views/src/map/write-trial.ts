@@ -84,7 +84,7 @@ export class WriteTrial {
     return null;
   }
 
-  /** As in the view, the other keys are written at the offsets just before the command's, and its own key last. */
+  /** Writes the command's other keys at the offsets just before the command's offset, and its own key last. The view uses the same order. */
   private applyToKeys(found: FoundCommand, op: Op, record: CommandRecord): Rejection | null {
     let others: readonly Buffer[] = [];
     const source = {

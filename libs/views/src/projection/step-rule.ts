@@ -5,7 +5,7 @@ import { startOf } from './version-start.js';
 
 /** The projection has begun with the new rule, because its log had no switch then. */
 const PRESUMED = Buffer.from('presumed');
-/** As PRESUMED, but no event has failed yet, so the old rule would have given the same states. */
+/** The projection has begun with the new rule, and no event has failed yet. The old rule would have given the same states. */
 const UNUSED = Buffer.from('unused');
 /** The projection is past its switch, or has begun where no host could have the old rule. */
 const SETTLED = Buffer.from('settled');

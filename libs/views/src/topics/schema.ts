@@ -32,7 +32,7 @@ export interface Misfit {
   /** The path of the first wrong member, as `items.0.cents`; null if the value is wrong as a whole. */
   readonly field: string | null;
   readonly problem: string;
-  /** What the user's code has thrown, if that is the reason. */
+  /** The error that a check or an upgrade has thrown; absent if the value merely does not fit. */
   readonly cause?: unknown;
 }
 

@@ -68,7 +68,7 @@ const checkNoDiscard = (topic: string, record: Parameters<typeof discardIn>[1]):
     throw new TidelineError('bad-request', 'only tideline view discard and its routes append a tideline.discard');
 };
 
-/** The same holds for an erasure. @throws TidelineError `bad-request` */
+/** Refuses an erasure that a client has made, since only gateways may append one. @throws TidelineError `bad-request` */
 const checkNoErasure = (topic: string, record: Parameters<typeof isErasureIn>[1]): void => {
   if (isErasureIn(topic, record))
     throw new TidelineError('bad-request', 'only tideline erase and its route append a tideline.erase');
