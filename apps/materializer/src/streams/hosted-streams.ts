@@ -1,5 +1,5 @@
 import type { Target } from '#command-log';
-import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#kernel';
+import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, toTidelineError, type NodeId } from '#kernel';
 import {
   FullHosts,
   PlannedViews,
@@ -29,6 +29,8 @@ import type { HostPlacement } from '../partition/placement.js';
 
 /** A stream that applies nothing learns of new records this often, for its lag. */
 const LOG_END_POLL_MS = 1_000;
+/** After this time a lookup reports the writer that it waits for, and tries again. */
+const TABLES_TIMEOUT_MS = 5_000;
 
 /** The part of ViewHost that streams work with. */
 export interface StreamsHost {
@@ -92,6 +94,17 @@ export class HostedStreams implements LocalWriters {
       exhaustMap(() => parts.log.extent(target).catch(() => ({ lastOffset: NO_OFFSET }))),
     );
     hosted.subscriptions.add(ends.subscribe(({ lastOffset }) => backlog.committed(lastOffset)));
+  }
+
+  /** See SenderViews. */
+  async drainTables(stream: StreamDefinition): Promise<void> {
+    const drains = this.writers.awaitedByLookups(stream).map((topic) =>
+      this.upstream.drain([topic], TABLES_TIMEOUT_MS).catch((cause: unknown) => {
+        const { code, message, details } = toTidelineError(cause);
+        throw new TidelineError(code, `the lookup waits for the writers of ${topic}: ${message}`, { cause, details });
+      }),
+    );
+    await Promise.all(drains);
   }
 
   /** Returns the newest version that has the partition. It has begun only after those before it had sent everything. */

@@ -9,7 +9,8 @@ import {
   textOfFailure,
   unpackedFailure,
 } from '#views';
-import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace, StreamProjection, StreamRecord } from '#views';
+import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace } from '#views';
+import type { StreamDefinition, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
@@ -46,6 +47,8 @@ const nextBatchOf = ({ items, from }: Lane<OutboxItem>, recordsMax: number): rea
 export interface SenderViews {
   readonly rows: TableRows;
   readonly fullHosts: FullHosts;
+  /** Resolves when the tables that the stream looks up have the rows that follow from every acknowledged write. */
+  drainTables(stream: StreamDefinition): Promise<void>;
 }
 
 /**
@@ -64,6 +67,8 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   private hasLeftSome = false;
   /** The bytes sent to each partition of the target since one of its hosts is full. */
   private readonly bytesToFull = new Map<number, number>();
+  /** The drain of the tables for this round. It begins after all events of the round were written, so its batches share it. */
+  private tablesDrained: Promise<void> | null = null;
 
   constructor(
     private readonly hosted: HostedPartition,
@@ -99,6 +104,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   collect(partitions: number): Iterator<void, OutboxRound> {
     const { outbox } = this.stream;
     const round = outbox.round(partitions);
+    this.tablesDrained = null;
     this.hasLeftSome = outbox.released + round.count < outbox.added;
     return { next: () => ({ done: true, value: round }) };
   }
@@ -166,6 +172,10 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const { chain, target } = this.stream.definition;
     let results: (readonly StreamRecord[] | string)[] = events.map((items) => items.map(({ record }) => record));
     if (chain.hasLookups) {
+      await (this.tablesDrained ??= this.views.drainTables(this.stream.definition).catch((error: unknown) => {
+        this.tablesDrained = null;
+        throw error;
+      }));
       const lookups = chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
       let step = lookups.next();
       while (step.done !== true) step = lookups.next(await this.views.rows.read(step.value));

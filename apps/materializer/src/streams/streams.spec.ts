@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset, pause } from '#kernel';
-import { STREAM_SIZES, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
-import type { Events, StreamOptions } from '#views';
+import { Apply, STREAM_SIZES, View, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
+import type { Events, StreamOptions, Table, ViewDeclaration } from '#views';
 import { batchIsControl, decodeFrom, encodeBatch, type RecordInput } from '#wire';
 import { World, errorOf } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';
@@ -49,10 +49,10 @@ class Streams extends World {
   }
 
   /** Lets appends to the target fail while `isRefused` says so. Returns the function that ends this. */
-  refuse(isRefused: (partition: number, batch: Buffer) => boolean = () => true): () => void {
+  refuse(isRefused: (partition: number, batch: Buffer) => boolean = () => true, topic = 'out'): () => void {
     const append = this.log.append.bind(this.log);
     const spy = jest.spyOn(this.log, 'append').mockImplementation(async (target, batch, options) => {
-      if (target.topic === 'out' && isRefused(target.partition, batch))
+      if (target.topic === topic && isRefused(target.partition, batch))
         throw new TidelineError('storage-full', 'the disks are full');
       return append(target, batch, options);
     });
@@ -518,5 +518,89 @@ describe('a lookup', () => {
     await put(world, 1, 'one');
     await world.time.advance(3000);
     expect(await world.sent()).toEqual(['1 one', '2 two']);
+  });
+});
+
+describe('a lookup behind other writers', () => {
+  const signups = events<string>('latest');
+  const rekeyed = signups.keyBy((name) => name.length).to('rows', { name: 'rekeyed', version: 1 });
+  const published = table<string>('latest')
+    .groupBy((name) => ({ length: name.length }))
+    .aggregate({ n: count() })
+    .view({ name: 'published', version: 1, publishTo: 'rows' });
+  @View({ topic: 'rows', name: 'seen', version: 1 })
+  class Seen {
+    @Apply() any(): object {
+      return {};
+    }
+  }
+  const counted = rekeyed.fold({ initial: 0, on: (n) => n + 1 }).to('more', { name: 'counted', version: 1 });
+  const viewOf = (rows: Table<unknown>) => rows.view({ name: 'viewed', version: 1 });
+  const finding = (rows: Table<unknown>, source = numbers) =>
+    source.lookup(
+      rows,
+      (n) => n,
+      (n, row) => `${n} ${row === null ? 'missed' : 'found'}`,
+    );
+  const put = (world: World, topic: string, ...records: RecordInput[]) =>
+    world.time.until(world.log.append({ topic, partition: 0 }, encodeBatch(records, { createTime: 1 })));
+  /** Lets the appends to the table's topic fail, until the returned function is called. */
+  const holdRows = (world: Streams) => world.refuse(() => true, 'rows');
+
+  test.each<[string, Table<unknown>, ViewDeclaration[]]>([
+    ["a topic's view", table('rows'), [rekeyed]],
+    ['a projection', table('seen'), [rekeyed, Seen]],
+    ['a derived view', viewOf(table('rows')), [rekeyed]],
+    ["a stream's states", table('stream.counted'), [counted]],
+    ["a derived view of a stream's states", viewOf(table('stream.counted')), [counted]],
+    ['the topic of publishTo', table('rows'), [published]],
+  ])('has the rows of earlier writes in %s, from an old log and live', async (_, rows, writers) => {
+    const world = new Streams();
+    await put(world, 'latest', record('a', 'a'));
+    await put(world, 'events', record(1));
+    world.host([toOut(finding(rows)), ...writers]);
+    await world.time.advance(3000);
+    const heal = holdRows(world);
+    await put(world, 'latest', record('bb', 'b'));
+    await world.write(2, 3);
+    heal();
+    await world.time.advance(6000);
+    expect(await world.sent()).toEqual(['1 found', '2 found', '3 missed']);
+  });
+
+  test('says for which writer it waits, and drains once for many batches', async () => {
+    const world = new Streams();
+    const host = world.host([toOut(finding(table('rows'))), rekeyed]);
+    const heal = holdRows(world);
+    await put(world, 'latest', record('a', 'a'));
+    await world.write(...Array.from({ length: 4 * STREAM_SIZES.lookupRecords }, () => 1));
+    await world.time.advance(6000);
+    const { problem } = (await world.time.until(host.reader.projections())).find(
+      ({ view }) => view === 'stream.copy',
+    )!.stream!;
+    expect(problem).toMatch(/waits for the writers of rows: view stream.rekeyed.*the disks are full/);
+    heal();
+    await world.time.advance(6000);
+    const drain = jest.spyOn(host.streams.upstream, 'drain');
+    await world.write(...Array.from({ length: 4 * STREAM_SIZES.lookupRecords }, () => 1));
+    expect([new Set(await world.sent()), drain.mock.calls.length]).toEqual([new Set(['1 found']), 1]);
+  });
+
+  const named = (name: string) => ({ name, version: 1 });
+  test.each<[string, ViewDeclaration[]]>([
+    ['itself', [toOut(finding(table('out')))]],
+    ['through another stream', [toOut(finding(table('rows'))).to('rows', named('back'))]],
+    ['through publishTo', [toOut(finding(table('rows'))), table('out').view({ ...named('back'), publishTo: 'rows' })]],
+    ["through another's lookup", [toOut(finding(table('rows'))), finding(table('out')).to('rows', named('back'))]],
+    [
+      "through another's lookup in a derived view",
+      [toOut(finding(table('rows'))), finding(viewOf(table('out'))).to('rows', named('back'))],
+    ],
+  ])('does not wait for a table that it writes %s', async (_, views) => {
+    const world = new Streams();
+    world.host(views);
+    await world.write(1);
+    await world.write(2);
+    expect(await world.sent()).toEqual(['1 missed', '2 missed']);
   });
 });

@@ -203,7 +203,7 @@ export class PlannedViews {
       this.derived.set(name, versions);
     }
     const streams = this.projections.filter((each) => each instanceof StreamDefinition);
-    this.writers = new TopicWriters(streams, [...this.derived.values()].flat());
+    this.writers = new TopicWriters(streams, [...this.derived.values()].flat(), (view) => this.topicOf(view));
   }
 
   /** The boundary of each version of each view. */

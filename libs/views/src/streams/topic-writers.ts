@@ -19,6 +19,8 @@ interface Flow extends TopicWriter {
   readonly target: string;
   /** The topics whose writers it reads from, or waits for. */
   readonly needs: readonly string[];
+  /** The topics behind the tables that it looks up. It waits for their writers too, unless that would be a circle. */
+  readonly tables: readonly string[];
   readonly wrong: (problem: string) => TidelineError;
 }
 
@@ -32,6 +34,7 @@ export class TopicWriters {
   constructor(
     private readonly streams: readonly StreamDefinition[],
     private readonly plans: readonly DerivedPlan[],
+    private readonly topicOfProjection: (view: string) => string | null,
   ) {
     const ofStreams = streams.map((stream): Flow => ({
       kind: 'stream',
@@ -40,6 +43,7 @@ export class TopicWriters {
       isPartitioned: true,
       target: stream.target,
       needs: [stream.topic, ...stream.lookedUp.flatMap((view) => this.awaitedBy(view))],
+      tables: stream.lookedUp.flatMap((view) => this.topicsBehind(view)),
       wrong: (problem) => wrongStream(stream.stream.options.name, problem),
     }));
     const ofViews = plans.flatMap((plan): Flow | [] => {
@@ -47,7 +51,7 @@ export class TopicWriters {
       const [view, source] = [definition.name, topicsOf(plan)[0]];
       const wrong = (problem: string): TidelineError => wrongView(view, problem);
       if (target === null) return [];
-      return { kind: 'publisher', view, source, isPartitioned, target, needs: this.awaitedBy(view), wrong };
+      return { kind: 'publisher', view, source, isPartitioned, target, needs: this.awaitedBy(view), tables: [], wrong };
     });
     this.flows = [...ofViews, ...ofStreams];
     for (const flow of this.flows) this.check(flow);
@@ -55,21 +59,54 @@ export class TopicWriters {
 
   /** Returns the topics whose writers a default read of this view waits for. A stream's states wait whenever its records do. */
   private awaitedBy(view: string): string[] {
-    const plans = this.plans.filter(({ definition }) => definition.name === view);
-    const names = [view, ...plans.flatMap(({ sources }) => sources.map((source) => source.view))];
-    return [
-      ...plans.flatMap(topicsOf),
-      ...this.streams.flatMap(({ name, target }) => (names.includes(name) ? target : [])),
-    ];
+    return [...this.plansOf(view).flatMap(topicsOf), ...this.statesIn(view).map(({ target }) => target)];
+  }
+
+  private plansOf(view: string): DerivedPlan[] {
+    return this.plans.filter(({ definition }) => definition.name === view);
+  }
+
+  /** Returns the streams whose states are this view, or a source of it. */
+  private statesIn(view: string): StreamDefinition[] {
+    const names = [view, ...this.plansOf(view).flatMap(({ sources }) => sources.map((source) => source.view))];
+    return this.streams.filter(({ name }) => names.includes(name));
+  }
+
+  /**
+   * Returns the topics to drain before a read of this view, beside those that a derived view drains itself. A stream that follows other
+   * writers has all their records in its states once it has sent its own.
+   */
+  private topicsBehind(view: string): string[] {
+    const states = this.statesIn(view);
+    if (states.length === 0 && this.plansOf(view).length === 0) return [this.topicOfProjection(view) ?? view];
+    const written = [...this.streams.map(({ target }) => target), ...this.plans.map(({ publishTo }) => publishTo)];
+    return states.flatMap(({ topic, target }) => (written.includes(topic) ? target : []));
+  }
+
+  /**
+   * Returns the topics that a stream drains before its lookups. A stream may look up what it writes itself, directly or through others. It
+   * would then wait for its own records, so such a table is read as it is.
+   */
+  awaitedByLookups({ lookedUp, target }: StreamDefinition): string[] {
+    const topics = new Set(lookedUp.flatMap((view) => this.topicsBehind(view)));
+    return [...topics].filter((topic) => {
+      const upstream = this.upstreamOf([topic], ({ needs, tables }) => [...needs, ...tables]);
+      return this.of(topic).length > 0 && !upstream.has(target);
+    });
+  }
+
+  /** Returns these topics, and all from which a way leads to them. */
+  private upstreamOf(topics: readonly string[], inputsOf: (flow: Flow) => readonly string[]): Set<string> {
+    const upstream = new Set(topics);
+    for (const topic of upstream)
+      for (const flow of this.flows) if (flow.target === topic) for (const each of inputsOf(flow)) upstream.add(each);
+    return upstream;
   }
 
   private check({ kind, view, target, needs, wrong }: Flow): void {
     const other = this.flows.find((flow) => flow.target === target && flow.view !== view && flow.kind === 'publisher');
     if (other !== undefined) throw wrong(`view ${other.view} publishes to ${target}${kind === 'stream' ? '' : ' too'}`);
-    const upstream = new Set(needs);
-    for (const topic of upstream)
-      for (const flow of this.flows) if (flow.target === topic) for (const each of flow.needs) upstream.add(each);
-    if (upstream.has(target))
+    if (this.upstreamOf(needs, (flow) => flow.needs).has(target))
       throw wrong(`it would read what it ${kind === 'stream' ? 'sends' : 'publishes'} to ${target}`);
   }
 
