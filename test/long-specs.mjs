@@ -18,4 +18,5 @@ export const LONG_SPECS = [
   'test/sim/every-scenario.',
   'test/sim/nodes/every-chore.',
   'test/sim/nodes/membership.',
+  'test/sim/nodes/stream-status.',
 ];

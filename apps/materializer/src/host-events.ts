@@ -60,6 +60,10 @@ export type HostEvent =
   | { readonly type: 'version-served'; readonly view: string; readonly version: number }
   /** The newest version of a projection, or of an aggregate of events, cannot begin. An earlier one serves on, if it is registered. */
   | { readonly type: 'version-rejected'; readonly view: string; readonly reason: string }
+  /** A partition of a stream has stopped on this host for a later version. */
+  | { readonly type: 'handover'; readonly view: string; readonly from: number; readonly to: number }
+  /** That later version runs on no host. */
+  | (PartitionEvent & { readonly type: 'handover-failed'; readonly reason: string })
   /** Other code of the same version has made some of the states. `view` is the version's id. */
   | { readonly type: 'code-changed'; readonly view: string; readonly text: string }
   /** A projection is not hosted. `missingTopic` is set if that is only because its topic does not exist. */

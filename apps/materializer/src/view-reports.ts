@@ -31,6 +31,7 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
     (count) => `${count} entries more are nearly full`,
   );
   const changed = new Set<string>();
+  const handedOver = new Set<string>();
   return (event) => {
     const where = 'partition' in event ? `view ${event.view}, partition ${event.partition}` : `view ${event.view}`;
     switch (event.type) {
@@ -40,11 +41,18 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
       case 'version-rejected':
         new Logger('Projections').error(`${where} is rejected: ${event.reason}`);
         break;
+      case 'handover': {
+        const line = `${where}: version ${event.from} hands over to version ${event.to}`;
+        if (!handedOver.has(line)) new Logger('Projections').log(line);
+        handedOver.add(line);
+        break;
+      }
       case 'code-changed':
         if (!changed.has(event.view)) new Logger('Projections').warn(event.text);
         changed.add(event.view);
         break;
       case 'derived-halted':
+      case 'handover-failed':
         views.error(`${where} has halted: ${event.reason}`);
         break;
       case 'view-rejected':
@@ -104,7 +112,8 @@ const GAUGES = {
   tideline_view_applied_offset: ({ offset }) => offset,
   tideline_view_lag_records: ({ commitOffset, offset }) => commitOffset - offset,
   tideline_view_lag_seconds: ({ lagSeconds }) => lagSeconds,
-  tideline_stream_lag_records: ({ streamLag }) => streamLag ?? null,
+  tideline_stream_lag_records: ({ stream }) => stream?.lag ?? null,
+  tideline_stream_handover: ({ stream }) => (stream ? Number(stream.isHandingOver) : null),
   tideline_view_entries: ({ entries }) => entries,
   tideline_view_bytes: ({ bytes }) => bytes,
   tideline_view_dead_letters: ({ parked }) => parked,

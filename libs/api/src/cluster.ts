@@ -57,6 +57,13 @@ export interface Cluster {
     readonly percent: number;
     readonly waitsFor: string;
   }[];
+  /** The streams that go on in version `to`, while `nodes` still have the version `from`. Absent if there are none. */
+  readonly handovers?: readonly {
+    readonly view: string;
+    readonly from: number;
+    readonly to: number;
+    readonly nodes: readonly number[];
+  }[];
   readonly moves: readonly {
     readonly topic: string;
     readonly partition: number;

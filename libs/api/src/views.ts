@@ -50,10 +50,12 @@ export interface View {
     readonly to: string;
     /** The views whose rows it looks up. */
     readonly lookups: readonly string[];
-    /** Null while a version is rejected. */
+    /** Null while a version is rejected or hands over. */
     readonly lag: number | null;
     readonly lateEvents: number;
     readonly problem: string;
+    /** Present while the answering node's version has given way to a later one. */
+    readonly handover?: { readonly from: number; readonly to: number };
   };
   readonly rejection?: string;
   /** The log time from which the view has every event; absent if it has the whole history. */

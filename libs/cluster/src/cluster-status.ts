@@ -23,6 +23,7 @@ import { ReportedCopies, type Reports } from './reports.js';
 import { filledText, isDiskNearlyFull, isMemoryNearlyFull, mostToFree, reportedBytesOf, viewBytesOf } from './room.js';
 import { lackedSplitProblems } from './split-regions.js';
 import { splitStatuses } from './splits.js';
+import { streamHandovers } from './stream-handovers.js';
 import { predecessorsOf } from './takeover.js';
 import { handoversOf } from './view-handover.js';
 import { viewProblems } from './view-problems.js';
@@ -61,6 +62,7 @@ export const clusterStatus = ({
   const leaders = reports.lastLeaders(members);
   const places = new Map<GroupId, string>();
   const splits = splitStatuses({ metadata, beats });
+  const handovers = streamHandovers(beats);
   const topics = [...metadata.topics.values()].map(({ name, copies, partitions }) => ({
     name,
     copies,
@@ -111,6 +113,7 @@ export const clusterStatus = ({
     topics,
     moves: [...movesOf(metadata, beats), ...viewMovesOf(metadata, reported)],
     ...(splits.length > 0 && { splits }),
+    ...(handovers.length > 0 && { handovers }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
       ...[...refused].map(outdatedProblem),

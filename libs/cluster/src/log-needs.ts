@@ -185,8 +185,8 @@ const viewHolders = (log: NeededLog, members: readonly MemberReport[], copies: R
     // A node that hosts the view only when a move is done builds it now.
     for (const { id, awaySinceMs } of members) {
       const copy = copies.view(id, name, group);
-      if (copy?.state === 'halted')
-        holders.push({ from: copy.offset + 1, stuck: `view ${name} on node ${id} has halted` });
+      const has = copy?.handsOverTo === undefined ? 'has halted' : `has given way to version ${copy.handsOverTo}`;
+      if (copy?.state === 'halted') holders.push({ from: copy.offset + 1, stuck: `view ${name} on node ${id} ${has}` });
       else if (copy?.state === 'building' && awaySinceMs === null) holders.push({ from: copy.offset + 1, stuck: null });
     }
     return holders;

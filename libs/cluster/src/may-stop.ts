@@ -53,6 +53,11 @@ export const decideStop = (id: NodeId, { metadata, configuration, earlier, beats
     if (missing === null) continue;
     if (missing.stuck === 'halted')
       reasons.add(name, `view ${missing.view} has halted on the other hosts, so give one of those the new code first`);
+    else if (missing.stuck === 'replaced')
+      reasons.add(
+        name,
+        `only node ${id} runs the new version of view ${missing.view}, so release it on another host first`,
+      );
     else if (missing.stuck !== null && remaining.every((node) => beats.has(node)))
       unavailable.add(name, `only node ${id} has view ${missing.view}`);
     else

@@ -9,7 +9,7 @@ import {
   type NodeId,
   type Scheduler,
 } from '#kernel';
-import type { Beat, FencePoint, RecordInput, SplitStatus, SplitStep } from '#wire';
+import type { Beat, FencePoint, RecordInput, SplitStatus, SplitStep, ViewCopy } from '#wire';
 import { ClusterMetadata } from './metadata.js';
 import { viewHostsOf } from './places.js';
 import { groupsOf, isBeingSplit, type TopicEntry } from './records.js';
@@ -49,6 +49,11 @@ type Progress = Pick<SplitStatus, 'percent' | 'waitsFor'>;
 const hostsOf = (group: GroupId, { places, members }: ClusterMetadata): readonly NodeId[] =>
   viewHostsOf(places.get(group)!, members.nodes).hosts;
 
+const whyStopped = (copy: ViewCopy | undefined): string => {
+  if (copy?.handsOverTo !== undefined) return `, which needs its version ${copy.handsOverTo} there`;
+  return copy?.state === 'halted' ? ', which has halted' : '';
+};
+
 /** `waitsFor` is empty when the parents may be fenced. */
 const preparation = (topic: TopicEntry, now: SplitsNow, reported: ReportedCopies): Progress => {
   const { metadata, beats } = now;
@@ -77,8 +82,7 @@ const preparation = (topic: TopicEntry, now: SplitsNow, reported: ReportedCopies
         // A projection need not be on every host.
         if (copy === undefined && name !== topic.name) continue;
         percents.push(copy?.sharedPercent ?? 0);
-        if (percents.at(-1)! < 100)
-          waits.push(`node ${id} to copy view ${name}${copy?.state === 'halted' ? ', which has halted' : ''}`);
+        if (percents.at(-1)! < 100) waits.push(`node ${id} to copy view ${name}${whyStopped(copy)}`);
       }
     }
   }

@@ -12,8 +12,11 @@ type ViewedPartition = Pick<Partition, 'group' | 'topic'>;
 export interface MissingView {
   /** Without a version. Empty if the leaving host has not reported its views yet. */
   readonly view: string;
-  /** Why waiting does not help: a remaining host was started without the view, it has halted on all, or none can build it. */
-  readonly stuck: 'not-run' | 'halted' | 'unbuildable' | null;
+  /**
+   * Why waiting does not help: a remaining host was started without the view, it has halted on all, all have a version that has given way,
+   * or none can build it.
+   */
+  readonly stuck: 'not-run' | 'halted' | 'replaced' | 'unbuildable' | null;
 }
 
 /** The names of the partition's views that would be lost with this host. */
@@ -63,6 +66,7 @@ export const missingView = (
       return [{ view, stuck: 'not-run' }];
     if (copies.some(isWhole)) return [];
     const are = (test: (copy: ViewCopy) => boolean): boolean => copies.length > 0 && copies.every(test);
+    if (isHealthy && are(({ handsOverTo }) => handsOverTo !== undefined)) return [{ view, stuck: 'replaced' }];
     if (isHealthy && are(({ state }) => state === 'halted')) return [{ view, stuck: 'halted' }];
     return [{ view, stuck: are(({ lacks }) => lacks === 'source') ? 'unbuildable' : null }];
   });

@@ -27,6 +27,7 @@ const heldText = ({ from, remaining, missing }: Handover, reported: ReportedCopi
     return `${stays}, which no other has: start it again with its data directory, or restore a backup, or give the view up: tideline cluster replace ${from}`;
   if (remaining.length === 0) return `${stays}, which has no other: start a materializer with room for it`;
   if (stuck === 'halted') return `${stays}, which has halted on the others: give them code that handles its events`;
+  if (stuck === 'replaced') return `${stays}, whose new version the others lack: give them the new release`;
   // A successor's first attempt may come before it reaches the old host, and its own problem says so.
   if (stuck === 'unbuildable') return null;
   const without = hostsWithout(reported, remaining, view).join(' and ');

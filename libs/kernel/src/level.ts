@@ -117,6 +117,8 @@ export const LEVEL_OF = {
   allOrNothing: 7,
   /** 0.5.0: records that erase a key from the views of a topic. */
   erasures: 7,
+  /** 0.5.0: the handovers, late events, times and waits of streams, in descriptions, beats and the cluster's status. */
+  streamReports: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -76,6 +76,7 @@ export const METRICS = {
   tideline_view_lag_records: gauge('committed records that the view has not applied yet', VIEW),
   tideline_view_lag_seconds: gauge('age of the oldest committed record that the view has not applied yet', VIEW),
   tideline_stream_lag_records: gauge("committed records whose results have not reached the stream's topic yet", VIEW),
+  tideline_stream_handover: gauge('1 while this version of a stream has given way to a later one, else 0', VIEW),
   tideline_view_entries: gauge('entries in memory', VIEW),
   tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
   tideline_view_dead_letters: gauge('events that a view has skipped, and rows that a derived view leaves out', VIEW),

@@ -54,6 +54,9 @@ const regionRows = ({ regions = [], home }: ClusterStatus): Readonly<Record<stri
     return { region, nodes, 'round trip': trip, behind, answers: far };
   });
 
+const handoverText = ({ view, from, to, nodes }: NonNullable<ClusterStatus['handovers']>[number]): string =>
+  `handover of ${view} to version ${to}: version ${from} is still on ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
+
 const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): string => {
   const partitions = topics.flatMap((topic) => topic.partitions);
   const led = partitions.filter(({ leader }) => leader > 0).length;
@@ -114,6 +117,7 @@ lists under problems.`,
       if (status.regions?.length) printRows(format, regionRows(status));
       if (status.lastBackupAt !== undefined) console.log(backupText(status.lastBackupAt));
       for (const split of status.splits ?? []) console.log(splitText(split));
+      for (const handover of status.handovers ?? []) console.log(handoverText(handover));
       for (const { detail } of status.problems) console.log(terminalText(detail, '\n'));
     });
 

@@ -35,6 +35,8 @@ const statesOf = (view: ViewDescription, loading?: string): { state: string; bui
   if (rejected !== null)
     return { state: halted.length > 0 ? 'halted' : 'live', building: `version ${rejected}: rejected` };
   if (state !== 'halted' && view.projection?.stream?.problem) return { state: 'paused', building: null };
+  const handover = view.projection?.stream?.handover;
+  if (state !== 'halted' && handover) return { state: 'handover', building: `version ${handover.to}: takes over` };
   if (loading !== undefined && (building === null || building.version === version))
     return { state: 'loading', building: loading };
   if (building === null) return { state, building };

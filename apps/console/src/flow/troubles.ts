@@ -1,6 +1,7 @@
 import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { STUCK_HINT, groupLagOf, stuckAmong } from '../group-progress';
+import { handoverText } from '../stream-texts';
 
 /** Something that keeps data from flowing, or from being complete. */
 export interface Trouble {
@@ -39,6 +40,7 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
   const unbuilt = restoring.find(({ problem }) => problem !== null);
   if (state === 'rejected') troubles.push(bad('rejected', rejection));
   else if (state === 'halted') troubles.push(bad('halted', halted.at(0)?.reason));
+  else if (stream?.handover) troubles.push(busy('handover', handoverText(stream.handover)));
   else if (unbuilt) troubles.push(bad('cannot be built', `partition ${unbuilt.partition}: ${unbuilt.problem}`));
   else if (building)
     troubles.push(busy('being built', `version ${building.version}, ${Math.round(building.percent)} %`));

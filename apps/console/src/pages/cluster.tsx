@@ -10,6 +10,7 @@ import { Command, Confirm, Problems, State, ErrorNotice } from '../parts/basics'
 import { Charts } from '../parts/charts';
 import { useWrite, type Write } from '../parts/write';
 import { go, linkWith, route } from '../route';
+import { Handovers } from './stream-notices';
 
 const STATES: Readonly<Record<string, 'good' | 'bad'>> = { up: 'good', away: 'bad' };
 /** Partitions shown per topic until the user expands it. */
@@ -258,6 +259,7 @@ export const ClusterPage = (): JSX.Element => {
         </p>
       )}
       <Problems of={status.problems} />
+      <Handovers of={status.handovers} />
       <h2>Nodes</h2>
       <div class="scroll" tabIndex={0} role="region" aria-label="Nodes">
         <table>

@@ -15,6 +15,7 @@ import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
 import { Readiness } from './readiness';
+import { Handovers } from './stream-notices';
 
 const { origin, hostname, port } = location;
 
@@ -118,6 +119,7 @@ export const Overview = (): JSX.Element => {
         )}
       </section>
       <Problems of={cluster.value?.problems ?? []} />
+      <Handovers of={cluster.value?.handovers} />
       <Charts of={OVERVIEW_CHARTS} histories={histories} />
       <p class="lead">
         Records are appended to <b>topics</b>, and stay in order. Each topic has a <b>view</b> of the same name: the

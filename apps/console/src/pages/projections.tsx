@@ -8,15 +8,21 @@ import { kindOf } from '../view-kind';
 import { DeadLetterCount, DeadLetters } from './dead-letters';
 import { Sources } from './view-sources';
 
-export const VIEW_STATES = { live: 'good', building: 'busy', halted: 'bad', rejected: 'bad' } as const;
+const VIEW_STATES = { live: 'good', building: 'busy', handover: 'busy', halted: 'bad', rejected: 'bad' } as const;
+
+export const ViewState = ({ of: { state = 'live', stream } }: { of: View }): JSX.Element => {
+  const shown = stream?.handover && VIEW_STATES[state] !== 'bad' ? 'handover' : state;
+  return <State is={VIEW_STATES[shown]}>{shown}</State>;
+};
 
 const ProjectionState = ({
-  of: { state = 'live', derived, building, halted = [], rejection },
+  of: view,
+  of: { derived, building, halted = [], rejection },
 }: {
   of: View;
 }): JSX.Element => (
   <>
-    <State is={VIEW_STATES[state]}>{state}</State>{' '}
+    <ViewState of={view} />{' '}
     {building && (
       <>
         version {building.version}: <progress max="100" value={building.percent} aria-label="Built" />{' '}

@@ -4,6 +4,7 @@ import { views } from '../cluster-state';
 import { countText } from '../display';
 import { link } from '../route';
 import { kindOf } from '../view-kind';
+import { StreamNotices } from './stream-notices';
 import { Sources } from './view-sources';
 
 type Tab = 'entries' | 'snapshots' | 'dead-letters';
@@ -48,6 +49,7 @@ export const ViewTabs = ({ name, shown }: { name: string; shown: Tab }): JSX.Ele
           <span class="muted">{KIND_TEXTS[kind]}</span> <Sources view={view} />
         </div>
       )}
+      {view && <StreamNotices of={view} />}
     </>
   );
 };

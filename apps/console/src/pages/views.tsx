@@ -5,7 +5,7 @@ import { Sparkline, State, ErrorNotice, Table } from '../parts/basics';
 import { link } from '../route';
 import { kindOf } from '../view-kind';
 import { DeadLetterCount } from './dead-letters';
-import { VIEW_STATES } from './projections';
+import { ViewState } from './projections';
 import { Sources } from './view-sources';
 
 const LINE_VALUES_MIN = 15;
@@ -54,13 +54,7 @@ export const Views = (): JSX.Element => (
           <td class="number">
             <DeadLetterCount of={view} />
           </td>
-          <td>
-            {(view.restoring ?? []).length > 0 ? (
-              <State is="busy">being built</State>
-            ) : (
-              <State is={VIEW_STATES[view.state ?? 'live']}>{view.state ?? 'live'}</State>
-            )}
-          </td>
+          <td>{(view.restoring ?? []).length > 0 ? <State is="busy">being built</State> : <ViewState of={view} />}</td>
         </tr>
       ))}
     </Table>

@@ -69,7 +69,8 @@ const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription)
 type StreamFigures = NonNullable<ProjectionDescription['stream']>;
 
 const joinedStream = (one: StreamFigures, other: StreamFigures): StreamFigures => ({
-  to: one.to,
+  ...other,
+  ...one,
   lookups: [...new Set([...one.lookups, ...other.lookups])],
   lag: one.lag === null || other.lag === null ? null : one.lag + other.lag,
   lateEvents: one.lateEvents + other.lateEvents,

@@ -211,6 +211,7 @@ export const components = {
           lookups: array(string),
           lag: orNull(integer),
           lateEvents: integer,
+          handover: Type.Optional(object(integers('from', 'to'))),
         }),
         description:
           "Present for a stream: its topic, the views that it looks up, and the source's committed records whose results have not arrived there",
@@ -346,6 +347,7 @@ export const components = {
       }),
     ),
     moves: array(object({ topic: string, ...integers('partition', 'percent'), ...all(orNull(integer), 'from', 'to') })),
+    handovers: Type.Optional(array(object({ view: string, ...integers('from', 'to'), nodes: array(integer) }))),
     splits: Type.Optional(array(object({ ...all(string, 'topic', 'waitsFor'), ...integers('from', 'to', 'percent') }))),
     lastBackupAt: Type.Optional({
       ...orNull(time),

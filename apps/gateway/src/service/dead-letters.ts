@@ -54,6 +54,9 @@ const isOfVersion = (version: number, { reason }: { readonly reason: string }): 
 const servedHalts = ({ halted, building, version }: ProjectionDescription): ProjectionDescription['halted'] =>
   halted.filter((halt) => building === null || building.version === version || !isOfVersion(building.version, halt));
 
+/** Returns the version that applies the further records. In a stream's handover, that is not the one of the answering host. */
+const runningVersion = ({ stream, version }: ProjectionDescription): number => stream?.handover?.to ?? version;
+
 const unreachable = (view: string, reason: string): TidelineError =>
   new TidelineError('view-halted', `view ${view} has halted, and would not reach the discard: ${reason}`, {
     details: { view },
@@ -68,7 +71,7 @@ export const discardOne = async (services: Services, asked: Asked, place: Place)
   const description = await describe(services, asked);
   const halt = servedHalts(description).find((each) => each.partition === partition);
   if (halt !== undefined) throw unreachable(view, halt.reason);
-  const write = await services.writes.discard(user, view, place, description.version);
+  const write = await services.writes.discard(user, view, place, runningVersion(description));
   await until(services, async () => (await deadLetterAt(services, asked, place)) === null);
   return write;
 };
@@ -93,7 +96,7 @@ export const discardAll = async (services: Services, asked: Asked): Promise<Plac
     );
   const isBuildHalted =
     building !== null && halted.some((halt) => isHaltForRoom(halt) && isOfVersion(building.version, halt));
-  const version = isBuildHalted ? building.version : description.version;
+  const version = isBuildHalted ? building.version : runningVersion(description);
   const discards: Place[] = [];
   for (const partition of partitions) {
     const { offset } = await services.writes.discard(user, view, { partition, offset: null }, version);

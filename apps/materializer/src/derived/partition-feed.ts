@@ -171,8 +171,8 @@ class PartitionFeed {
   }
 
   private send(): void {
-    const { haltedError } = this.hosted;
-    if (haltedError?.code === 'view-halted') return this.subscriber.error(haltedError);
+    const { haltedError, projection } = this.hosted;
+    if (projection?.halt) return this.subscriber.error(haltedError);
     if (this.unreleased >= CHUNKS_UNRELEASED_MAX) return;
     this.run ??= this.cut();
     if (this.run === null) return;

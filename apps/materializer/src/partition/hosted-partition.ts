@@ -37,6 +37,7 @@ import { after } from './scheduled.js';
 import { SharedOrigin } from './shared-origin.js';
 import { TransactionWatch } from './transaction-watch.js';
 import { RetryPauses } from './retry-pauses.js';
+import { VersionHandover } from './version-handover.js';
 
 /** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
@@ -91,6 +92,7 @@ export class HostedPartition implements LogReader {
   /** Null for a topic of this cluster. */
   readonly origin: SharedOrigin | null;
   readonly split: PartitionSplit;
+  readonly handover: VersionHandover;
   /** Offset of the snapshot that the view started from; 0: it started from no snapshot. */
   startOffset: Offset;
   /** How a projection's code has changed under its version; null if it has not. */
@@ -149,6 +151,7 @@ export class HostedPartition implements LogReader {
     this.backlog = new Backlog(this.content);
     this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
+    this.handover = new VersionHandover(this, host);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;
     this.origin = shared && new SharedOrigin(host.log, target, view);
@@ -291,6 +294,14 @@ export class HostedPartition implements LogReader {
   get haltedError(): TidelineError | null {
     const halt = this.projection?.halt ?? null;
     if (halt === null) return this.memoryError;
+    const { versions } = this.handover;
+    if (versions !== null) {
+      const which = `view ${this.stream!.definition.name}, partition ${this.partition}`;
+      return new TidelineError(
+        'not-ready',
+        `${which} is in a handover from version ${versions.from} to ${versions.to}`,
+      );
+    }
     const { offset, reason } = halt;
     return new TidelineError('view-halted', `view ${this.source.view} stopped before offset ${offset}: ${reason}`, {
       details: { offset },

@@ -53,6 +53,12 @@ export class HostedViews extends Map<string, HostedView> {
     return versions?.newest === view ? versions : null;
   }
 
+  /** Whether this host has opened a later version beside this one. */
+  isSucceeded(view: HostedView): boolean {
+    const newest = view.definition && this.declared.get(view.definition.name)?.versions?.newest;
+    return Boolean(newest) && newest !== view;
+  }
+
   /** Whether another version is served in this one's place, so that its lag does not affect readiness. */
   isBuilding(view: HostedView): boolean {
     const versions = this.headedBy(view);

@@ -53,10 +53,16 @@ export interface PartitionStats {
   readonly parked: number | null;
   /** The events that came after their windows had expired; null unless the view aggregates events or is a stream. */
   readonly lateEvents: number | null;
-  /** The committed records whose results a stream has not sent yet; absent for other views. */
-  readonly streamLag?: number;
+  /** Present for a stream. */
+  readonly stream?: StreamStats;
   /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
   readonly archiveIncomplete: number | null;
+}
+
+export interface StreamStats {
+  /** The committed records whose results it has not sent yet; null in a handover, when only the later version knows them. */
+  readonly lag: number | null;
+  readonly isHandingOver: boolean;
 }
 
 /** `refusal` says why the newest version cannot begin. @throws TidelineError if the served version is too early for the reader */

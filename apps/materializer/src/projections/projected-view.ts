@@ -76,8 +76,8 @@ export class ProjectedView extends LogView {
       (each) => each?.partitions.filter(isOpen).filter(isAsked) ?? [],
     );
     const unreplaced = older.filter(({ stream }) => stream?.hasGivenWay !== true || this.newest === null);
-    const halted = [...unreplaced, ...newest].flatMap(({ partition, projection }) => {
-      if (!projection?.halt) return [];
+    const halted = [...unreplaced, ...newest].flatMap(({ partition, projection, handover }) => {
+      if (!projection?.halt || handover.versions !== null) return [];
       const { offset, reason } = projection.halt;
       return { partition, offset, reason: `version ${projection.definition.version}: ${reason}` };
     });

@@ -58,13 +58,18 @@ export class LogView implements ServedView {
             reject(new TidelineError('not-ready', `view ${name} is being built from the log`));
           else if (pace.isSpent) pace.later(attempt);
           else if (hosted.view.offset >= awaited) resolve(pace.built(answer(hosted)));
-          else if (haltedError !== null) reject(haltedError);
-          else {
+          else if (haltedError !== null) {
+            // The version that takes over on this host answers in a moment.
+            const isSucceededHere = hosted.handover.versions !== null && views.isSucceeded(view!);
+            if (isSucceededHere && (untilMs ??= clock.monotonicMs() + timeoutMs) > clock.monotonicMs())
+              scheduler.after(POLL_MS.held, attempt);
+            else reject(haltedError);
+          } else {
             const now = clock.monotonicMs();
             untilMs ??= now + timeoutMs;
             hosted.waiters.add(awaited, untilMs - now, (error) => {
-              if (error !== null && error !== REPLACED) reject(withStall(error, hosted));
-              else attempt();
+              if (error === null || error === REPLACED || hosted.handover.versions !== null) attempt();
+              else reject(withStall(error, hosted));
             });
           }
         } catch (error) {

@@ -1,47 +1,55 @@
 import type { PartitionDescription } from '#command-log';
-import { NO_OFFSET, SLOTS, asLogTime } from '#kernel';
+import { NO_OFFSET, SLOTS, asLogTime, type Offset } from '#kernel';
 import type { ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
-import { streamLagOf } from './stream-figures.js';
+import { streamStatsOf } from './stream-figures.js';
 import type { PartitionStats } from '../partition/served-view.js';
+
+/** A version that has handed over is not behind, since the further records are those of its successor. */
+const commitOffsetOf = ({ handover, view, backlog }: HostedPartition): Offset =>
+  handover.versions === null ? backlog.commitOffset : view.offset;
 
 export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: number): PartitionStats[] =>
   partitions.filter(isOpen).map((hosted) => {
-    const { partition, view, content, projection, stream, backlog, archiver, isArchiveComplete } = hosted;
-    const behind = backlog.commitOffset > view.offset;
+    const { partition, view, content, projection, stream, archiver, isArchiveComplete } = hosted;
+    const commitOffset = commitOffsetOf(hosted);
+    const behind = commitOffset > view.offset;
     return {
       view: name,
       partition,
       offset: view.offset,
-      commitOffset: backlog.commitOffset,
+      commitOffset,
       lagSeconds: behind ? Math.max(0, wallMs - view.logTime) / 1000 : 0,
       entries: content.entries,
       bytes: view.bytes,
       parked: projection?.parkedCount ?? null,
       lateEvents: stream?.note.lateEvents ?? null,
-      ...(stream && { streamLag: streamLagOf(hosted) }),
+      ...(stream && { stream: streamStatsOf(hosted) }),
       archiveIncomplete: archiver === null ? null : Number(!isArchiveComplete),
     };
   });
 
 /** Adds up the figures of a view for a client that asks for it. */
 export const statsOf = (name: string, { topic, definition, partitions }: HostedView): ViewStats => {
-  const stats = partitions.filter(isOpen).map(({ partition, view, backlog, liveEntries }) => ({
-    partition,
-    offset: view.offset,
-    logTime: asLogTime(view.logTime),
-    commitOffset: backlog.commitOffset,
-    digest: view.digest,
-    entries: liveEntries,
-    bytes: view.bytes,
-    ...(definition === null && {
-      expiryCounts: { ...view.expiryCounts, expiring: view.expiryCounts.expiring - (view.entries - liveEntries) },
-    }),
-  }));
+  const stats = partitions.filter(isOpen).map((hosted) => {
+    const { partition, view, liveEntries } = hosted;
+    return {
+      partition,
+      offset: view.offset,
+      logTime: asLogTime(view.logTime),
+      commitOffset: commitOffsetOf(hosted),
+      digest: view.digest,
+      entries: liveEntries,
+      bytes: view.bytes,
+      ...(definition === null && {
+        expiryCounts: { ...view.expiryCounts, expiring: view.expiryCounts.expiring - (view.entries - liveEntries) },
+      }),
+    };
+  });
   const sum = (pick: (partition: (typeof stats)[number]) => number): number =>
     stats.reduce((total, partition) => total + pick(partition), 0);
   return {
@@ -80,7 +88,7 @@ export const viewReportOf = (
       const lacks = start.lacksSource && ({ lacks: 'source' } as const);
       return { group, state: 'building', offset: NO_OFFSET, snapshotOffsets: [], bytes: 0, ...lacks };
     }
-    const { view, source } = hosted;
+    const { view, source, handover } = hosted;
     return {
       group,
       state: stateOf(hosted, start),
@@ -89,6 +97,7 @@ export const viewReportOf = (
       bytes: view.bytes,
       ...(!hosted.isArchiveComplete && { lacks: 'archive' }),
       ...(view.compacted.isConverted && hosted.snapshotOffset > 0 && { isConverted: true }),
+      ...(handover.versions && { handsOverTo: handover.versions.to }),
       ...(hosted.split.to > 0 && { sharedPercent: start.isReady ? hosted.split.percent : 0 }),
     };
   }),

@@ -26,6 +26,7 @@ import { VersionTurn } from './version-turn.js';
 import type { DerivedViews } from '../derived/derived-views.js';
 import type { SourceHosts } from '../derived/source-hosts.js';
 import type { HostPlacement } from '../partition/placement.js';
+import type { HeldVersions } from '../projections/held-versions.js';
 
 /** A stream that applies nothing learns of new records this often, for its lag. */
 const LOG_END_POLL_MS = 1_000;
@@ -39,6 +40,7 @@ export interface StreamsHost {
   readonly memoryMax: ViewMemoryMax;
   readonly placement: HostPlacement;
   readonly derived: DerivedViews;
+  readonly held: HeldVersions;
 }
 
 /** Sends the records of a host's streams, and answers those who wait for them or for the changes of `publishTo`. */
@@ -86,7 +88,7 @@ export class HostedStreams implements LocalWriters {
     const { parts } = this;
     const { stream, target, backlog } = hosted;
     if (stream === null) return;
-    void new VersionTurn(hosted, parts, rounds).follow();
+    void new VersionTurn(hosted, parts, rounds).follow(this.host.held);
     this.senders.set(hosted, new StreamSender(hosted, this.writerOf(stream.definition, target), parts, this));
     const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
       repeat(),
@@ -152,12 +154,10 @@ export class HostedStreams implements LocalWriters {
 
 /** Returns why a stream does not go on, or null if it does. The failure `earlier` may be outdated, so it is no lasting refusal. */
 const reasonOf = (
-  { stream, source, haltedError, forwardError, lastingStall }: HostedPartition,
+  { source, haltedError, forwardError, lastingStall }: HostedPartition,
   earlier: TidelineError | null = null,
 ): TidelineError | null => {
-  // Another host, or this one in a moment, has the later version.
-  if (haltedError !== null)
-    return stream!.hasGivenWay ? new TidelineError('not-ready', haltedError.message) : haltedError;
+  if (haltedError !== null) return haltedError;
   if (forwardError === null) return null;
   const message = `view ${source.view}, partition ${source.partition}: ${lastingStall}`;
   return forwardError.retriable || forwardError === earlier

@@ -274,6 +274,23 @@ describe('a new version', () => {
     expect([await world.described(host), host.hosted.problems]).toMatchObject([{ version: 2, state: 'live' }, []]);
   });
 
+  test('on the same host answers the reads that the old one gets after it has given way', async () => {
+    const world = new Streams();
+    const host = world.host([summing(1)]);
+    await world.write(1);
+    const { store } = host.upkeep.options.snapshots!;
+    const write = store.write.bind(store);
+    jest.spyOn(store, 'write').mockImplementation((...args) => pause(world.time, 1000).then(() => write(...args)));
+    host.changeProjections([summing(1), summing(2)].map((stream) => viewDefinitionOf(stream)));
+    await world.time.advance(500);
+    await world.append(0, record(2));
+    expect([await world.described(host), host.hosted.problems]).toMatchObject([
+      { state: 'live', halted: [], stream: { handover: { from: 1, to: 2 } } },
+      [],
+    ]);
+    expect(await world.get(host, 'k', true, 'stream.copy')).toBe(3);
+  });
+
   test('does not wait for the snapshots that other views of a starting host have queued', async () => {
     const world = new Streams();
     const first = world.host([tagged(1)]);

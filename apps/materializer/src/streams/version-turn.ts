@@ -4,6 +4,7 @@ import type { StreamProjection } from '#views';
 import { first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { HeldVersions } from '../projections/held-versions.js';
 import { StreamTurns } from './stream-turns.js';
 
 const RETRY = { minMs: 20, maxMs: 1_000 };
@@ -31,7 +32,7 @@ export class VersionTurn {
   }
 
   /** Must be called before the partition applies anything. Never rejects. */
-  async follow(): Promise<void> {
+  async follow(held: HeldVersions): Promise<void> {
     const { hosted, stream } = this;
     hosted.backlog.pause('turn');
     await this.until(() => this.take());
@@ -39,9 +40,11 @@ export class VersionTurn {
     hosted.backlog.resume('turn');
     // Readers and the partition itself learn of a halt in this way.
     if (stream.halt !== null) hosted.applied.next(hosted.view.offset);
-    const hasEnded = (): boolean => stream.note.endedFor !== undefined;
+    const hasEnded = (): boolean => stream.hasGivenWay;
     if (!hasEnded()) await new Promise((resolve) => hosted.applied.pipe(first(hasEnded, null)).subscribe(resolve));
-    if (this.rounds !== null) await this.until(() => this.give());
+    if (hosted.isClosed) return;
+    void hosted.handover.follow(held);
+    if (this.rounds !== null && stream.note.endedFor !== undefined) await this.until(() => this.give());
   }
 
   /** Repeats the attempt until it returns true, or the partition is closed. */

@@ -55,8 +55,8 @@ export class StreamProjection extends Projection {
   note: StreamNote;
   /** Whether some of the timers before the next batch have run. The map then has no state that another host has at the same offset. */
   isWithinTimers = false;
-  /** Whether the stream has stopped for a later version. */
-  hasGivenWay = false;
+  /** The later version for which the stream has stopped; null while it has not. */
+  successor: number | null = null;
   /** The number of failed lookups that were listed since the stream was opened. */
   listedFailures = 0;
   /** The states of one millisecond whose timers have not run yet, the last one first. */
@@ -79,10 +79,15 @@ export class StreamProjection extends Projection {
     else if (cannotRead) this.stop(`its states are of another form: raise the version, and give it migrate`);
   }
 
+  get hasGivenWay(): boolean {
+    return this.successor !== null;
+  }
+
+  /** A host reports this as a handover, and gives the halt's reason only once the later version runs nowhere. */
   giveWayTo(version: number): void {
-    this.hasGivenWay = true;
+    this.successor = version;
     this.stop(
-      `version ${version} has taken over here. That is expected in a rolling restart, and ends when this node runs it too`,
+      `it has given way to version ${version}, which runs on no node. Nothing is lost: start a node with that version, or release a higher one`,
     );
   }
 

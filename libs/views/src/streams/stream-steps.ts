@@ -85,8 +85,9 @@ export interface StreamOptions {
   /**
    * A whole number from 1 to 33,554,431. Raise it whenever the same events give other records. The new version goes on where the old one
    * stops, with its states and skipped events.
-   * - A node that still runs the old version reports it as halted. While the first node with the new one takes over, the stream stands
-   *   still; that node first builds its other views, for at most 30 seconds.
+   * - The first node with the new version builds its other views, for at most 30 seconds, and then takes over. The stream stands still for
+   *   that moment. Nodes with the old version report a `handover`, and send default reads to the new one.
+   * - If the new version then runs on no node for 30 seconds, the stream counts as halted. It goes on when that version or a higher one runs.
    * - If the old version's last node was killed, or its target took no writes, the new one may be rejected. Nothing is lost: register both
    *   until the new one has taken over.
    */

@@ -84,13 +84,17 @@ const viewFigures = message({
 /**
  * `sharedPercent` is present while the topic grows: how much of the view is copied into the shares of the new partitions. `isConverted` is
  * present if the newest snapshot can stand in for the log of a compacted topic. `lacks` is `source` if the last attempt to build the view
- * found neither its log nor a snapshot, and `archive` if the archive is incomplete.
+ * found neither its log nor a snapshot, and `archive` if the archive is incomplete. `handsOverTo` is the later version for which a stream
+ * has stopped. The state of such a copy is `halted`, since it cannot stand in for one that runs.
  */
 const viewCopy = joined(
   joined(viewFigures, optionalField(LEVEL_OF.splits, 'sharedPercent', varint)),
   joined(
     optionalField(LEVEL_OF.compaction, 'isConverted', bool),
-    optionalField(LEVEL_OF.nodeProblems, 'lacks', choice('source', 'archive')),
+    joined(
+      optionalField(LEVEL_OF.nodeProblems, 'lacks', choice('source', 'archive')),
+      optionalField(LEVEL_OF.streamReports, 'handsOverTo', varint),
+    ),
   ),
 );
 export type ViewCopy = Decoded<typeof viewCopy>;
@@ -226,6 +230,10 @@ export type RegionStatus = Decoded<typeof regionStatus>;
 const splitStatus = message({ topic: text, from: varint, to: varint, percent: varint, waitsFor: text });
 export type SplitStatus = Decoded<typeof splitStatus>;
 
+/** A stream that goes on in version `to`, while these nodes still have the version `from`. */
+const streamHandover = message({ view: text, from: varint, to: varint, nodes: list(nodeId) });
+export type StreamHandover = Decoded<typeof streamHandover>;
+
 const clusterFigures = message({
   id: text,
   /** The node that answers. */
@@ -251,7 +259,10 @@ const clusterFigures = message({
 /** `lastBackupAt` is the log time of the last complete backup: 0 if there is none, and absent if that is not known. */
 const clusterStatus = joined(
   joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus))),
-  optionalField(LEVEL_OF.lastBackup, 'lastBackupAt', u64),
+  joined(
+    optionalField(LEVEL_OF.lastBackup, 'lastBackupAt', u64),
+    optionalField(LEVEL_OF.streamReports, 'handovers', list(streamHandover)),
+  ),
 );
 export type ClusterStatus = Decoded<typeof clusterStatus>;
 

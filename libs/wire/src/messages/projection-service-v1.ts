@@ -106,18 +106,24 @@ const publishTo = message({ topic: text, lag: u64, problem: text });
 const derived = message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) });
 
 /** A stream is described as a projection of its source, with these fields. */
-const stream = message({
+const streamFigures = message({
   /** The topic that it appends to. */
   to: text,
   /** The views whose rows it looks up. */
   lookups: list(text),
-  /** Committed records of the source whose results have not all reached that topic yet. Null while a version is rejected. */
+  /** Committed records of the source whose results have not all reached that topic yet. Null while a version is rejected or hands over. */
   lag: optional(u64),
   /** Events that were dropped because their windows were closed. */
   lateEvents: u64,
   /** Why the stream is paused; empty if it runs. */
   problem: text,
 });
+
+/** `handover` is present while the host's version has given way to a later one, which runs on another host or is about to. */
+const stream = joined(
+  streamFigures,
+  optionalField(LEVEL_OF.streamReports, 'handover', message({ from: varint, to: varint })),
+);
 
 const withStart = joined(
   joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived)),
