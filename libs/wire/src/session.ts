@@ -44,7 +44,14 @@ export const partitionOfIdempotencyKey = (key: string, partitions: number): numb
  * Encodes a batch that its partition appends once, however often and by whichever client it is sent under this key.
  * @throws TidelineError `bad-request`
  */
-export const encodeIdempotentBatch = (records: readonly RecordInput[], key: string, nowMs: number): Buffer => {
+export const encodeIdempotentBatch = (records: readonly RecordInput[], key: string, nowMs: number): Buffer =>
+  isPartlyTimed(records) ? encodeIdempotentAs(records, records, key, nowMs) : encodeUnderKey(records, key, nowMs);
+
+/** In such a batch the create time is the timestamp of one record, so it cannot stand for the present of the others. */
+const isPartlyTimed = (records: readonly RecordInput[]): boolean =>
+  records.some(({ timestamp }) => (timestamp === undefined) !== (records[0].timestamp === undefined));
+
+const encodeUnderKey = (records: readonly RecordInput[], key: string, nowMs: number): Buffer => {
   if (key === '' || Buffer.byteLength(key) > IDEMPOTENCY_KEY_BYTES_MAX) {
     throw new TidelineError('bad-request', `an idempotency key has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`);
   }
@@ -53,12 +60,12 @@ export const encodeIdempotentBatch = (records: readonly RecordInput[], key: stri
   return encodeBatch(records, { createTime, session: idempotencySession(key) });
 };
 
-/** The last header of a batch whose other headers differ between its retries. Its four bytes mean nothing to readers. */
+/** The last header of a batch whose other headers, or timestamps, differ between its retries. Its four bytes mean nothing to readers. */
 export const FILLER_HEADER = 'tideline-filler';
 
 /**
- * Encodes `records` so that a log takes them for a retry of `plain`, and the other way round. They differ only in headers that each attempt
- * makes anew, such as a trace's. A filler gives their payload the checksum by which the log recognises `plain`, as in a packed batch.
+ * Encodes `records` so that a log takes them for a retry of `plain`, and the other way round. They differ only in what each attempt makes
+ * anew, such as a trace's headers. A filler gives their payload the checksum by which the log recognises `plain`, as in a packed batch.
  */
 export const encodeIdempotentAs = (
   records: readonly RecordInput[],
@@ -67,14 +74,17 @@ export const encodeIdempotentAs = (
   nowMs: number,
 ): Buffer => {
   const filler = Buffer.alloc(4);
-  const last = records.at(-1)!;
-  const filled = records.with(records.length - 1, {
+  const timed = isPartlyTimed(records)
+    ? records.map((record) => ({ ...record, timestamp: record.timestamp ?? nowMs }))
+    : records;
+  const last = timed.at(-1)!;
+  const filled = timed.with(records.length - 1, {
     ...last,
     headers: [...(last.headers ?? []), { name: FILLER_HEADER, value: filler }],
   });
-  const before = crc32(encodeIdempotentBatch(filled, key, nowMs).subarray(BATCH_HEADER_BYTES, -filler.length));
-  writeU32(filler, 0, fillerOf(before, batchPayloadCrc(encodeIdempotentBatch(plain, key, nowMs))));
-  return encodeIdempotentBatch(filled, key, nowMs);
+  const before = crc32(encodeUnderKey(filled, key, nowMs).subarray(BATCH_HEADER_BYTES, -filler.length));
+  writeU32(filler, 0, fillerOf(before, batchPayloadCrc(encodeUnderKey(plain, key, nowMs))));
+  return encodeUnderKey(filled, key, nowMs);
 };
 
 export const isIdempotencyKey = (sessionHigh: number): boolean => sessionHigh >= IDEMPOTENCY_HIGH_MIN;

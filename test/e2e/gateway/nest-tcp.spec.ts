@@ -36,14 +36,14 @@ describe('a stock Nest TCP client', () => {
     const appended = await send<{ firstOffset: number }>('append', {
       records: [
         { key: 'a', value: { n: 1 } },
-        { value: 'text', type: 't' },
+        { value: 'text', type: 't', timestamp: '1970-01-01T00:00:05Z' },
       ],
     });
     expect(appended).toEqual({ partition: 0, firstOffset: expect.any(Number), lastOffset: expect.any(Number) });
     const page = await send('fetch', { from: appended.firstOffset, limit: 2 });
     expect(page['records']).toMatchObject([
       { key: 'a', value: { n: 1 } },
-      { value: 'text', type: 't' },
+      { value: 'text', type: 't', timestamp: 5000 },
     ]);
   });
 

@@ -6,7 +6,7 @@ let gateway: TestGateway;
 beforeAll(async () => {
   gateway = await startTestGateway({
     argv: ['--record-bytes-max', '1MiB'],
-    topics: ['default', 'round', 'lines', 'empty', 'waits', 'times']
+    topics: ['default', 'round', 'lines', 'empty', 'waits', 'times', 'old']
       .map((name) => ({ name }))
       .concat([{ name: 'wide', partitions: 4 } as never]),
   });
@@ -371,5 +371,38 @@ describe('when the log fails', () => {
     } finally {
       await own.stop();
     }
+  });
+});
+
+describe("a record's timestamp", () => {
+  const OLD_MS = Date.parse('2020-03-01T09:30:00.250Z');
+  const timesFrom = async (from: number): Promise<number[]> =>
+    (await read({ from }, 'old')).body.records.map(({ timestamp }: { timestamp: number }) => timestamp);
+
+  test('is given in ms or as ISO 8601, and is the present by default, also in a request that is repeated', async () => {
+    const given = [OLD_MS, '2020-03-01T09:30:00.25Z', '2020-03-01T04:30:00.250-05:00', 0, null, undefined];
+    const records = given.map((timestamp) => ({ value: 1, timestamp }));
+    const startMs = Date.now();
+    const once = () => append({ records }, 'old').set('idempotency-key', 'mixed').expect(200);
+    const first = await once();
+    await appendLines(records.map((record) => JSON.stringify(record)).join('\n'), 'old').expect(200);
+    expect((await once()).body).toEqual(first.body);
+    const times = (await timesFrom(first.body.firstOffset)).map((ms) => (ms >= startMs - 1000 ? 'now' : ms));
+    const expected = [OLD_MS, OLD_MS, OLD_MS, 0, 'now', 'now'];
+    expect(times).toEqual([...expected, ...expected]);
+  });
+
+  test.each<[unknown, string]>([
+    ['2020-03-01T09:30', 'needs a time and a zone'],
+    ['2020-03-01', 'needs a time and a zone'],
+    ...['2020-02-30T00:00Z', '1969-12-31T23:59Z', '10m', String(OLD_MS), '', -1, 1.5, OLD_MS * 1000, true, {}].map(
+      (timestamp): [unknown, string] => [timestamp, 'a whole number of milliseconds since 1970'],
+    ),
+  ])('of %j is refused', async (timestamp, reason) => {
+    const { body } = await append({ records: [{ value: 1 }, { value: 2, timestamp }] }, 'old').expect(400);
+    expect(body).toMatchObject({
+      detail: expect.stringContaining(reason),
+      details: { member: 'timestamp', record: 1 },
+    });
   });
 });

@@ -34,7 +34,7 @@ test('records are read as they were appended, headers, types, tombstones and com
     { keyBytes: Buffer.from([0xff]), value: text('') },
     { key: 'a', tombstone: true },
     { key: 'n', op: { name: 'incrby', args: ['5'] } },
-    { value: text('no key') },
+    { value: text('no key'), timestamp: 1_500_000_000_000 },
   ];
   const appended = await client.call('Append', { topic: 'log', records });
   expect(appended).toMatchObject({ partition: 0, lastOffset: appended['firstOffset'] + 4 });
@@ -45,7 +45,7 @@ test('records are read as they were appended, headers, types, tombstones and com
   expect(second).toMatchObject({ keyBytes: Buffer.from([0xff]) });
   expect([second['tombstone'], third['tombstone']]).toEqual([false, true]);
   expect(fourth['op']).toEqual({ name: 'incrby', args: [text('5')] });
-  expect(fifth).toMatchObject({ value: text('no key') });
+  expect(fifth).toMatchObject(records[4]);
   expect(page['nextOffset']).toBe(appended['lastOffset'] + 1);
 });
 

@@ -4,7 +4,7 @@ import type { ApplyResult, Entry } from '#views';
 import { decodeOp, type LogRecord, type RecordInput, type Result } from '#wire';
 import { parameters, reject, requestCheck, type Given } from '../json/request-schema.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { checkKey, checkRecord, opOfJson } from '../service/records/record-json.js';
+import { checkKey, checkRecord, opOfJson, timestampOf } from '../service/records/record-json.js';
 
 /** A message of tideline.proto: only the fields that were sent, enums by their names, 64-bit numbers as doubles. */
 export type Message = Readonly<Record<string, unknown>>;
@@ -70,12 +70,13 @@ export interface GivenRecord extends GivenKey {
   readonly headers?: readonly { readonly name?: string; readonly value?: Buffer }[];
   readonly ttlMs?: number;
   readonly type?: string;
+  readonly timestamp?: number;
   readonly op?: { readonly name?: string; readonly args?: readonly string[] };
 }
 
 /** @throws TidelineError `bad-request` · `key-too-large` · `record-too-large` */
 export const recordOf = (given: GivenRecord, limits: GatewayLimits): RecordInput => {
-  const { value, tombstone = false, headers = [], ttlMs = 0, type = '', op } = given;
+  const { value, tombstone = false, headers = [], ttlMs = 0, type = '', op, timestamp } = given;
   if (tombstone && (value?.length || op)) reject('tombstone', 'does not go with a value or an op');
   return checkRecord(
     {
@@ -84,6 +85,7 @@ export const recordOf = (given: GivenRecord, limits: GatewayLimits): RecordInput
       headers: headers.map((header) => ({ name: header.name ?? '', value: header.value ?? NO_BYTES })),
       ...(ttlMs !== 0 && { ttlMs }),
       ...(type !== '' && { type }),
+      ...(timestamp !== undefined && { timestamp: timestampOf(timestamp) }),
       ...(op && { op: opOfJson(op.name, op.args, 'op.name') }),
     },
     limits,

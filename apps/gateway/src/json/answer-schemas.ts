@@ -86,6 +86,10 @@ export const components = {
       ),
       ttlMs: Type.Integer({ minimum: 1, description: 'Time to live of the entry, in milliseconds' }),
       type: { ...string, description: 'Event type' },
+      timestamp: Type.Union([Type.Integer({ minimum: 0 }), Type.String({ format: 'date-time' })], {
+        description:
+          'When the event happened, in milliseconds since 1970 or as ISO 8601 with a zone; by default now. Retention and ttlMs count from the append',
+      }),
       op: { ...object({ name: string }, { args: array(anything) }), description: "A data type's command" },
     },
   ),

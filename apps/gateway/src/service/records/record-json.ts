@@ -1,5 +1,6 @@
 import { toUSVString } from 'node:util';
-import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, recordTooLarge, emptyKey, type ErrorCode } from '#kernel';
+import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, recordTooLarge, emptyKey, parseIsoTime } from '#kernel';
+import type { ErrorCode } from '#kernel';
 import {
   REMOVING_COMMANDS,
   TTL_MS_MAX,
@@ -22,7 +23,8 @@ import type { GatewayLimits } from '../gateway-options.js';
  *     record = { "key": string | null   or "keyBase64": string        (absent: no key)
  *                "value": any JSON      or "valueBase64": string       null: a tombstone
  *                "headers": { name: string | {"base64": string} | [of these] }
- *                "ttlMs": number, "type": string, "op": {"name": string, "args": [any JSON]} }
+ *                "ttlMs": number, "type": string, "op": {"name": string, "args": [any JSON]}
+ *                "timestamp": number of ms, or ISO 8601 with a zone }
  *
  * A string value is its UTF-8 bytes. Other JSON is its compact text, under the header content-type: application/json.
  * Going out, bytes are JSON when that header says so and they parse, else a string when they are UTF-8, else Base64.
@@ -32,8 +34,10 @@ const HEADERS_MAX = 64;
 const HEADER_NAME_BYTES_MAX = 256;
 export const OP_ARGS_MAX = 1024;
 const OP_NAME_BYTES_MAX = 64;
+/** The end of the year 9999. A greater number counts something smaller than milliseconds. */
+const TIMESTAMP_MAX = 253_402_300_799_999;
 
-const MEMBERS = new Set(['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'ttlMs', 'type', 'op']);
+const MEMBERS = new Set(['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'ttlMs', 'type', 'op', 'timestamp']);
 
 const fail = (message: string, member: string, code: ErrorCode = 'bad-request'): never => {
   throw new TidelineError(code, message, { details: { member } });
@@ -149,6 +153,16 @@ export const checkTtlMs = (ttlMs: unknown, name: string): number => {
   return fail(`${name} is a whole number of milliseconds from 1 to ${TTL_MS_MAX}`, name);
 };
 
+/** A text needs a zone, because clients do not know the server's. @throws TidelineError `bad-request` */
+export const timestampOf = (given: unknown): number => {
+  const time = typeof given === 'string' ? parseIsoTime(given) : undefined;
+  if (time?.hasZone === false) fail('timestamp needs a time and a zone, as in 2026-03-01T09:30:00Z', 'timestamp');
+  const ms = time?.ms ?? given;
+  if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= TIMESTAMP_MAX) return ms;
+  const forms = 'a whole number of milliseconds since 1970, or a text such as 2026-03-01T09:30:00Z';
+  return fail(`timestamp is a time in the years 1970 to 9999: ${forms}`, 'timestamp');
+};
+
 const hasContentType = (headers: readonly RecordHeader[]): boolean =>
   headers.some((header) => header.name.toLowerCase() === CONTENT_TYPE_HEADER);
 
@@ -196,7 +210,7 @@ export const recordOfJson = (json: unknown, limits: GatewayLimits): RecordInput 
       fail(`a record has no member ${member.slice(0, 80)}; there are ${[...MEMBERS].join(', ')}`, member);
   const key = keyOf(json, limits);
   const headers = headersOf(json['headers']);
-  const { value, valueBase64, ttlMs, type, op } = json;
+  const { value, valueBase64, ttlMs, type, op, timestamp } = json;
   let bytes: Buffer | null = null;
   if (valueBase64 !== undefined) {
     if (value !== undefined) fail('value and valueBase64 cannot both be given', 'valueBase64');
@@ -223,6 +237,7 @@ export const recordOfJson = (json: unknown, limits: GatewayLimits): RecordInput 
       ...(ttlMs === undefined || ttlMs === null ? {} : { ttlMs: ttlMs as number }),
       ...(type === undefined ? {} : { type: type as string }),
       ...(opBytes ? { op: opBytes } : {}),
+      ...(timestamp === undefined || timestamp === null ? {} : { timestamp: timestampOf(timestamp) }),
     },
     limits,
   );
