@@ -9,7 +9,7 @@ import type { TestGateway } from '../support/test-gateway.js';
 export class ImportBench {
   readonly directory = mkdtempSync(join(tmpdir(), 'tideline-import-'));
 
-  constructor(private readonly gateway: TestGateway) {}
+  constructor(private readonly gateway: Pick<TestGateway, 'nativePort' | 'url'>) {}
 
   /** Runs the CLI, and returns its output, its errors and its exit code. */
   async cli(...args: string[]): Promise<string> {

@@ -12,6 +12,8 @@ import { invalidLines } from '../import/invalid-lines.js';
 import { entriesInFile, recordsInFile, type FileOptions, type FileRecord } from '../import/records-in-file.js';
 import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
 import { RepeatedKeys } from '../import/repeated-keys.js';
+import { TIME_UNITS, type TimeOptions } from '../import/row-times.js';
+import { TimeZone } from '../import/time-zone.js';
 import { topicDeclaration, type TopicDeclaration } from '../import/topic-declaration.js';
 import { printObject } from '../output.js';
 import { startProgress } from '../progress.js';
@@ -23,6 +25,9 @@ interface ImportOptions {
   readonly view?: string;
   readonly key?: string;
   readonly type?: string;
+  readonly timestamp?: string;
+  readonly timestampUnit?: keyof typeof TIME_UNITS;
+  readonly timezone?: string;
   readonly format?: keyof typeof FORMATS;
   readonly header?: boolean;
   readonly column?: readonly string[];
@@ -59,6 +64,16 @@ export const registerImportCommand = (program: Command): void => {
       'restore a file from `tideline export` into this view; entries keep their remaining time to live',
     )
     .option('-k, --key <member>', 'JSON field (id, user.id) or CSV column to use as the record key, in any letter case')
+    .option(
+      '--timestamp <member>',
+      "JSON field or CSV column with the record's timestamp; the file must be sorted by it",
+    )
+    .addOption(
+      new Option('--timestamp-unit <unit>', 'what the numbers of --timestamp count since 1970; by default ms').choices(
+        Object.keys(TIME_UNITS),
+      ),
+    )
+    .option('--timezone <zone>', 'the zone of the times of --timestamp that name none: UTC, Europe/Berlin, …')
     .option('--header', 'the first row of a CSV file names the columns, even if it looks like data')
     .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
     .option(
@@ -89,6 +104,7 @@ export const registerImportCommand = (program: Command): void => {
       const stated = columnOptions(options.column ?? []);
       if (view !== undefined && (stated.size > 0 || options.infer))
         throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
+      const time = timeOptions(options);
       let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);
       let sizes = new RecordSizes();
@@ -96,7 +112,7 @@ export const registerImportCommand = (program: Command): void => {
       let { encoding } = options;
       const read = (): AsyncIterable<readonly (FileRecord | null)[]> =>
         view === undefined
-          ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes })
+          ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes, time })
           : entriesInFile(source, large);
       const note = (text: string): void =>
         void process.stderr.write(`tideline: ${source.name}: ${terminalText(text)}\n`);
@@ -121,8 +137,8 @@ export const registerImportCommand = (program: Command): void => {
           const declaration = view === undefined ? await topicDeclaration(command, client, topic) : null;
           const declared = declaration && declaredRowsOf(declaration, options, types);
           types.settle(declared);
-          if (types.infers || declared !== null) {
-            // The types change the records, so these are checked again.
+          if (types.infers || declared !== null || time !== undefined) {
+            // The types change the records, and decide how dates are read, so the records are checked again.
             sizes = new RecordSizes();
             await countRecords(read()).catch(refuse);
           }
@@ -180,6 +196,21 @@ const fileOptions = ({ format, key, type, header }: ImportOptions): FileOptions 
   ...(header !== undefined && { hasHeader: header }),
 });
 
+/** @throws UsageError */
+const timeOptions = ({
+  timestamp: field,
+  timestampUnit: unit,
+  timezone,
+  view,
+}: ImportOptions): TimeOptions | undefined => {
+  if (field === undefined) {
+    if ((unit ?? timezone) === undefined) return undefined;
+    throw new UsageError('--timestamp-unit and --timezone need --timestamp, which names the field with the time');
+  }
+  if (view !== undefined) throw new UsageError('--timestamp is for records; the entries of a view have no timestamps');
+  return { field, unit, zone: timezone === undefined ? undefined : new TimeZone(timezone), nowMs: Date.now() };
+};
+
 const declaredRowsOf = (
   { schemas, isChecked }: TopicDeclaration,
   options: ImportOptions,
@@ -191,7 +222,8 @@ const declaredRowsOf = (
       'this node of 0.4.0 does not describe the schema, so only a column with its exact name fills an optional field',
     );
   const prefersNull = options.infer === true || options.column !== undefined;
-  return new DeclaredRows(own?.jsonSchema ?? {}, { isChecked, key: options.key, prefersNull });
+  const { key, timestamp } = options;
+  return new DeclaredRows(own?.jsonSchema ?? {}, { isChecked, key, timestamp, prefersNull });
 };
 
 /** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError */

@@ -12,6 +12,8 @@ export interface DeclaredOptions {
   readonly isChecked: boolean;
   /** The key's column, which need not be a field. */
   readonly key?: string | undefined;
+  /** The timestamp's column, which need not be one either. */
+  readonly timestamp?: string | undefined;
   /** Whether an empty cell is null if its field may be both null and left out. */
   readonly prefersNull?: boolean;
 }
@@ -133,9 +135,10 @@ export class DeclaredRows {
     });
   }
 
-  /** Notes a name that fills no field. Only the key is left out where the schema would refuse it, since nothing is lost by that. */
+  /** Notes a name that fills no field. Only the key and the timestamp are left out where the schema would refuse them, since the record has them. */
   private keepsUnused(name: string, shape: ValueShape, path: string): boolean {
-    if (this.options.key !== undefined && looseName(path + name) === looseName(this.options.key))
+    const { key, timestamp } = this.options;
+    if ([key, timestamp].some((each) => each !== undefined && looseName(path + name) === looseName(each)))
       return !shape.isStrict;
     const knowsNames = (path === '' ? this.declared : shape).names.size > 0;
     if (knowsNames && this.unused.size < UNUSED_MAX) this.unused.add(path + name);

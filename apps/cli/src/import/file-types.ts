@@ -41,13 +41,14 @@ export const columnOptions = (given: readonly string[]): Map<string, CellType> =
 export class FileTypes {
   /** The schema that the rows follow after the survey; null if the topic has none. */
   declared: DeclaredRows | null = null;
+  /** Whether the survey has ended. */
+  isSettled = false;
   /** The types of `--column`, by the table's own names. */
   private readonly stated = new Map<string, CellType>();
   private readonly notations = new Map<string, ColumnNotation>();
   private readonly decimalMarks = new Set<string>();
   private readonly surveys = new Map<string, ColumnSurvey>();
   private readonly remarks = new Set<string>();
-  private isSettled = false;
 
   constructor(
     private readonly columns: ReadonlyMap<string, CellType> = new Map(),

@@ -10,9 +10,17 @@ The whole file is validated before anything is appended, with errors by line. Th
 
 Rows that repeat a --key are reported, unless they are events or the topic has no view; the first 4 million keys are remembered. With --json the result is \`{topic, appended, repeatedKeys, unused}\`, or \`{view, appended, expired, leftOut}\`.
 
+With --timestamp, each record gets the time of its row instead of the present. Retention and times to live still count from the import.
+
+- The file must be sorted by that field, oldest first. An empty cell, and a time before 1970 or more than five minutes ahead, are refused.
+- A number is ms since 1970. One that would be before March 1973 needs --timestamp-unit, as seconds do. A spreadsheet's 1.77E+12 is refused.
+- A text is ISO 8601, or MongoDB's \`$date\`. Without a zone it needs --timezone, and a date alone is its midnight. In the hour that clocks repeat, the order of the rows decides, which is reported.
+- CSV may have a spreadsheet's 3/14/2026 9:30 PM or 14.03.2026 21:30, under the rules for dates below.
+- Exported records and kcat's messages keep their timestamps without this option. With it, the field is that of their JSON value, or else their own, such as \`logTime\`.
+
 In a declared topic, rows follow the schema of its values, or that of the event which --type names:
 
-- A column or JSON member fills the field of its name, whatever its letter case, spaces, _ and -. Others are reported and stored as they are. A strict schema refuses them, except for the key.
+- A column or JSON member fills the field of its name, whatever its letter case, spaces, _ and -. Others are reported and stored as they are. A strict schema refuses them, except for the key and the timestamp.
 - A cell gets its field's type, unless --column states one. Arrays and objects are JSON, and a column \`address.zip\` fills a nested field. Booleans are true, yes, t, y, 1, or Excel's WAHR, VRAI, VERDADERO, VERDADEIRO, VERO or WAAR, and their opposites. A field with \`z.preprocess\` is offered the text first. JSON keeps its own types.
 - An empty cell is left out if the field is optional or has a default, which views and typed readers then fill in. Otherwise it is null or empty text, if that is allowed. With --column or --infer, null comes first. NA, NaN and NULL are empty unless text is allowed, and so is a null in JSON that is not allowed.
 - Numbers may have a decimal comma and groups of thousands, and ISO dates another order. 1,234 and 01/02/2026 are refused unless other cells show what they mean, which is reported. A date with points begins with its day, and one whose order differs from most in its column is refused. Two-digit years and counts of days are refused. No time zone is added.

@@ -6,7 +6,7 @@ const VALUE_CHARS_MAX = 32 * 1024 * 1024;
 
 /** A value of a file, or a row of its table. */
 export interface Row {
-  /** The cells of a table's row, if a schema is going to give them their types. */
+  /** The cells of a table's row, as they are written. */
   readonly cells?: readonly NamedCell[];
   /** The line on which the value begins, from 1. */
   readonly line: number;

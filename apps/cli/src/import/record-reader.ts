@@ -8,6 +8,7 @@ import { compactJson, memberTexts } from './json-texts.js';
 import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
+import { RowTimes, type TimeOptions } from './row-times.js';
 
 /** The contents of a row: a value · a record as `tail`, `search`, `export` and REST show it · a message of `kcat -J`. */
 export type RowShape = 'values' | 'records' | 'kcat';
@@ -20,6 +21,8 @@ export interface RecordOptions {
   /** Event type of records that have none. */
   readonly type?: string;
   readonly types?: FileTypes;
+  /** Where the rows have their timestamps. Without it, only exported records have any. */
+  readonly time?: TimeOptions | undefined;
 }
 
 type Members = Readonly<Record<string, unknown>>;
@@ -60,15 +63,21 @@ const shapeOf = ({ value }: Row): RowShape => {
 /** Converts the rows of a file to records. @throws UsageError for a row that is not a valid record */
 export class RecordReader {
   private shape: RowShape | null;
+  private readonly times: RowTimes | null;
 
   constructor(private readonly options: RecordOptions) {
     // If the key is to be taken from the rows, the rows are values.
     this.shape = options.shape ?? (options.key === undefined ? null : 'values');
+    const { time, types } = options;
+    // How a column writes its dates is known only after the survey.
+    this.times = time && types?.isSettled ? new RowTimes(time, (text) => types.remark(text)) : null;
   }
 
   recordOf(row: Row): RecordToAppend {
     this.shape ??= shapeOf(row);
-    const record = this.read(row, this.shape);
+    const read = this.read(row, this.shape);
+    const timestamp = this.times?.timeOf(row, this.shape === 'values' ? null : read);
+    const record = timestamp === undefined ? read : { ...read, timestamp };
     const { type } = this.options;
     return type === undefined || record.type !== undefined ? record : { ...record, type };
   }

@@ -18,7 +18,7 @@ import type { Row } from './json-values.js';
 /** The mark of a view's export, and its place in the file (libs/wire/src/view-export-v1.ts). */
 const EXPORT_MARK = { start: 5, text: 'TLEX' };
 
-export interface FileOptions extends RecordOptions, RowOptions {
+export interface FileOptions extends RecordOptions, Omit<RowOptions, 'time'> {
   /** The name of the text's encoding; by default UTF-8 or UTF-16 is detected. */
   readonly encoding?: string | undefined;
   /** Null detects the format from the beginning of the file. */

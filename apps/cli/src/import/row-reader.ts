@@ -16,6 +16,8 @@ export interface RowOptions {
   readonly hasHeader?: boolean;
   /** The member that is to become the key. An object that has it is a record, whatever arrays it holds. */
   readonly key?: string;
+  /** The member with the timestamp, which shows the same where there is no key. */
+  readonly time?: { readonly field: string } | undefined;
   readonly types?: FileTypes;
 }
 
@@ -51,7 +53,7 @@ export class RowReader {
 
   /** Returns the rows of a file that is a single JSON value. @throws UsageError */
   private rowsOfOnly(only: Row): Row[] {
-    const { key, types } = this.options;
+    const { time, key = time?.field, types } = this.options;
     const framed = key === undefined ? null : rowsOfFrame(only, key);
     if (framed !== null) {
       types?.remark(`it is read as a frame of pandas' to_json with ${framed.length} rows`);

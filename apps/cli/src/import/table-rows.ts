@@ -184,5 +184,5 @@ const rowOf = (header: Header, { line, cells: given, quoted }: CsvRow, types: Fi
   });
   // The JSON is written by hand, because an object would put columns called 2025 and 2026 in front.
   const json = objectText(members.map((cell) => [cell.name, cell.json]));
-  return { line, json, value: JSON.parse(json) as unknown, ...(types.declared && { cells: members }) };
+  return { line, json, value: JSON.parse(json) as unknown, cells: members };
 };
