@@ -17,3 +17,4 @@ export {
 } from './reads/view-handle.js';
 export { TopicCreation } from './topic-creation.js';
 export { ViewHost } from './view-host.js';
+export { LOADING_HISTORY } from './streams/timekeeper.js';

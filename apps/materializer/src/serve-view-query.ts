@@ -35,6 +35,7 @@ export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMa
       feed: (request, producer) => sendChunks(producer, derived.feed(request), feedServiceV1.feed.encodeItem),
       derivedDigests: () => derived.digests(),
       drain: (request) => streams.drain(request),
+      time: (request) => streams.time(request),
     }),
     ...servedCalls(versionServiceV1, { heldVersions: (part) => held.here(part) }),
     ...servedCalls(memoryServiceV1, { fullness: async () => memoryMax.fullness(), use: async () => memoryMax.use() }),

@@ -23,6 +23,8 @@ const KINDS = {
   scripts: 's',
   /** A plain entry, which says that Redis clients use several keys of the topic in one step. */
   joined: 'j',
+  /** The gap windows that a stream has sent lately for a key. The entry is only in the stream's own map. */
+  sentSessions: 'w',
 } as const;
 
 /** `id` has at least 16 bytes, of which the first 16 count. */

@@ -119,6 +119,8 @@ export const LEVEL_OF = {
   erasures: 7,
   /** 0.5.0: the handovers, late events, times and waits of streams, in descriptions, beats and the cluster's status. */
   streamReports: 7,
+  /** 0.5.0: streams keep their own time: time notes, marks, send times, and the call that asks for a stream's time. */
+  streamTime: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

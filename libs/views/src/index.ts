@@ -61,7 +61,13 @@ export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
 export { Cell, STOPPABLE_FRAME, nextCallNumber, running, slowTicks, type Call } from './boundary/running-call.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
-export { Projection, projectionMapOptions, unknownIndex, type LookupRequest } from './projection/projection.js';
+export {
+  Projection,
+  isEventAt,
+  projectionMapOptions,
+  unknownIndex,
+  type LookupRequest,
+} from './projection/projection.js';
 export { PARKED_BYTES_MAX, PARKED_EVENTS_MAX } from './projection/parked-events.js';
 export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './projection/discard-command.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
@@ -91,6 +97,10 @@ export { Events, Stream, isStream, type AnyStream } from './streams/events.js';
 export type { FinalWindow, Session, StreamFoldOptions } from './streams/events.js';
 export type { FinalWindowOptions, JoinOptions, TimeOptions } from './streams/folds.js';
 export type { Lookups, WantedRows } from './streams/stream-chain.js';
+export * from './streams/history-end.js';
+export { OLD_MS, clockNoteOf, type StreamClock } from './streams/stream-clock.js';
+export type { StreamGraph } from './streams/stream-graph.js';
+export { waitingEntriesOf } from './streams/waiting-events.js';
 export { StreamDefinition } from './streams/stream-definition.js';
 export * from './streams/stream-outbox.js';
 export { bytesOfRecord, type StreamRecord } from './streams/stream-output.js';

@@ -108,6 +108,18 @@ export class RecordCursor {
     return this;
   }
 
+  /** Where the next record begins. */
+  get nextStart(): number {
+    return this.position;
+  }
+
+  /** Moves to a record of the present batch that was read before. `start` was `nextStart` then. */
+  moveTo(index: number, start: number): void {
+    this.index = index - 1;
+    this.position = start;
+    this.next();
+  }
+
   /** Moves to the next record; returns false after the last. @throws TidelineError `malformed-batch` */
   next(): boolean {
     if (this.index + 1 >= this.recordCount) {

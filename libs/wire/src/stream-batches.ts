@@ -6,7 +6,7 @@
  *                                  time  `firstOffset`     rank  from the highest bits: 25 bits `version` · 25 bits `from` · 2 bits stage
  *     2  failure   in a source   the stream's name · the error · a batch of the records that the sender could not complete or send
  *
- * Names and errors are UTF-8 with a varint length.
+ * Names and errors are UTF-8 with a varint length. The further forms are in time-batches.ts.
  */
 import { ByteReader, ByteWriter, asOffset, keyDigest, type Offset } from '#kernel';
 import {
@@ -27,7 +27,7 @@ import {
   setBatchSession,
 } from './record-batch-v1.js';
 
-const Form = { Skip: 0, Turn: 1, Failure: 2 } as const;
+export const StreamForm = { Skip: 0, Turn: 1, Failure: 2, TimeNote: 3, Mark: 4, SendTimes: 5 } as const;
 
 /**
  * - `asked`: `version` waits, and version `from` must stop at this record.
@@ -72,24 +72,35 @@ export const batchSourceTime = (header: Uint8Array): number | null =>
     ? batchBookmark(header).time
     : null;
 
-const encode = (payload: Uint8Array, writer: number, to: Bookmark): Buffer => {
-  const batch = encodeControlBatch(ControlKind.Stream, payload, to.time);
+export const encodeStreamBatch = (payload: Uint8Array, writer: number, to: Bookmark, offsets = 1): Buffer => {
+  const batch = encodeControlBatch(ControlKind.Stream, payload, to.time, offsets);
   setBatchSession(batch, bookmarkSession(writer, to));
   return batch;
 };
 
-const payloadOf = (form: number, stream: string): ByteWriter => {
+/** Returns the form of a control batch of streams, or null for any other batch. */
+export const streamFormAt = (batches: Uint8Array, at = 0): number | null =>
+  batchIsControl(batches, at) && batchControlKind(batches, at) === ControlKind.Stream
+    ? batchControlPayload(batches, at)[0]
+    : null;
+
+export const streamPayloadOf = (form: number, stream: string): ByteWriter => {
   const payload = new ByteWriter(64);
   payload.u8(form);
   payload.string(stream);
   return payload;
 };
 
-export const encodeSkip = (writer: number, to: Bookmark): Buffer => encode(Uint8Array.of(Form.Skip), writer, to);
+export const encodeSkip = (writer: number, to: Bookmark): Buffer =>
+  encodeStreamBatch(Uint8Array.of(StreamForm.Skip), writer, to);
 
 export const encodeTurn = (stream: string, { sequence, stage, version, from, firstOffset }: StreamTurn): Buffer => {
   const rank = (version * VERSIONS + from) * STAGE_VALUES + STAGES.indexOf(stage);
-  return encode(payloadOf(Form.Turn, stream).finish(), streamWriterOf(stream), { sequence, time: firstOffset, rank });
+  return encodeStreamBatch(streamPayloadOf(StreamForm.Turn, stream).finish(), streamWriterOf(stream), {
+    sequence,
+    time: firstOffset,
+    rank,
+  });
 };
 
 /** Returns the turn that the bookmark of `streamWriterOf(stream)` stands for, or null if there is none. */
@@ -101,18 +112,18 @@ export const turnOf = ({ sequence, time, rank }: Bookmark): StreamTurn | null =>
 };
 
 export const encodeFailure = (stream: string, failure: StreamFailure, writer: number, to: Bookmark): Buffer => {
-  const payload = payloadOf(Form.Failure, stream);
+  const payload = streamPayloadOf(StreamForm.Failure, stream);
   payload.string(failure.error);
   payload.lengthPrefixed(failure.records);
-  return encode(payload.finish(), writer, to);
+  return encodeStreamBatch(payload.finish(), writer, to);
 };
 
 /** Returns the turn or the failure of this stream that the batch has. Returns null for any other batch. */
 export const streamNoteAt = (batches: Buffer, at: number, stream: string): StreamTurn | StreamFailure | null => {
-  if (!batchIsControl(batches, at) || batchControlKind(batches, at) !== ControlKind.Stream) return null;
-  const reader = new ByteReader(Buffer.from(batchControlPayload(batches, at)));
-  const form = reader.u8();
-  if (form === Form.Skip || reader.string() !== stream) return null;
-  if (form === Form.Failure) return { error: reader.string(), records: reader.lengthPrefixed() };
+  const form = streamFormAt(batches, at);
+  if (form !== StreamForm.Turn && form !== StreamForm.Failure) return null;
+  const reader = new ByteReader(Buffer.from(batchControlPayload(batches, at)), 1);
+  if (reader.string() !== stream) return null;
+  if (form === StreamForm.Failure) return { error: reader.string(), records: reader.lengthPrefixed() };
   return turnOf(batchBookmark(batches.subarray(at, at + batchLength(batches, at))));
 };

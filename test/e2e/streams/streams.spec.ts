@@ -127,6 +127,8 @@ test('the description, the command line and the metrics have the lag, and the st
   expect(await (await fetch(`${node.url}/metrics`)).text()).toMatch(
     /^tideline_stream_lag_records{.*view="stream.named@1".*} 0/m,
   );
+  await node.client.append('clicks', [{ key: 'ann', value: counted(0, 'ann') }]);
+  await expectAll();
   expect(await node.client.view('stream.visits').get('ann')).toMatchObject({ open: [{ rows: 1 }] });
   expect((await callRest(node, 'GET', '/views/by-user/dead-letters')).body.detail).toContain('stream.by-user');
 });

@@ -214,7 +214,9 @@ class PartitionFeed {
         return { isFirst, changes, end: run.end };
       }
       bytes += bytesOf(next.value);
-      if (selection === null || isSelected(next.value.key, selection)) changes.push(next.value);
+      if (selection !== null && !isSelected(next.value.key, selection)) continue;
+      // A stream removes its states itself, and their lifetimes are not in log time.
+      changes.push(this.hosted.view.hasOwnTime ? { ...next.value, expiresAt: null } : next.value);
     }
     return { isFirst, changes, end: null };
   }

@@ -45,6 +45,7 @@ export class Upstream {
   ): Promise<T> {
     if (at?.maxLagMs !== 0 || ignoresHalt) return read(timeoutMs);
     const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
+    topics.push(...this.local.writers.topicsOfStatesIn(name));
     if (topics.every((topic) => this.writersOf(topic).length === 0)) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
     return this.drain(topics, timeoutMs).then(

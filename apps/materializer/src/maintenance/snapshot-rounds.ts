@@ -315,7 +315,7 @@ export class SnapshotRounds {
   async finish(withinMs: number): Promise<void> {
     this.untilMs = this.options.clock.monotonicMs() + withinMs;
     // A stream that has sent nothing after its last snapshot can be continued by a later version, without its own code.
-    for (const { stream, backlog } of this.partitions) if (stream !== null) backlog.pause('stop');
+    for (const hosted of this.partitions) hosted.stopStream();
     await this.queue;
     for (const hosted of this.partitions) this.request(hosted);
     await this.queue;

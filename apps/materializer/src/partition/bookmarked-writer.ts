@@ -1,6 +1,13 @@
 import type { Target } from '#command-log';
 import { NO_OFFSET, isTidelineError, type NodeId, type Offset } from '#kernel';
-import { encodeBookmarkedBatch, encodeSkip, sequenceAfter, type Bookmark, type RecordInput } from '#wire';
+import {
+  batchBookmark,
+  encodeBookmarkedBatch,
+  encodeSkip,
+  sequenceAfter,
+  type Bookmark,
+  type RecordInput,
+} from '#wire';
 import type { PartitionHost } from './hosted-partition.js';
 
 /** How long a host leaves pending work to each host that comes before it. */
@@ -20,6 +27,10 @@ export interface WriterIdentity {
   readonly hostsBefore: () => number;
 }
 
+/** Returns how long this host leaves pending work to the hosts before it. */
+export const standbyMsOf = (identity: Pick<WriterIdentity, 'hostsBefore'>): number =>
+  STANDBY_MS * Math.min(identity.hostsBefore(), HOSTS_BEFORE_MAX);
+
 /**
  * One host's part in a writer that runs on several hosts and appends to one partition. The bookmark in that partition's log lets only one
  * host's batch succeed, so any host may try at any time. To save the work, a host tries only if it is the first, if it appended last, or if
@@ -36,8 +47,8 @@ export class BookmarkedWriter {
 
   constructor(
     private readonly host: WriterHost,
-    /** The partition, and the count of partitions by which the records are placed. */
-    private readonly target: Target & { readonly partitions: number },
+    /** The partition, and the count of partitions by which the records are placed, if there are any. */
+    private readonly target: Target & { readonly partitions?: number },
     private readonly identity: WriterIdentity,
   ) {}
 
@@ -57,18 +68,25 @@ export class BookmarkedWriter {
   isOwnTurn(): boolean {
     const nowMs = this.host.clock.monotonicMs();
     this.waitingSinceMs ??= nowMs;
-    const standbyMs = STANDBY_MS * Math.min(this.identity.hostsBefore(), HOSTS_BEFORE_MAX);
-    return this.hasAppendedLast || nowMs - this.waitingSinceMs >= standbyMs;
+    return this.hasAppendedLast || nowMs - this.waitingSinceMs >= standbyMsOf(this.identity);
   }
 
   /** Appends records that follow `bookmark`, or none, and moves it to this position. Returns false if another batch had moved it. */
-  async append(records: readonly RecordInput[], { time, rank }: Omit<Bookmark, 'sequence'>): Promise<boolean> {
-    const { writer } = this.identity;
-    const next = { sequence: sequenceAfter(this.bookmark!), time, rank };
+  append(records: readonly RecordInput[], { time, rank }: Omit<Bookmark, 'sequence'>): Promise<boolean> {
+    return this.appendBatch(({ sequence }, writer) => {
+      const next = { sequence, time, rank };
+      return records.length > 0 ? encodeBookmarkedBatch(records, writer, next) : encodeSkip(writer, next);
+    });
+  }
+
+  /** Appends like `append`. `encode` gets the present position with the next sequence. */
+  async appendBatch(encode: (next: Bookmark, writer: number) => Buffer): Promise<boolean> {
+    const last = this.bookmark!;
     this.bookmark = null;
     this.hasAppendedLast = false;
+    const batch = encode({ ...last, sequence: sequenceAfter(last) }, this.identity.writer);
+    const next = batchBookmark(batch);
     try {
-      const batch = records.length > 0 ? encodeBookmarkedBatch(records, writer, next) : encodeSkip(writer, next);
       const { partitions } = this.target;
       this.lastOffset = (await this.host.log.append(this.target, batch, { partitions })).lastOffset;
     } catch (error) {

@@ -66,6 +66,23 @@ export interface PartitionHost {
   readonly served: Subject<HostedPartition>;
 }
 
+/** The partition of an earlier stream that holds a stream's time back. */
+export interface AwaitedInput {
+  readonly stream: string;
+  readonly partition: number;
+  /** Why that partition gets no further; it may be empty. */
+  readonly reason: string;
+  /** Since when the time has been held back, by the monotonic clock. */
+  readonly sinceMs: number;
+}
+
+/** The part of a stream's Timekeeper that readers and reports work with. */
+export interface StreamTime {
+  readonly awaitedInput: AwaitedInput | null;
+  /** Resolves when the waiting events up to the offset are applied, or the partition is closed. @throws (rejects) TidelineError with the reason */
+  release(offset: Offset, timeoutMs: number): Promise<void>;
+}
+
 /** The error for reads that wait on a view when it is replaced. They retry on the new view. */
 export const REPLACED = new TidelineError('not-ready', 'another view has taken the place of this one');
 
@@ -119,6 +136,8 @@ export class HostedPartition implements LogReader {
   /** Why records do not reach the topic of `expiredTo` or of a stream; null if the last ones have. */
   forwardError: TidelineError | null = null;
   readonly forwardPauses: RetryPauses;
+  /** Set for a stream before it applies anything. */
+  streamTime: StreamTime | null = null;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
   private isAskingTime = false;
@@ -157,7 +176,7 @@ export class HostedPartition implements LogReader {
     this.origin = shared && new SharedOrigin(host.log, target, view);
     this.snapshotViewBytes = view.bytes;
     this.evictedCount = view.evictedCount;
-    this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
+    this.lastTime = { logTime: this.logTime, atMs: clock.monotonicMs() };
     const watch = new TransactionWatch(host, target);
     const cause = {
       look: () => watch.look(),
@@ -169,7 +188,8 @@ export class HostedPartition implements LogReader {
     this.archiver?.written.subscribe(() => this.resumeWithRoom());
     this.pauseWhenFull();
     this.applied.subscribe((offset) => {
-      if (view.logTime !== this.lastTime.logTime) this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
+      const { logTime } = this;
+      if (logTime !== this.lastTime.logTime) this.lastTime = { logTime, atMs: clock.monotonicMs() };
       this.pauseWhenFull();
       if (view.erasures.size > 0) this.archiver?.work();
       this.waiters.reached(offset);
@@ -243,10 +263,17 @@ export class HostedPartition implements LogReader {
     if (!this.isQueueFull) this.backlog.resume('archive');
   }
 
+  /** Lets a stream apply nothing more, from the first place at which it can have a snapshot. */
+  stopStream(): void {
+    if (this.stream !== null) this.stream.isStopping = true;
+    this.pauseWhenFull();
+  }
+
   private pauseWhenFull(): void {
     if (this.isQueueFull) this.backlog.pause('archive');
     if (this.projection?.halt) this.backlog.pause('halt');
     if (this.view.fence !== null) this.backlog.pause('fence');
+    if (this.stream?.isStopping === true && !this.stream.isWithinTimers) this.backlog.pause('stop');
     if (this.shared !== null && this.memoryError === null) this.pauseWithoutMemory();
   }
 
@@ -281,13 +308,23 @@ export class HostedPartition implements LogReader {
     return this.view.provesOutcomesLevel ? Math.max(level, LEVEL_OF.outcomes) : level;
   }
 
+  /** The last log time that the view has met. The map of a stream has its stream time instead. */
+  get logTime(): LogTime {
+    return this.projection?.sourceTime ?? this.view.logTime;
+  }
+
+  /** The input that a stream waits for, if this host has asked for it lately. */
+  get awaitedInput(): AwaitedInput | null {
+    return this.streamTime?.awaitedInput ?? null;
+  }
+
   /** The view's log time, plus the time that has passed here since it last advanced. */
   get estimatedTime(): number {
-    return this.view.logTime + this.host.clock.monotonicMs() - this.lastTime.atMs;
+    return this.logTime + this.host.clock.monotonicMs() - this.lastTime.atMs;
   }
 
   get position(): Position {
-    return { offset: this.view.offset, logTime: this.view.logTime };
+    return { offset: this.view.offset, logTime: this.logTime };
   }
 
   /** The reason why the view has stopped applying, or null if it is running. */
@@ -322,7 +359,8 @@ export class HostedPartition implements LogReader {
   askForTime(): number {
     const { view, host } = this;
     const due = view.nextExpiry();
-    if (due === null || (due > view.logTime && this.shared !== null)) return Infinity;
+    const goesByLogTime = (this.stream?.clock?.mode ?? 'live') === 'live';
+    if (due === null || !goesByLogTime || (due > view.logTime && this.shared !== null)) return Infinity;
     if (due <= view.logTime) return 0;
     const nowMs = host.clock.monotonicMs();
     const dueMs = Math.min(due - this.estimatedTime, Math.max(due - host.clock.wallMs(), this.askByClockAtMs - nowMs));

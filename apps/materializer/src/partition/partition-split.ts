@@ -90,10 +90,10 @@ export class PartitionSplit {
     const states = shares.finish(fence.offset);
     this.shares = null;
     const { partition } = hosted;
-    hosted.projection?.shareParked(states, (key) =>
+    if (hosted.projection !== null) shareNotes({ partition, notes: hosted.view.notes }, states);
+    hosted.projection?.shareEvents(states, (key) =>
       key === null || this.keepsAll ? partition : sharePartitionOf(partition, fence, key),
     );
-    if (hosted.projection !== null) shareNotes({ partition, notes: hosted.view.notes }, states);
     return states;
   }
 

@@ -130,7 +130,8 @@ describe('a call that was stopped', () => {
     });
     const host = await world.start(timers.to('out', { name: 'timers', version: 1 }));
     await world.append(0, ...['a', 'b', 'c'].map((key) => event(key, '{}')));
-    await world.time.advance(3000);
+    // The events have old timestamps, so the timers run when the history is over.
+    await world.time.advance(12_000);
     expect(revealed(projectionOf(host).halt!.reason)).toContain('for key "b"');
     await world.skip(host);
     const { view } = host.hosted.partition('out', 0);

@@ -57,7 +57,10 @@ export class LogView implements ServedView {
           if (offset === 0 && haltedError === null && views.headedBy(view!)?.isFirstBuild(hosted))
             reject(new TidelineError('not-ready', `view ${name} is being built from the log`));
           else if (pace.isSpent) pace.later(attempt);
-          else if (hosted.view.offset >= awaited) resolve(pace.built(answer(hosted)));
+          else if (hosted.view.offset >= awaited && hasWaitingEvents(hosted, request)) {
+            const leftMs = (untilMs ??= clock.monotonicMs() + timeoutMs) - clock.monotonicMs();
+            hosted.streamTime!.release(at!.offset, leftMs).then(attempt, reject);
+          } else if (hosted.view.offset >= awaited) resolve(pace.built(answer(hosted)));
           else if (haltedError !== null) {
             // The version that takes over on this host answers in a moment.
             const isSucceededHere = hosted.handover.versions !== null && views.isSucceeded(view!);
@@ -93,6 +96,10 @@ export class LogView implements ServedView {
     return partitionStatsOf(this.serving!, wallMs);
   }
 }
+
+/** Whether a stream's states lack events that a read after a barrier must see. */
+const hasWaitingEvents = ({ stream, isClosed }: HostedPartition, { at, ignoresHalt }: ReadRequest): boolean =>
+  stream !== null && !isClosed && !ignoresHalt && at?.time != null && stream.waiting.firstOffset <= at.offset;
 
 /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */
 const beginningPollMs = (view: HostedView, partition: number): number | null => {

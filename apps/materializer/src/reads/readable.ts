@@ -17,7 +17,7 @@ import type { ReadablePartition } from '../partition/served-view.js';
 
 /** Returns the time by which a read judges expiry. An unlogged time stops short of the next expiry, which a later leader could undo. */
 export const timeAt = (view: MapView, { time, isTimeUnlogged }: ReadPoint): LogTime => {
-  if (time === null) return view.logTime;
+  if (time === null || view.hasOwnTime) return view.logTime;
   if (isTimeUnlogged !== true) return time;
   return asLogTime(Math.max(view.logTime, Math.min(time, (view.nextExpiry() ?? Infinity) - 1)));
 };

@@ -1,5 +1,5 @@
 import type { PartitionDescription } from '#command-log';
-import { NO_OFFSET, SLOTS, asLogTime, type Offset } from '#kernel';
+import { NO_OFFSET, SLOTS, type Offset } from '#kernel';
 import type { ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
@@ -23,7 +23,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: numbe
       partition,
       offset: view.offset,
       commitOffset,
-      lagSeconds: behind ? Math.max(0, wallMs - view.logTime) / 1000 : 0,
+      lagSeconds: behind ? Math.max(0, wallMs - hosted.logTime) / 1000 : 0,
       entries: content.entries,
       bytes: view.bytes,
       parked: projection?.parkedCount ?? null,
@@ -40,7 +40,7 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
     return {
       partition,
       offset: view.offset,
-      logTime: asLogTime(view.logTime),
+      logTime: hosted.logTime,
       commitOffset: commitOffsetOf(hosted),
       digest: view.digest,
       entries: liveEntries,

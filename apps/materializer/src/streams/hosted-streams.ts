@@ -9,18 +9,29 @@ import {
   type TopicWriters,
   type ViewQuery,
 } from '#views';
-import { memoryServiceV1, streamWriterOf, type DrainRequest, type FullHost } from '#wire';
+import {
+  memoryServiceV1,
+  streamWriterOf,
+  type DrainRequest,
+  type FullHost,
+  type TimeAnswer,
+  type TimeRequest,
+} from '#wire';
 import { exhaustMap, filter, repeat } from 'rxjs';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
 import type { ViewMemoryMax } from '../view-memory-max.js';
+import { FirstTopics } from './first-topics.js';
+import { Marks } from './marks.js';
+import { SenderLead } from './sender-lead.js';
 import { StreamSender } from './stream-sender.js';
 import { TableRows } from './table-rows.js';
+import { PATIENCE_MS, Timekeeper } from './timekeeper.js';
 import { Upstream, type LocalWriters } from '../derived/upstream.js';
 import { VersionTurn } from './version-turn.js';
 import type { DerivedViews } from '../derived/derived-views.js';
@@ -49,7 +60,9 @@ export class HostedStreams implements LocalWriters {
   readonly upstream: Upstream;
   readonly rows: TableRows;
   readonly fullHosts: FullHosts;
-  private readonly senders = new WeakMap<HostedPartition, StreamSender>();
+  readonly marks: Marks;
+  readonly firstTopics: FirstTopics;
+  private readonly running = new WeakMap<HostedPartition, { sender: StreamSender; time: Timekeeper }>();
 
   constructor(
     private readonly host: StreamsHost,
@@ -62,6 +75,8 @@ export class HostedStreams implements LocalWriters {
       hosts.ask(id, memoryServiceV1.fullness, undefined, timeoutMs);
     this.fullHosts = new FullHosts({ local, others: () => hosts.others(), fullnessOf }, parts);
     this.upstream = new Upstream(parts, hosts, this);
+    this.marks = new Marks(parts, hosts, this);
+    this.firstTopics = new FirstTopics(parts);
   }
 
   /** Returns the writer of a version for one partition of its source. A group's number outlasts a restore, and a topic's id does not. */
@@ -88,8 +103,11 @@ export class HostedStreams implements LocalWriters {
     const { parts } = this;
     const { stream, target, backlog } = hosted;
     if (stream === null) return;
-    void new VersionTurn(hosted, parts, rounds).follow(this.host.held);
-    this.senders.set(hosted, new StreamSender(hosted, this.writerOf(stream.definition, target), parts, this));
+    const identity = this.writerOf(stream.definition, target);
+    const time = (hosted.streamTime = new Timekeeper(hosted, identity, parts, this));
+    void new VersionTurn(hosted, parts, rounds, time).follow(this.host.held);
+    const lead = new SenderLead(hosted, time, parts, this.marks);
+    this.running.set(hosted, { sender: new StreamSender(hosted, identity, parts, this, lead), time });
     const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
       repeat(),
       filter(() => backlog.isPaused.value || !backlog.isEmpty),
@@ -110,7 +128,7 @@ export class HostedStreams implements LocalWriters {
   }
 
   /** Returns the newest version that has the partition. It has begun only after those before it had sent everything. */
-  private newest({ view: name, partition }: DrainRequest): HostedPartition | undefined {
+  private newest({ view: name, partition }: Pick<DrainRequest, 'view' | 'partition'>): HostedPartition | undefined {
     const open = [...this.host.hosted.values()].flatMap(({ definition, partitions }) =>
       definition?.name === name && partitions[partition]?.stream ? [partitions[partition]] : [],
     );
@@ -148,7 +166,26 @@ export class HostedStreams implements LocalWriters {
       });
     if (hosted.view.offset < offset) await wait((leftMs, done) => hosted.waiters.add(offset, leftMs, done));
     if (hosted.view.partitions > partitions) throw repartitioned(hosted.view.partitions);
-    if (hosted.stream!.sentOffset < offset) await wait((leftMs, done) => this.senders.get(hosted)!.drain(leftMs, done));
+    const { sender, time } = this.running.get(hosted)!;
+    await time.release(offset, untilMs - this.parts.clock.monotonicMs());
+    if (hosted.isClosed) throw REPLACED;
+    if (hosted.stream!.sentOffset < offset) await wait((leftMs, done) => sender.drain(leftMs, done));
+  }
+
+  /** See `feedServiceV1.time`. */
+  async time(request: TimeRequest): Promise<TimeAnswer> {
+    const { view, partition, wanted, isForRead } = request;
+    const hosted = this.newest(request) ?? this.host.hosted.partition(view, partition);
+    if (hosted.haltedError !== null) throw hosted.haltedError;
+    const { sender, time } = this.running.get(hosted)!;
+    const { clock, outbox } = hosted.stream!;
+    const isAtEnd = clock !== null && (await time.advance(request));
+    if (outbox.earliest <= wanted) await new Promise((resolve) => sender.drain(PATIENCE_MS, resolve));
+    const { partitions } = hosted.view;
+    if (partitions > request.partitions) throw repartitioned(partitions);
+    // A read does not wait for an open transaction, or for a leader whose clock is behind that of another.
+    const before = time.sentBefore(isForRead && isAtEnd ? wanted + 1 : 0);
+    return { before, partitions, reason: before > wanted ? '' : (hosted.lastingStall ?? time.reason) };
   }
 }
 

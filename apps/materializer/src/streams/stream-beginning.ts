@@ -2,10 +2,12 @@ import { NO_OFFSET, TidelineError, asLogTime, asOffset, birthOf, isTidelineError
 import { pause, viewVersionOf, type Offset } from '#kernel';
 import {
   Projection,
+  clockNoteOf,
   comparePlaces,
   lastPlaceOf,
   streamNoteOf,
   versionRejection,
+  waitingEntriesOf,
   type MapView,
   type StreamDefinition,
 } from '#views';
@@ -187,7 +189,8 @@ export class StreamBeginning extends VersionBeginning {
     });
     const writer = this.options.streams.writerOf({ name: this.stream.name, version }, this.target);
     const bookmarks = topic === null ? [] : await new TopicBookmarks(host, topic, writer).all();
-    return bookmarks.some((bookmark) => comparePlaces(bookmark, lastPlaceOf(old)) > 0);
+    const last = clockNoteOf(old)?.place ?? lastPlaceOf(old);
+    return bookmarks.some((bookmark) => comparePlaces(bookmark, last) > 0);
   }
 
   /** Loads the snapshot at this offset of one of these versions, from any host. */
@@ -217,7 +220,7 @@ export class StreamBeginning extends VersionBeginning {
     const found = await this.snapshotOf(await this.heldOf(from, 'most'), end, search.request);
     if (found === null) return this.recomputed(start, from, search);
     const { view: old, version: fromVersion } = found;
-    const hasStates = new Projection(stream, old, options.partition).entries > 0;
+    const hasStates = new Projection(stream, old, options.partition).entries > waitingEntriesOf(old);
     const problem = hasStates ? stream.migrationProblem(fromVersion, streamNoteOf(old)!.shape) : null;
     if (problem !== null) throw versionRejection(`version ${stream.version} ${problem}`);
     const view = await migratedView({ ...options, fromVersion, old, start }, search.request);

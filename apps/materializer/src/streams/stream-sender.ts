@@ -10,12 +10,13 @@ import {
   unpackedFailure,
 } from '#views';
 import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace } from '#views';
-import type { StreamDefinition, StreamProjection, StreamRecord } from '#views';
-import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
+import type { StreamDefinition, StreamProjection, StreamRecord, TopicWriters } from '#views';
+import { encodeFailure, encodeSendTimes, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
+import type { SenderLead } from './sender-lead.js';
 import type { TableRows } from './table-rows.js';
 
 /** A batch ends with the event that reaches this size. */
@@ -25,6 +26,8 @@ const BATCH_BYTES = 1024 * 1024;
  * that wait for them go on.
  */
 const IN_FLIGHT_BYTES = 1024 * 1024;
+/** About how many bytes a record takes beside its contents, while it waits in the next stream. */
+const WAITING_RECORD_BYTES = 40;
 const ERROR_CHARS_MAX = 512;
 
 const FAILED_ELSEWHERE = 'the event has failed on another node';
@@ -47,6 +50,7 @@ const nextBatchOf = ({ items, from }: Lane<OutboxItem>, recordsMax: number): rea
 export interface SenderViews {
   readonly rows: TableRows;
   readonly fullHosts: FullHosts;
+  readonly writers: TopicWriters;
   /** Resolves when the tables that the stream looks up have the rows that follow from every acknowledged write. */
   drainTables(stream: StreamDefinition): Promise<void>;
 }
@@ -75,6 +79,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     private readonly identity: WriterIdentity,
     private readonly host: PartitionHost,
     private readonly views: SenderViews,
+    private readonly lead: SenderLead,
   ) {
     this.stream = hosted.stream!;
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
@@ -121,16 +126,25 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   }
 
   async append(lane: Lane<OutboxItem>): Promise<number | null> {
+    if (this.tellsTime) await this.lead.untilRoom();
+    if (this.forwarder.isStopped) return null;
     if (this.stream.definition.chain.hasLookups || this.needsKeys) return this.appendOrFail(lane);
     const items = nextBatchOf(lane, STREAM_SIZES.batchRecords);
     const records = items.map(({ record }) => record);
-    return this.send(lane, records, items.at(-1)!);
+    return this.send(lane, records, items, items.at(-1)!);
+  }
+
+  /** Whether a later stream needs the send times of the records. */
+  private get tellsTime(): boolean {
+    const { clock, definition } = this.stream;
+    return clock !== null && this.views.writers.graph.leadsToState(definition.target);
   }
 
   /** No gateway sees these records, so the limit on memory is checked here. @throws (rejects) TidelineError `storage-full` */
   private async send(
     { writer, partition }: Lane<OutboxItem>,
     records: readonly StreamRecord[],
+    origins: readonly OutboxItem[],
     last: OutboxItem,
   ): Promise<number | null> {
     const refusal = this.views.fullHosts.refusalOf({ topic: this.stream.definition.target, partition });
@@ -138,7 +152,15 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     if (refusal === null) this.bytesToFull.delete(partition);
     else if (sent >= IN_FLIGHT_BYTES && records.some(({ value }) => value !== null)) throw refusal;
     else this.bytesToFull.set(partition, sent + bytesOf(records));
-    return (await writer.append(records, last)) ? records.length : null;
+    if (!this.tellsTime || records.length === 0) return (await writer.append(records, last)) ? records.length : null;
+    const times = origins.map(({ sendTime }) => sendTime);
+    const isAnnounced = await writer.appendBatch((from, number) => encodeSendTimes(times, number, { from, to: last }));
+    if (!isAnnounced || this.forwarder.isStopped || !(await writer.append(records, last))) return null;
+    this.lead.sent(
+      times.reduce((a, b) => Math.max(a, b)),
+      bytesOf(records) + records.length * WAITING_RECORD_BYTES,
+    );
+    return records.length;
   }
 
   /** A failure mark still counts when a fence has frozen it, since a host may have listed that failure. */
@@ -206,7 +228,8 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
       bytes += bytesOf(result);
       complete.push(result);
     }
-    return this.send(lane, complete.flat(), events[complete.length - 1][0]);
+    const origins = complete.flatMap((records, i) => records.map(() => events[i][0]));
+    return this.send(lane, complete.flat(), origins, events[complete.length - 1][0]);
   }
 
   /** An event that may not become a dead letter stays in the outbox, and is tried again. @throws TidelineError `view-halted` */

@@ -6,6 +6,7 @@ import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HeldVersions } from '../projections/held-versions.js';
 import { StreamTurns } from './stream-turns.js';
+import type { Timekeeper } from './timekeeper.js';
 
 const RETRY = { minMs: 20, maxMs: 1_000 };
 
@@ -26,6 +27,7 @@ export class VersionTurn {
     private readonly hosted: HostedPartition,
     private readonly host: PartitionHost,
     private readonly rounds: SnapshotRounds | null,
+    private readonly time: Pick<Timekeeper, 'begin' | 'follow'>,
   ) {
     this.stream = hosted.stream!;
     this.turns = new StreamTurns(host, hosted.target, this.stream.definition.name);
@@ -38,6 +40,7 @@ export class VersionTurn {
     await this.until(() => this.take());
     hosted.forwardError = null;
     hosted.backlog.resume('turn');
+    if (stream.lastOffsetMax === Infinity) this.time.follow();
     // Readers and the partition itself learn of a halt in this way.
     if (stream.halt !== null) hosted.applied.next(hosted.view.offset);
     const hasEnded = (): boolean => stream.hasGivenWay;
@@ -67,6 +70,7 @@ export class VersionTurn {
     const { version, target } = stream.definition;
     assertStreamsLevel(host);
     const last = await turns.last();
+    if (!(await this.time.begin({ hasTurn: last !== null }))) return false;
     if (last !== null && last.version > version) {
       const isOwnEnd = last.from === version;
       // The later version may be about to go on from an old snapshot. This append makes that fail, and it sees this host instead.

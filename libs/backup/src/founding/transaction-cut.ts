@@ -1,6 +1,7 @@
 import type { GroupId, TransactionMarker } from '#kernel';
 import {
   ControlKind,
+  MARK_WRITER,
   batchFirstOffset,
   batchHasBookmark,
   batchIsMarker,
@@ -105,7 +106,8 @@ export class TransactionCut {
     const writers = new Set<number>();
     return (batch) => {
       if (batchLogTime(batch) < this.lateTime || batchFirstOffset(batch) <= fixedEnd) return batch;
-      if (batchSourceTime(batch) !== null) writers.add(batchWriter(batch));
+      // A mark after such a batch would say that its records have arrived.
+      if (batchSourceTime(batch) !== null) writers.add(batchWriter(batch)).add(MARK_WRITER);
       const isReplaced = batchHasBookmark(batch) && writers.has(batchWriter(batch));
       return isReplaced ? emptyBatchFor(ControlKind.TimeRecord, batch) : batch;
     };

@@ -73,7 +73,7 @@ type Functions<Of> = Of extends unknown
 type StepFunctions<Step = ChainStep> = Step extends { kind: string }
   ? `${Step['kind']}.${Functions<Step> & string}`
   : never;
-type Needed = StepFunctions | Functions<ViewOptions | DerivedViewOptions | WindowOptions>;
+type Needed = Exclude<StepFunctions, 'fold.delaysAfter'> | Functions<ViewOptions | DerivedViewOptions | WindowOptions>;
 
 const PLACES = {
   handler: (act) => projected({ on: () => act({ n: 1 }) }),
@@ -445,7 +445,7 @@ describe('a function that changes its arguments', () => {
     const { chain: running } = new StreamDefinition(chain.to('out', v1).stream);
     const bytes = Buffer.from('{ "id": 12345678901234567891 }');
     const event: any = { type: 'sold', key: 'k', keyBytes: STATE.key, value: { id: '12345678901234567891' }, bytes };
-    const { outputs } = running.apply({ ...event, recordHeaders: [], timestamp: 0, logTime: 0 }, () => null);
+    const { outputs } = running.apply({ ...event, recordHeaders: [], timestamp: 0, logTime: 0 }, () => null, {} as any);
     expect(outputs.map(({ record }) => record.value)).toEqual([bytes, bytes]);
   });
 });

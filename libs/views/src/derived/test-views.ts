@@ -1,5 +1,5 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream, revealed } from '#kernel';
-import type { FeedChange } from '#wire';
+import { batchRecordCount, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
@@ -11,7 +11,8 @@ import type { Projection } from '../projection/projection.js';
 import type { ScanPage } from '../state/view-query.js';
 import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
-import { TestStream, type TestDeadLetter } from '../streams/test-stream.js';
+import { TestStream, type SentRecord, type TestDeadLetter } from '../streams/test-stream.js';
+import { TestTime } from '../streams/test-time.js';
 import { Dataflow } from './dataflow.js';
 import {
   PlannedViews,
@@ -83,12 +84,12 @@ export class TestViews {
   private readonly written = new Map<string, TestRecord<unknown>[]>();
   /** The boundaries whose mistakes are printed. */
   private readonly boundaries: readonly ViewBoundary[];
+  private readonly time: TestTime;
   private offset = 0;
+  private now: number;
 
-  constructor(
-    views: readonly ViewDeclaration[],
-    private now: number,
-  ) {
+  constructor(views: readonly ViewDeclaration[], now: number | undefined) {
+    this.now = now ?? 0;
     const tried = TRIED.get(views);
     const planned = tried ?? new PlannedViews(views.map((view) => viewDefinitionOf(view)));
     this.boundaries = tried === undefined ? planned.boundaries : [];
@@ -96,7 +97,12 @@ export class TestViews {
       planned.projections.every((other) => other.name !== name || other.version <= version),
     );
     const streams = newest.filter((definition) => definition instanceof StreamDefinition);
-    this.streams = streams.map((definition) => new TestStream(definition, (view, key) => this.rowOf(view, key)));
+    const options = { believesClocks: !now };
+    this.streams = streams.map((stream) => new TestStream(stream, (view, key) => this.rowOf(view, key), options));
+    this.time = new TestTime(this.streams, (stream, batch) => {
+      const offset = asOffset((this.offset += batchRecordCount(batch)));
+      this.send((each) => (each === stream ? stream.applyBatch(batch, offset, this.now) : []));
+    });
     for (const { lookedUp, target } of streams) {
       for (const view of lookedUp) this.tables.set(view, new Map());
       this.written.set(target, []);
@@ -128,9 +134,15 @@ export class TestViews {
 
   /** Appends a record. One with a key also changes the topic's map view. */
   append(to: string | DeclaredTopic, folded: FoldedEvent): void {
-    const topic = nameOfTopic(to);
     if ((folded.logTime ?? 0) > this.now) this.advance(folded.logTime! - this.now);
-    const read = eventAt(folded, ++this.offset, asLogTime(this.now));
+    this.write(nameOfTopic(to), folded, null);
+    this.time.pass(this.now);
+  }
+
+  /** `sendTime` is null unless a stream writes the record. */
+  private write(topic: string, folded: FoldedEvent, sendTime: number | null): void {
+    const isRead = sendTime !== null && this.streams.some(({ definition }) => definition.topic === topic);
+    const read = eventAt(folded, (this.offset += isRead ? 2 : 1), asLogTime(this.now));
     if ('problem' in read) throw new TidelineError('bad-request', read.problem);
     const { event } = read;
     const changes = new Map<string, FeedChange[]>();
@@ -154,26 +166,26 @@ export class TestViews {
     }
     this.publish(changes);
     this.written.get(topic)?.push({ key: event.key, type: event.type, value: event.value, timestamp: event.timestamp });
-    this.send((stream) => (stream.definition.topic === topic ? stream.apply(event) : []));
+    this.time.noteEvent(topic, event);
+    this.send((stream) => (stream.definition.topic === topic ? stream.apply(event, sendTime) : []));
   }
 
   /** Lets log time pass, so that rows and windows expire, and timers run in the order of their times. */
   advance(ms: number): void {
     const end = this.now + ms;
     do {
-      const due = this.streams.map(({ projection }) => projection.map.nextExpiry() ?? end);
-      this.now = Math.max(this.now, Math.min(end, ...due));
-      const offset = asOffset(this.streams.length > 0 ? ++this.offset : this.offset);
+      this.now = Math.min(end, this.time.nextDue(this.now));
+      if (this.streams.length > 0) this.offset++;
       this.publish(new Map());
-      this.send((stream) => stream.advance(offset, this.now));
+      this.time.pass(this.now);
     } while (this.now < end);
   }
 
   /** All streams take their input before any record is appended, so that each gets its offsets in order. */
-  private send(recordsOf: (stream: TestStream) => readonly FoldedEvent[]): void {
+  private send(recordsOf: (stream: TestStream) => readonly SentRecord[]): void {
     const all = this.streams.map((stream) => [stream.definition.target, recordsOf(stream)] as const);
     for (const { boundary } of this.boundaries) printMistakes(boundary);
-    for (const [topic, records] of all) for (const record of records) this.append(topic, record);
+    for (const [topic, records] of all) for (const record of records) this.write(topic, record, record.sendTime);
   }
 
   private rowOf(view: string, key: Buffer): string | null {
@@ -185,6 +197,7 @@ export class TestViews {
 
   /** Returns all records of the stream's topic, or those of its `type`, oldest first. */
   records<Value>(stream: Stream<Value>): TestRecord<Value>[] {
+    this.time.release(this.now);
     const { type } = stream.stream.options;
     const records = this.written.get(this.streamOf(stream).definition.target) as TestRecord<Value>[];
     return records.filter((record) => type === undefined || record.type === type);
@@ -192,6 +205,7 @@ export class TestViews {
 
   /** Returns the open states of the stream's fold by key. */
   states(stream: AnyStream): Record<string, unknown> {
+    this.time.release(this.now);
     return jsonOf(this.streamOf(stream).projection);
   }
 
@@ -203,6 +217,7 @@ export class TestViews {
 
   /** Returns the view's rows by key. @throws TidelineError `view-halted` as a read would */
   rows<Row>(view: DerivedView<Row>): Record<string, Row> {
+    this.time.release(this.now);
     const { result, deadRows } = this.dataflowOf(view);
     const halted = this.hiddenOf(view).find(
       ({ definition, deadLetters }) => definition.onError === 'halt' && deadLetters.length > 0,
@@ -215,6 +230,7 @@ export class TestViews {
 
   /** Returns the events and then the rows that the view has left out. */
   deadLetters(view: AnyDerivedView | AnyStream): TestDeadLetter[] {
+    this.time.release(this.now);
     if (isStream(view)) return this.streamOf(view).deadLetters;
     const { events } = this.dataflowOf(view).deadRows.page({ partition: 0, after: NO_OFFSET, limit: ALL });
     return [
@@ -261,9 +277,11 @@ export class TestViews {
 
 /**
  * Runs derived views and streams, and the projections that they read, without a node. `now` is the log time at the start, by default 0.
+ * Streams keep their time as on a node: events with old timestamps are a history, which ends ten seconds after the last one. Each read is a
+ * default read. Without `now`, no timestamp counts as far in the future.
  * @throws TidelineError `bad-option` for views that a node would refuse
  */
-export const testViews = (views: readonly ViewDeclaration[], { now = 0 }: { readonly now?: number } = {}): TestViews =>
+export const testViews = (views: readonly ViewDeclaration[], { now }: { readonly now?: number } = {}): TestViews =>
   new TestViews(views, now);
 
 /** Runs the views of a release like `testViews`. It prints nothing: the caller reads the mistakes from the boundaries. */

@@ -115,6 +115,8 @@ export class MapView {
   fence: Fence | null = null;
   /** The erasures that wait for the archive, oldest first. The host takes them out. Like its queue, they are in no snapshot. */
   readonly erasures = new Set<Erasure>();
+  /** True for the map of a stream whose `logTime` is its stream time. Only `moveTime` then changes that. */
+  hasOwnTime = false;
   private readonly topic: string;
 
   /** `state` is empty, or comes from a SnapshotReader. */
@@ -298,8 +300,8 @@ export class MapView {
     assert(!this.writer.hasLimits, 'entries that a projection made have no order of use');
     const { state, writer } = this;
     const { draft } = writer;
-    const time = Math.max(logTime, state.logTime);
-    state.logTime = asLogTime(time);
+    if (!this.hasOwnTime) this.moveTime(logTime);
+    const time = state.logTime;
     draft.logTime = time;
     const hash = hashKey(key);
     const slot = state.slot(slotOf(hash));
@@ -325,8 +327,13 @@ export class MapView {
   advance({ offset, logTime }: { readonly offset: Offset; readonly logTime: LogTime }, before: Offset | null): void {
     const { state } = this;
     if (offset > state.offset) state.offset = offset;
-    if (logTime > state.logTime) state.logTime = logTime;
+    if (!this.hasOwnTime) this.moveTime(logTime);
     if (before !== null && DigestMarks.due(before, offset)) this.marks.add(before, { offset, digest: this.digest });
+  }
+
+  /** Moves the time by which entries expire. It never goes back. */
+  moveTime(time: number): void {
+    if (time > this.state.logTime) this.state.logTime = asLogTime(time);
   }
 
   private afterApplying(): void {

@@ -376,6 +376,11 @@ export class ProjectionDefinition {
     }
   }
 
+  /** Whether a note of the version before is carried over with its states. */
+  inherits(_note: string): boolean {
+    return false;
+  }
+
   protected migrated(old: object, key: string): unknown {
     return this.migration!.state(old, key);
   }

@@ -8,8 +8,8 @@ const STEP_KEYS = 100;
 const KEY_CHARS_SHOWN = 100;
 
 /**
- * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the dead
- * letters. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
+ * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the view's own
+ * entries and notes. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
  * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too.
  */
 export function* migrateStates(
@@ -48,6 +48,7 @@ export function* migrateStates(
     from = page.next;
     yield;
   }
+  for (const [name, note] of old.notes) if (definition.inherits(name)) map.notes.set(name, note);
   map.advance({ offset: old.offset, logTime }, null);
   return null;
 }

@@ -59,6 +59,16 @@ export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'arc
   resultsMax: 1,
 });
 
+const isCommandOrHidden = ({ opStart, bytes, keyStart, keyEnd }: RecordCursor): boolean =>
+  opStart >= 0 || isHiddenKey(bytes, keyStart, keyEnd);
+
+const isForViews = (type: string | undefined): boolean =>
+  type === REPLAY_TYPE || type === ERASURE_TYPE || type === DISCARD_TYPE;
+
+/** Whether the record at the cursor is an event, and no command for a map view or a projection. */
+export const isEventAt = (cursor: RecordCursor): boolean =>
+  !isCommandOrHidden(cursor) && (cursor.typeStart < 0 || !isForViews(cursor.type));
+
 /** Why a view differs from those of other hosts, and the last offset at which it did not. */
 export interface Overruling {
   readonly cause: 'start' | 'rule' | 'skip';
@@ -96,7 +106,7 @@ export class Projection {
   overruled: Overruling | null = null;
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
-  private readonly cursor = new RecordCursor();
+  protected readonly cursor = new RecordCursor();
   private readonly indexes: StateIndexes;
   private readonly deferred = new DeferredStates();
   protected readonly parked: ParkedEvents;
@@ -174,6 +184,11 @@ export class Projection {
     return this.map.logTime;
   }
 
+  /** The last log time of the source. It differs from `logTime` only for a stream. */
+  get sourceTime(): LogTime {
+    return this.map.logTime;
+  }
+
   /** States in memory. */
   get entries(): number {
     return this.map.entries - this.parked.entries;
@@ -214,7 +229,7 @@ export class Projection {
       if (lastOffset > map.offset) {
         // Later runs may be queued behind the batch at which the view has stopped, and must not set off a stream's timers.
         if (this.halt || this.isOverruled || map.fence !== null || lastOffset > this.lastOffsetMax) return true;
-        const logTime = asLogTime(Math.max(batchLogTime(batches, at), map.logTime));
+        const logTime = asLogTime(Math.max(batchLogTime(batches, at), this.sourceTime));
         if (!this.beginBatch(batches, at, logTime, overdue)) return this.halt !== null;
         if (this.stopsAt(batches, at)) return true;
         let offset = asOffset(batchFirstOffset(batches, at) - 1);
@@ -222,7 +237,12 @@ export class Projection {
           cursor.reset(batches, at);
           while (cursor.next()) {
             offset = cursor.offset;
-            if (offset <= map.offset || !this.applyRecord(logTime)) continue;
+            if (offset <= map.offset) continue;
+            if (!this.beginRecord(overdue)) {
+              this.advance({ offset: asOffset(offset - 1), logTime }, null);
+              return this.halt !== null;
+            }
+            if (!this.applyRecord(logTime)) continue;
             if (this.halt || this.isOverruled) {
               this.advance({ offset: asOffset(offset - 1), logTime }, null);
               return true;
@@ -236,6 +256,7 @@ export class Projection {
           // Records after one that does not parse cannot be read: the rest of the batch has no effect, on any host.
           if (!(error instanceof TidelineError)) throw error;
         }
+        this.endBatch();
         this.advance({ offset: lastOffset, logTime }, asOffset(batchFirstOffset(batches, at) - 1));
         if (at + length < batches.length && overdue()) return false;
       }
@@ -248,6 +269,14 @@ export class Projection {
   protected beginBatch(_batches: Buffer, _at: number, _logTime: LogTime, _overdue: () => boolean): boolean {
     return true;
   }
+
+  /** Lets a stream act before the record at the cursor is applied. The result is as for `beginBatch`. */
+  protected beginRecord(_overdue: () => boolean): boolean {
+    return true;
+  }
+
+  /** Lets a stream act after the records of a batch. */
+  protected endBatch(): void {}
 
   private stopsAt(batches: Buffer, at: number): boolean {
     if (batchIsStart(batches, at)) this.meetStartRecord(batches, at);
@@ -280,13 +309,18 @@ export class Projection {
   private applyRecord(logTime: LogTime): boolean {
     const { cursor, definition } = this;
     // The old rule of outcomes lets the records of hidden keys through.
-    if (cursor.opStart >= 0 || isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) return false;
+    if (isCommandOrHidden(cursor)) return false;
     const { type = null } = cursor;
     if (type === REPLAY_TYPE) return this.replay(logTime);
     if (type === ERASURE_TYPE && isErasureIn(definition.topic, cursor)) return this.erase(cursor.key!, logTime);
     const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
     if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
-    if (!definition.takes(type)) return false;
+    return definition.takes(type) && this.applyEvent(logTime);
+  }
+
+  /** Applies the event at the cursor. Returns false if it is left for later. */
+  protected applyEvent(logTime: LogTime): boolean {
+    const { cursor } = this;
     const { offset } = cursor;
     const failure = this.skips.takes(offset, offset) ? SKIPPED : this.applyAt(cursor, offset, logTime);
     if (failure !== null) this.parkOrHalt(batchOfEvent(cursor), { ...failure, key: cursor.key }, { offset, logTime });
@@ -375,7 +409,7 @@ export class Projection {
   }
 
   /** Forgets a key's state and parked events. Partial aggregates are kept by group, and have no state of a key. */
-  private erase(key: Buffer, logTime: LogTime): boolean {
+  protected erase(key: Buffer, logTime: LogTime): boolean {
     const at = { offset: this.cursor.offset, logTime };
     if (!isReservedKey(key) && ownerOfPartials(this.definition.name) === null) this.map.set(key, null, at);
     this.parked.remove(this.parked.offsetsOf(key), at);
@@ -401,8 +435,8 @@ export class Projection {
     this.halt = null;
   }
 
-  /** See `ParkedEvents.share`. */
-  shareParked(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
+  /** Divides the view's own entries among the shares of a split, which have its notes already. */
+  shareEvents(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
     this.parked.share(shares, partitionOfKey);
   }
 

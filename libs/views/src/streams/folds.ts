@@ -1,3 +1,4 @@
+import type { Delays } from '#wire';
 import { ownCopy } from '../boundary/copies.js';
 import { checkStored } from '../boundary/json-changes.js';
 import { columnsProblem, functionProblem } from '../derived/chain-checks.js';
@@ -5,25 +6,29 @@ import { shown } from '../derived/rows.js';
 import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps.js';
 import { checkedTime, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
 import { expiring, isTtl } from '../projection/definition.js';
-import type { FoldEvent, FoldTimer, Folding, Sided } from './stream-steps.js';
+import { AHEAD_MS_MAX, PUNCTUAL_MS } from './stream-clock.js';
+import type { FoldContext, FoldEvent, FoldTimer, Folding, Sided } from './stream-steps.js';
 import { Summaries, type Summary } from './summaries.js';
 
 /* The folds that streams offer by name. Their states are in snapshots, so a fold whose states change their form needs another `shape`. */
 
-/** The default of `graceMs`. It covers the delay of a stream before the fold, also when one of its hosts fails. */
+/** The default of `graceMs`. */
 const GRACE_MS = 1_000;
+/** A result of `at` that is further ahead of the stream time than this does not move a key's clock. */
+const AT_AHEAD_MS_MAX = 30 * 86_400_000;
 /** The default of a final window's `keepMs`. */
 const KEEP_MS = 3_600_000;
 
 export interface TimeOptions<Value> {
   /**
-   * Returns the event's time, in ms since the epoch. Default: the record's timestamp. One event from the far future makes the next ones of
-   * its key late, so bound a clock that you do not trust: `({ time }, { logTime }) => Math.min(time, logTime)`.
+   * Returns the event's time, in ms since the epoch. Default: the record's timestamp, or the stream time if the timestamp is more than five
+   * minutes ahead of that. Streams order their events by timestamps, so the two must agree within `graceMs`. A result that is more than 30
+   * days ahead stays in its own window, and closes no other. To bound it more closely: `({ time }, { streamTime }) => Math.min(time, streamTime)`.
    */
   readonly at?: (value: Value, event: FoldEvent) => number;
   /**
-   * How much later than others of its key an event may arrive. Default 1,000. That includes the delay of earlier streams, whose partitions
-   * advance independently, most of all while they read a long log.
+   * How much later than others of its key a producer may append an event. Default 1,000. Behind a join with `unmatched`, the grace is at
+   * least that join's wait.
    */
   readonly graceMs?: number;
 }
@@ -51,24 +56,47 @@ const timeProblem = ({ at, graceMs = 0 }: TimeOptions<unknown>): string | null =
   return at === undefined ? null : functionProblem('at', at);
 };
 
-const timeOf = ({ at }: TimeOptions<unknown>, value: unknown, event: FoldEvent): number =>
-  Math.floor(checkedTime(at === undefined ? event.timestamp : at(value, event)));
+const timeOf = ({ at }: TimeOptions<unknown>, value: unknown, event: FoldEvent, context: FoldContext): number => {
+  if (at !== undefined) return Math.floor(checkedTime(at(value, event)));
+  const isWrong = context.doubtsClocks && event.timestamp > context.now + AHEAD_MS_MAX;
+  return isWrong ? context.now : checkedTime(event.timestamp);
+};
 
-/** The state lists the ids that have passed, each with the log time at which it may pass again. */
+/** Returns a key's clock before and after an event. A time in the future makes no later event of the key late. */
+const clocksOf = (
+  options: TimeOptions<unknown>,
+  clock: number,
+  at: number,
+  { now, doubtsClocks }: FoldContext,
+): [before: number, after: number] => {
+  if (!doubtsClocks) return [clock, Math.max(clock, at)];
+  if (options.at === undefined) return [clock, Math.max(clock, Math.min(at, now + PUNCTUAL_MS / 2))];
+  const [isAhead, wasAhead] = [at > now + AT_AHEAD_MS_MAX, clock > now + AT_AHEAD_MS_MAX];
+  if (wasAhead && !isAhead) return [0, at];
+  return [clock, isAhead && !wasAhead && clock > 0 ? clock : Math.max(clock, at)];
+};
+
+/** Earlier streams may send some records later than others with the same timestamp. The grace covers that spread, and the producers. */
+const graceOf = (graceMs: number, { minMs, maxMs }: Delays): number =>
+  Math.max(graceMs, maxMs - minMs + Math.min(graceMs, GRACE_MS));
+
+/** The state lists the ids that have passed, each with the stream time at which it may pass again. */
 export const deduplicating = (ms: number, by?: RowFunction): Folding => ({
   call: 'deduplicate',
   shape: 'deduplicate',
   problem: durationProblem('deduplicate', ms) ?? (by === undefined ? null : functionProblem('deduplicate', by)),
   code: [ms, by],
   initial: [],
-  on: (passed: [string, number][], value: unknown, event: FoldEvent) => {
+  on: (passed: [string, number][], value: unknown, event: FoldEvent, { now, delays }: FoldContext) => {
     const given = by === undefined ? '' : by(value, event);
     if (typeof given !== 'string' && !Number.isFinite(given))
       throw new TypeError(`the id of an event is a text or a number, not ${shown(given)}`);
-    const recent = passed.filter(([, until]) => until > event.logTime);
+    const recent = passed.filter(([, until]) => until > now);
     if (recent.some(([id]) => id === String(given))) return undefined;
+    // An earlier event with this id may be forgotten by now.
+    if (event.timestamp + ms + GRACE_MS < now - delays.maxMs) event.late();
     event.emit(value);
-    return expiring([...recent, [String(given), event.logTime + ms]], ms);
+    return expiring([...recent, [String(given), now + ms]], ms);
   },
 });
 
@@ -82,45 +110,86 @@ interface Span extends Summary {
 interface Spans {
   readonly clock: number;
   readonly open: Span[];
+  /** The spans that end by this time are closed. It is absent while that follows from the clock and the declared grace. */
+  readonly closed?: number;
+}
+
+interface ClosingOptions {
+  /** The time from a span's end to its closing, without the grace. */
+  readonly gapMs: number;
+  readonly graceMs: number;
+  readonly keepMs: number;
+  readonly resultOf: (span: Span, context: FoldContext) => object;
 }
 
 /**
- * Returns the parts that sessions and windows share. A span closes when its key's clock is `afterMs` beyond its end. A later event of the
- * key moves the clock, and so does a timer once the key has been silent for the time that was missing.
+ * Returns the parts that sessions and windows share. A span closes when its key's clock is the gap and the grace beyond its end. A later
+ * event of the key moves the clock, and so does a timer once the key has been silent for the time that was missing.
  */
-const closing = (afterMs: number, keepMs: number, resultOf: (span: Span) => object) => {
-  const closeUntil = (clock: number, spans: readonly Span[], { key, emit }: FoldTimer): unknown => {
-    const sorted = spans.toSorted((a, b) => a.end - b.end);
+const closing = ({ gapMs, graceMs, keepMs, resultOf }: ClosingOptions) => {
+  const afterMsOf = (delays: Delays): number => gapMs + graceOf(graceMs, delays);
+  // The grace grows when a release adds a join before the fold, and must not open again what has been sent.
+  const closedOf = ({ clock, closed }: Omit<Spans, 'open'>): number => closed ?? clock - gapMs - graceMs;
+  const closeUntil = (clock: number, spans: Spans, { key, emit }: FoldTimer, context: FoldContext): unknown => {
+    const afterMs = afterMsOf(context.delays);
+    const sorted = spans.open.toSorted((a, b) => a.end - b.end);
     const open = sorted.filter(({ end }) => end + afterMs > clock);
     for (const span of sorted.slice(0, sorted.length - open.length))
-      emit({ key, ...resultOf(span) }, { timestamp: span.end });
+      emit({ key, ...resultOf(span, context) }, { timestamp: span.end });
     const ttlMs = open.length > 0 ? open[0].end + afterMs - clock : keepMs;
-    return ttlMs === 0 ? null : expiring({ clock, open } satisfies Spans, ttlMs);
+    if (ttlMs === 0) return null;
+    const closed = Math.max(closedOf(spans), clock - afterMs);
+    return expiring(
+      (closed === closedOf({ clock }) ? { clock, open } : { clock, open, closed }) satisfies Spans,
+      ttlMs,
+    );
   };
-  const expired = ({ open }: Spans, timer: FoldTimer): unknown =>
-    open.length === 0 ? null : closeUntil(open[0].end + afterMs, open, timer);
-  return { closeUntil, parts: { initial: { clock: 0, open: [] } satisfies Spans, expired } };
+  const expired = (spans: Spans, timer: FoldTimer, context: FoldContext): unknown =>
+    spans.open.length === 0 ? null : closeUntil(spans.open[0].end + afterMsOf(context.delays), spans, timer, context);
+  const delaysAfter = (delays: Delays): Delays => ({
+    minMs: delays.minMs + afterMsOf(delays),
+    maxMs: delays.maxMs + afterMsOf(delays),
+  });
+  const initial: Spans = { clock: 0, open: [] };
+  return { afterMsOf, closedOf, closeUntil, parts: { initial, expired, delaysAfter } };
 };
+
+/** Returns the state with the clock that counts for an event. */
+const withClock = (spans: Spans, clock: number): Spans => (clock === spans.clock ? spans : { clock, open: spans.open });
 
 export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions<unknown>): Folding => {
   const problem = durationProblem('sessions', gapMs) ?? columnsProblem(columns) ?? timeProblem(options);
   const summaries = new Summaries(problem === null ? columns : {});
   const { graceMs = GRACE_MS } = options;
-  const resultOf = (span: Span): object => ({ start: span.start, end: span.end, ...summaries.resultOf(span) });
-  const { closeUntil, parts } = closing(gapMs + graceMs, 0, resultOf);
-  const on = ({ clock, open }: Spans, value: unknown, event: FoldEvent): unknown => {
-    const at = timeOf(options, value, event);
-    const isNear = ({ start, end }: Span): boolean => at > start - gapMs && at < end + gapMs;
+  const resultOf = (span: Span, context: FoldContext): object => {
+    context.noteSent([span.start, span.end]);
+    return { start: span.start, end: span.end, ...summaries.resultOf(span) };
+  };
+  const { afterMsOf, closeUntil, parts } = closing({ gapMs, graceMs, keepMs: 0, resultOf });
+  const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
+    const at = timeOf(options, value, event, context);
+    const [clock, nextClock] = clocksOf(options, stored.clock, at, context);
+    const { open } = stored;
+    const afterMs = afterMsOf(context.delays);
+    const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
+    const near = open.filter(({ start, end }) => isNear(start, end));
+    // Only an event that is older than the grace can belong to a session that has been sent.
+    if (at + graceMs < Math.max(clock, context.now)) {
+      const sent = context.sentSessions().filter(([start, end]) => isNear(start, end));
+      const isOver = near.length === 0 && at + afterMs <= Math.max(clock, context.now - context.delays.maxMs);
+      if (isOver || sent.length > 0) event.late();
+      if (sent.some(([start, end]) => at >= start && at <= end)) return undefined;
+    }
     // An event between two sessions makes them one.
-    const [session = { start: at, end: at, ...summaries.empty() }, bridged] = open.filter(isNear);
-    const others = open.filter((span) => !isNear(span));
+    const [session = { start: at, end: at, ...summaries.empty() }, bridged] = near;
+    const others = open.filter((span) => !near.includes(span));
     summaries.add(session, summaries.of(value, event));
     if (bridged !== undefined) summaries.add(session, bridged);
     session.start = Math.min(session.start, at);
     session.end = Math.max((bridged ?? session).end, at);
-    const next = closeUntil(Math.max(clock, at), [...others, session], event);
+    const next = closeUntil(nextClock, { ...withClock(stored, clock), open: [...others, session] }, event, context);
     // A late event is a session of its own, and does not delay the timer of the others.
-    return session.end + gapMs + graceMs <= clock ? undefined : next;
+    return session.end + afterMs <= clock ? undefined : next;
   };
   const code = [gapMs, graceMs, options.at, ...summaries.code];
   return { call: 'sessions', shape: `sessions ${summaries.shape}`, problem, code, on, ...parts };
@@ -132,13 +201,18 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
   const { graceMs = GRACE_MS, keepMs = KEEP_MS, sizeMs, everyMs, at: atOf } = { ...options };
   const shape = shapeOf({ sizeMs, everyMs: everyMs ?? sizeMs });
   const resultOf = (span: Span): object => ({ windowStart: startText(span.start), ...summaries.resultOf(span) });
-  const { closeUntil, parts } = closing(1 + graceMs, keepMs, resultOf);
-  const on = ({ clock, open }: Spans, value: unknown, event: FoldEvent): unknown => {
-    const at = timeOf(options, value, event);
+  const { closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, resultOf });
+  const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
+    const at = timeOf(options, value, event, context);
+    const [clock, nextClock] = clocksOf(options, stored.clock, at, context);
+    const spans = withClock(stored, clock);
+    const { open } = spans;
     const starts = windowsOf(paneOf(at, shape), shape);
     const summary = summaries.of(value, event);
-    const inTime = starts.filter((start) => start + sizeMs + graceMs > clock);
-    if (inTime.length < starts.length) event.late();
+    const inTime = starts.filter((start) => start + sizeMs - 1 > closedOf(spans));
+    // A key without a state may have forgotten that it has sent this window.
+    const mayBeForgotten = stored.clock === 0 && at + sizeMs + graceMs + keepMs <= context.now - context.delays.maxMs;
+    if (inTime.length < starts.length || mayBeForgotten) event.late();
     if (inTime.length === 0) return undefined;
     for (const start of inTime) {
       if (!open.some((window) => window.start === start))
@@ -148,14 +222,14 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
         summary,
       );
     }
-    return closeUntil(Math.max(clock, at), open, event);
+    return closeUntil(nextClock, spans, event, context);
   };
   const code = [graceMs, keepMs, atOf, ...summaries.code];
   const id = `windows ${sizeMs} ${shape.everyMs} ${summaries.shape}`;
   return { call: 'finalWindows', shape: id, problem, code, on, ...parts };
 };
 
-/** An event that waits for partners until a log time. */
+/** An event that waits for partners until a stream time. */
 interface Buffered extends Sided {
   readonly at: number;
   readonly until: number;
@@ -168,6 +242,7 @@ export const joining = (
   options: JoinOptions<unknown, unknown, unknown>,
 ): Folding => {
   const { graceMs = GRACE_MS, unmatched } = options;
+  const waitMsOf = (delays: Delays): number => ms + graceOf(graceMs, delays) + 1;
   const kept = (buffer: readonly Buffered[], now: number): unknown =>
     buffer.length === 0 ? null : expiring(buffer, Math.min(...buffer.map(({ until }) => until)) - now);
   return {
@@ -179,19 +254,23 @@ export const joining = (
       timeProblem(options),
     code: [ms, graceMs, combine, unmatched, options.at],
     initial: [],
-    on: (buffer: Buffered[], { isLeft, value }: Sided, event: FoldEvent) => {
-      const { key, logTime, emit } = event;
-      const at = timeOf(options, value, event);
+    delaysAfter: (delays) => (unmatched ? { ...delays, maxMs: delays.maxMs + waitMsOf(delays) } : delays),
+    on: (buffer: Buffered[], { isLeft, value }: Sided, event: FoldEvent, context: FoldContext) => {
+      const [{ key, emit }, { now, delays }] = [event, context];
+      const at = timeOf(options, value, event, context);
       // Both sides pass through JSON, so that `combine` gets the same values whichever has come first.
       const stored: unknown = JSON.parse(JSON.stringify(value));
       checkStored(value, 'value that waits for its partner');
-      const own = { isLeft, value: stored, at, until: logTime + ms + graceMs + 1, isMatched: false };
-      for (const other of buffer.filter((each) => each.isLeft !== isLeft && Math.abs(each.at - at) <= ms)) {
+      const own = { isLeft, value: stored, at, until: now + waitMsOf(delays), isMatched: false };
+      const partners = buffer.filter((each) => each.isLeft !== isLeft && Math.abs(each.at - at) <= ms);
+      // The partner of a right event has usually come before it, and may have left as soon as the grace is over.
+      if (partners.length === 0 && at + graceMs + (isLeft ? ms : 0) < now - delays.maxMs) event.late();
+      for (const other of partners) {
         const [left, right] = isLeft ? [own, other] : [other, own];
         left.isMatched = true;
         emit(combine(ownCopy(left.value), ownCopy(right.value), key), { timestamp: Math.max(at, other.at) });
       }
-      return kept([...buffer, own], logTime);
+      return kept([...buffer, own], now);
     },
     expired: (buffer: Buffered[], { key, logTime, emit }: FoldTimer) => {
       for (const { isLeft, isMatched, until, value, at } of buffer)

@@ -8,12 +8,13 @@ import { parseRow } from '../derived/rows.js';
 import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { checkedTime } from '../derived/windows.js';
 import { checkedKey, type ProjectionDefinition, type Step } from '../projection/definition.js';
-import { handlersOf } from '../projection/fold.js';
+import { handlersOf, type Handler } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
+import { NO_DELAYS, PUNCTUAL_MS } from './stream-clock.js';
 import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
 import type { StreamRecord } from './stream-output.js';
-import type { Emit, FoldStep, LookupStep, StreamStep } from './stream-steps.js';
+import type { Emit, Extent, FoldContext, FoldStep, FoldTime, LookupStep, StreamStep } from './stream-steps.js';
 
 /** A value that waits for the stream's first lookup. */
 export interface Waiting {
@@ -32,6 +33,8 @@ export interface Outcome {
   readonly step: Step;
   readonly outputs: readonly Output[];
   readonly isLate: boolean;
+  /** The sessions that the outputs stand for. */
+  readonly sessions: readonly Extent[];
 }
 
 /** The end of a state's lifetime. */
@@ -65,7 +68,15 @@ type Read = (key: Buffer) => string | null;
 
 const NOTHING: Step = { effect: 'none' };
 const NO_STATES: Read = () => null;
+const NO_SESSIONS: readonly Extent[] = [];
 const NO_HEADERS = Object.freeze({});
+
+export const failedWith = (step: Extract<Step, Failure>): Outcome => ({
+  step,
+  outputs: [],
+  isLate: false,
+  sessions: NO_SESSIONS,
+});
 
 /** Returns the name of the view whose rows a lookup reads. */
 export const viewOfLookup = ({ other }: LookupStep): string => {
@@ -90,6 +101,8 @@ export class StreamChain {
   private outputs: Output[] = [];
   private outputBytes = 0;
   private isLate = false;
+  private sessions = NO_SESSIONS;
+  private time: FoldTime = { now: 0, delays: NO_DELAYS, doubtsClocks: false, sentSessions: () => NO_SESSIONS };
 
   constructor(
     stream: StreamStep,
@@ -109,18 +122,21 @@ export class StreamChain {
   }
 
   /** `read` gives the JSON text of the live state under a key. */
-  apply(event: StreamEvent, read: Read): Outcome {
+  apply(event: StreamEvent, read: Read, time: FoldTime): Outcome {
+    this.time = time;
     return this.run(event, read, () => this.first(event.value, event));
   }
 
   /** Calls the fold's `expired`. A state that it does not replace is deleted. */
-  expire({ key, text, logTime, partition, offset }: DueState): Outcome {
+  expire({ key, text, logTime, partition, offset }: DueState, time: FoldTime): Outcome {
+    this.time = time;
     const own = { key: textOfKey(key), keyBytes: key, partition, offset, logTime: asLogTime(logTime) };
     return this.run(own, NO_STATES, () => {
       const { step, next } = this.fold ?? {};
       const none = { type: null, value: undefined, bytes: null, ttlMs: null, headers: NO_HEADERS, recordHeaders: [] };
       const emit = emitter(next!, { ...own, ...none, timestamp: logTime });
-      this.change(key, step?.expired?.(JSON.parse(text) as never, { key: own.key, logTime, emit }) ?? null);
+      const timer = { key: own.key, logTime, emit };
+      this.change(key, step?.expired?.(JSON.parse(text) as never, timer, this.contextOf(step, key)) ?? null);
     });
   }
 
@@ -212,9 +228,23 @@ export class StreamChain {
     this.outputs = [];
     this.outputBytes = 0;
     this.isLate = false;
+    this.sessions = NO_SESSIONS;
     const failure = this.definition.guarded(subject, work);
-    if (failure !== undefined) return { step: failure, outputs: [], isLate: false };
-    return { step: this.step, outputs: this.outputs, isLate: this.isLate };
+    if (failure !== undefined) return failedWith(failure);
+    return { step: this.step, outputs: this.outputs, isLate: this.isLate, sessions: this.sessions };
+  }
+
+  /** A user's fold gets nothing beyond its documented arguments. */
+  private contextOf({ call }: FoldStep, key: Buffer): FoldContext {
+    if (call === 'fold') return undefined as never;
+    const { time } = this;
+    return {
+      now: time.now,
+      delays: time.delays,
+      doubtsClocks: time.doubtsClocks,
+      sentSessions: () => time.sentSessions(key),
+      noteSent: (session) => void (this.sessions = [...this.sessions, session]),
+    };
   }
 
   private give(record: StreamRecord, waiting: Waiting | null): void {
@@ -266,8 +296,9 @@ export class StreamChain {
     }
   }
 
-  private folding({ on, initial }: FoldStep, next: Flow<StreamEvent>): Flow<StreamEvent> {
-    const handlers = new Map(handlersOf(on));
+  private folding(fold: FoldStep, next: Flow<StreamEvent>): Flow<StreamEvent> {
+    const { on, initial, ttlMs = Infinity } = fold;
+    const handlers = new Map<string, (...args: [...Parameters<Handler>, FoldContext]) => unknown>(handlersOf(on));
     // Each event gets its own copy, which its handler may change.
     const initialText = JSON.stringify(initial);
     const reportInitial = reporterOfInitial(initial);
@@ -281,8 +312,11 @@ export class StreamChain {
       const { step } = this;
       const text = step.effect === 'none' ? this.read(key) : step.effect === 'put' ? step.value.toString() : null;
       if (text === null) reportInitial();
-      const seen = foldEventOf(event, emitter(next, event), late);
-      this.change(key, handler(JSON.parse(text ?? initialText), value, seen));
+      const { now, delays } = this.time;
+      // The lifetime that this event renews may have ended before it came.
+      if (text === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
+      const seen = foldEventOf(event, now, emitter(next, event), late);
+      this.change(key, handler(JSON.parse(text ?? initialText), value, seen, this.contextOf(fold, key)));
     };
   }
 }

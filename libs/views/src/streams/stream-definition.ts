@@ -1,11 +1,15 @@
 import { viewOfStream } from '#kernel';
+import type { Delays } from '#wire';
 import { DECLARED_AT } from '../boundary/places.js';
 import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
 import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { nameOfTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
+import { isClockNote } from './stream-clock.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
+
+import { WAITING_NOTE } from './waiting-events.js';
 
 /** The shape of a stream that has no fold. */
 const STATELESS = 'none';
@@ -34,6 +38,8 @@ export class StreamDefinition extends ProjectionDefinition {
   /** The views whose rows the stream looks up. */
   readonly lookedUp: readonly string[];
   readonly chain: StreamChain;
+  /** Returns the delays of the stream's records, given those of its events. */
+  readonly delaysAfter: (delays: Delays) => Delays;
 
   /** `stream` has passed `checkStream`. For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
   constructor(
@@ -57,6 +63,9 @@ export class StreamDefinition extends ProjectionDefinition {
     super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
     this.target = nameOfTopic(stream.target);
     this.shape = fold?.shape ?? STATELESS;
+    // A timer of a user's fold gives its records its own time.
+    const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
+    this.delaysAfter = fold?.delaysAfter ?? ofUsers;
     this.lookedUp = steps.flatMap((step) => (step.kind === 'lookup' ? viewOfLookup(step) : []));
     this.boundary.sources = [this.topic, ...this.lookedUp];
     this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type];
@@ -83,6 +92,10 @@ export class StreamDefinition extends ProjectionDefinition {
 
   hasCodeOf({ code }: StreamDefinition): boolean {
     return String(code) === String(this.code);
+  }
+
+  override inherits(note: string): boolean {
+    return isClockNote(note) || note === WAITING_NOTE;
   }
 
   protected override migrated(old: object, key: string): unknown {

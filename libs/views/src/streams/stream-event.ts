@@ -80,7 +80,12 @@ export const streamEventOf = (cursor: RecordCursor, partition: number, logTime: 
 };
 
 /** Returns the event as a fold's handler gets it. The fields are spelt out, since a spread with further fields takes V8 microseconds. */
-export const foldEventOf = (event: StreamEvent, emit: FoldEvent['emit'], late: () => void): FoldEvent => ({
+export const foldEventOf = (
+  event: StreamEvent,
+  streamTime: number,
+  emit: FoldEvent['emit'],
+  late: () => void,
+): FoldEvent => ({
   type: event.type,
   key: event.key!,
   keyBytes: event.keyBytes,
@@ -92,6 +97,7 @@ export const foldEventOf = (event: StreamEvent, emit: FoldEvent['emit'], late: (
   offset: event.offset,
   logTime: event.logTime,
   timestamp: event.timestamp,
+  streamTime,
   emit,
   late,
 });

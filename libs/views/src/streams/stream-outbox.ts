@@ -11,6 +11,8 @@ import { bytesOfRecord } from './stream-output.js';
  *
  * A timer has the offset that wrote its state. The number tells apart the dead letters that one record replays, and their timers. The even
  * rank before a place is that of its *failure mark*.
+ *
+ * With a clock of its own, a stream gives its timers and waiting events the next places after that of the record which has released them.
  */
 const EVENT_RANK_MIN = 2 ** 52;
 const RANKS_PER_OFFSET = 2 * 1024;
@@ -20,6 +22,8 @@ const OFFSET_MAX = 2 ** 41 - 2 ** 10;
 export const STREAM_SIZES = {
   /** A stream applies no more of its source while a partition's outbox takes this much memory. */
   outboxBytesMax: 16 * 1024 * 1024,
+  /** A partition pauses while it has sent this many bytes that must wait for a slower input of its target. */
+  aheadBytesMax: 4 * 1024 * 1024,
   /** A batch ends with the event that reaches this many records. */
   batchRecords: 4_000,
   /** Lookups run in one turn of the event loop, so their batches are smaller. */
@@ -29,10 +33,16 @@ export const STREAM_SIZES = {
 const ITEM_OVERHEAD_BYTES = 400;
 const WAITING_FACTOR = 4;
 
-export interface OutboxItem extends Output, RemovalPlace {
-  /** The offset of the source at which the record was made. */
+/** The event or timer that has made some records. */
+export interface Origin {
+  /** The offset of the source at which the records were made. */
   readonly offset: Offset;
+  /** The first offset of the source whose records may be these or later ones. */
+  readonly unsentFrom: number;
+  readonly sendTime: number;
 }
+
+export interface OutboxItem extends Output, RemovalPlace, Origin {}
 
 export interface OutboxRound {
   /** The items in their order, by their partition in the target. */
@@ -76,12 +86,18 @@ export class StreamOutbox {
   added = 0;
   released = 0;
   private items: OutboxItem[] = [];
-  private last: RemovalPlace = { time: 0, rank: 0 };
+  /** The last place that was given out. */
+  last: RemovalPlace = { time: 0, rank: 0 };
 
   constructor(private readonly partition: number) {}
 
   get oldest(): OutboxItem | undefined {
     return this.items[0];
+  }
+
+  /** The least send time of the records, or Infinity. A stream without a state passes send times on in any order. */
+  get earliest(): number {
+    return this.items.reduce((least, { sendTime }) => Math.min(least, sendTime), Infinity);
   }
 
   filter(keeps: (item: OutboxItem) => boolean): OutboxItem[] {
@@ -95,9 +111,9 @@ export class StreamOutbox {
     return (this.last = comparePlaces(first, this.last) > 0 ? first : { time, rank: this.last.rank + 2 });
   }
 
-  add(outputs: readonly Output[], { time, rank }: RemovalPlace, offset: Offset): void {
+  add(outputs: readonly Output[], { time, rank }: RemovalPlace, { offset, unsentFrom, sendTime }: Origin): void {
     for (const output of outputs) {
-      this.items.push({ record: output.record, waiting: output.waiting, time, rank, offset });
+      this.items.push({ record: output.record, waiting: output.waiting, time, rank, offset, unsentFrom, sendTime });
       this.bytes += sizeOf(output);
     }
     this.added += outputs.length;

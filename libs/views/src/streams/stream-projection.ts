@@ -1,17 +1,24 @@
-import { NO_OFFSET, asOffset, type LogTime, type Offset } from '#kernel';
-import { batchFirstOffset, encodeBatch, streamNoteAt, type RecordCursor, type RecordHeader } from '#wire';
+import { NO_OFFSET, asLogTime, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
+import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength, encodeBatch } from '#wire';
+import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor, type RecordHeader } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
-import { encodeParked } from '../projection/parked-event.js';
-import { Projection } from '../projection/projection.js';
-import { SKIPPED } from '../projection/skips.js';
+import { textOfKey } from '../projection/key-text.js';
+import { batchOfEvent, encodeParked } from '../projection/parked-event.js';
+import { Projection, isEventAt } from '../projection/projection.js';
+import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
-import type { Entry } from '../state/view-query.js';
-import type { Outcome } from './stream-chain.js';
+import type { Entry, Position } from '../state/view-query.js';
+import type { ViewState } from '../state/view-state.js';
+import { SentSessions } from './sent-sessions.js';
+import { failedWith, type Outcome } from './stream-chain.js';
+import { NO_DELAYS, StreamClock } from './stream-clock.js';
 import { StreamDefinition } from './stream-definition.js';
 import { JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
-import { StreamOutbox, type OutboxItem } from './stream-outbox.js';
+import { StreamOutbox, lastPlaceOf, type OutboxItem } from './stream-outbox.js';
+import type { Extent, FoldTime } from './stream-steps.js';
+import { WaitingEvents } from './waiting-events.js';
 
 /** A stream's map has the note `stream`, in JSON. The next version reads it without this version's code. */
 export interface StreamNote {
@@ -20,6 +27,8 @@ export interface StreamNote {
   /** The partition that has counted `lateEvents`. The children of a split get their parent's note. */
   readonly partition: number;
   readonly lateEvents: number;
+  /** The last of those events. Its log time is that of the record at which it was applied. */
+  readonly lastLate?: { readonly key: string | null; readonly offset: Offset; readonly logTime: LogTime } | undefined;
   /** An earlier version has sent the records of the offsets below this one. */
   readonly sendsFrom: Offset;
   /** Set once the stream has stopped for a later version. */
@@ -34,7 +43,8 @@ export const streamNoteOf = ({ notes }: MapView): StreamNote | null =>
 const FAILED_IN = 'tideline-failed-in';
 const failedIn = (part: 'timer' | 'lookup' | 'target'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
 
-const SKIPPED_TIMER: Outcome = { step: { effect: 'error', ...SKIPPED }, outputs: [], isLate: false };
+const SKIPPED_TIMER = failedWith({ effect: 'error', ...SKIPPED });
+const KEY_CHARS_NOTED = 100;
 
 /** Returns the dead letter for the records of one event whose lookup has failed, or that the target does not take. */
 export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
@@ -47,20 +57,36 @@ export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
   );
 
 /**
- * One partition of a stream. Its states and its records are a pure function of its source's log. The timers that are due by a batch's log
- * time run before that batch, so the map never has an expired state.
+ * One partition of a stream. Its states and its records are a pure function of its source's log. The timers that are due by a time run
+ * before the map reaches that time, so the map never has an expired state.
  */
-export class StreamProjection extends Projection {
+export class StreamProjection extends Projection implements FoldTime {
+  /** Null while the stream goes by log time, as in 0.4.0. */
+  clock: StreamClock | null;
+  readonly waiting: WaitingEvents;
+  /** True for a test that has no present, in which no timestamp is in the future. */
+  believesClocks = false;
   readonly outbox: StreamOutbox;
   note: StreamNote;
-  /** Whether some of the timers before the next batch have run. The map then has no state that another host has at the same offset. */
+  /** Whether some of the timers and waiting events before the next record have run. The map then has no state that another host has at the same offset. */
   isWithinTimers = false;
+  /** Set when the node stops. The stream then pauses as soon as it is not within timers, where it can have a snapshot. */
+  isStopping = false;
   /** The later version for which the stream has stopped; null while it has not. */
   successor: number | null = null;
   /** The number of failed lookups that were listed since the stream was opened. */
   listedFailures = 0;
   /** The states of one millisecond whose timers have not run yet, the last one first. */
   private due: Entry[] = [];
+  private readonly sent: SentSessions;
+  /** The batch that is being applied, and its send times if the stream passes them on. */
+  private batch: Buffer | null = null;
+  private sendTimes: readonly number[] | null = null;
+  /** The record that is being applied. Its timers and the events that it releases count as its own. */
+  private at: Position = { offset: NO_OFFSET, logTime: this.map.logTime };
+  /** The time of the timer that runs, and the send time of the waiting event that is applied; otherwise null. */
+  private timerTime: number | null = null;
+  private releasedTime: number | null = null;
 
   constructor(
     override readonly definition: StreamDefinition,
@@ -70,13 +96,68 @@ export class StreamProjection extends Projection {
     super(definition, map, partition);
     const { target, shape } = definition;
     const before = streamNoteOf(map);
-    const lateEvents = before?.partition === partition ? before.lateEvents : 0;
+    const counted = before?.partition === partition ? {} : { lateEvents: 0, lastLate: undefined };
     this.outbox = new StreamOutbox(partition);
-    this.note = { sendsFrom: NO_OFFSET, shape, ...before, target, partition, lateEvents };
+    this.clock = StreamClock.of(map);
+    if (this.clock !== null) this.outbox.last = this.clock.place;
+    this.waiting = new WaitingEvents(map);
+    this.sent = new SentSessions(map);
+    this.note = { sendsFrom: NO_OFFSET, shape, lateEvents: 0, ...before, target, partition, ...counted };
     const cannotRead = this.note.shape !== shape && this.entries > 0;
     this.changeNote(cannotRead ? {} : { shape });
     if (before?.endedFor !== undefined) this.giveWayTo(before.endedFor);
     else if (cannotRead) this.stop(`its states are of another form: raise the version, and give it migrate`);
+  }
+
+  override get entries(): number {
+    return super.entries - this.waiting.entries;
+  }
+
+  override get sourceTime(): LogTime {
+    return this.clock?.logTime ?? this.map.logTime;
+  }
+
+  get waitingEvents(): number {
+    return this.waiting.events;
+  }
+
+  /** Whether the stream has applied nothing yet, so that its host must find out from the log whether to call `beginOwnTime`. */
+  get isUndecided(): boolean {
+    return this.clock === null && this.offset < this.start.firstOffset;
+  }
+
+  beginOwnTime(): void {
+    if (this.clock !== null) return;
+    // The first rule has given out places up to this one, which no snapshot has noted.
+    this.outbox.last = lastPlaceOf(this.map);
+    this.clock = StreamClock.begin(this.map, this.outbox.last);
+  }
+
+  /**
+   * Returns a time before which all records of this partition have arrived. `eventsFrom` is a log time below which the source is known to
+   * get no further event.
+   */
+  sentBefore(eventsFrom = 0): number {
+    const { clock, map, outbox, waiting } = this;
+    if (clock === null) return 0;
+    const next = Math.max(clock.nextSendTime, clock.mode === 'live' ? eventsFrom : 0);
+    return Math.min(next, map.nextExpiry() ?? Infinity, waiting.earliest, outbox.earliest);
+  }
+
+  get now(): number {
+    return this.timerTime ?? (this.clock === null ? this.at.logTime : this.map.logTime);
+  }
+
+  get delays(): FoldTime['delays'] {
+    return this.clock?.delays ?? NO_DELAYS;
+  }
+
+  get doubtsClocks(): boolean {
+    return this.clock !== null && !this.believesClocks;
+  }
+
+  sentSessions(key: Buffer): readonly Extent[] {
+    return this.sent.of(key);
   }
 
   get hasGivenWay(): boolean {
@@ -110,8 +191,20 @@ export class StreamProjection extends Projection {
     this.map.notes.set(NOTE, Buffer.from(JSON.stringify(this.note)));
   }
 
+  override applyWithin(batches: Buffer, overdue: () => boolean): boolean {
+    try {
+      return super.applyWithin(batches, this.isStopping ? () => !this.isWithinTimers || overdue() : overdue);
+    } finally {
+      this.batch = null;
+      this.clock?.save(this.outbox.last);
+      this.waiting.save();
+    }
+  }
+
   protected override beginBatch(batches: Buffer, at: number, logTime: LogTime, overdue: () => boolean): boolean {
-    if (!this.runTimers(logTime, overdue)) return false;
+    const batch = (this.batch = batches.subarray(at, at + batchLength(batches, at)));
+    this.at = { offset: asOffset(this.offset + 1), logTime };
+    if (!this.passTimeOf(batch, overdue)) return false;
     const note = streamNoteAt(batches, at, this.definition.name);
     if (note === null) return true;
     const position = { offset: batchFirstOffset(batches, at), logTime };
@@ -128,17 +221,115 @@ export class StreamProjection extends Projection {
     return this.halt === null;
   }
 
-  /** Returns false if it has run out of time, or has halted. */
-  private runTimers(until: LogTime, overdue: () => boolean): boolean {
+  /** Like the other methods that take `overdue`, this returns false if it has run out of time, or has halted. */
+  private passTimeOf(batch: Buffer, overdue: () => boolean): boolean {
+    const { logTime } = this.at;
+    const note = timeNoteIn(batch, this.definition.name);
+    if (this.clock === null) {
+      if (!this.runTimers(logTime, overdue)) return false;
+      if (note === null) return true;
+      this.map.moveTime(logTime);
+      this.beginOwnTime();
+    }
+    const clock = this.clock!;
+    clock.meetBatch(batch, logTime);
+    if (note !== null) clock.meetNote(note);
+    const mark = markIn(batch);
+    if (mark !== null) return this.passMark(mark, batch, overdue);
+    if (clock.mode !== 'marks') return this.passTime(clock.mode === 'live' ? logTime : (note?.time ?? 0), overdue);
+    if (!batchIsControl(batch)) this.receive(batch, clock);
+    // A version without a state may have inherited waiting events.
+    return this.release(this.definition.isStateless ? Infinity : 0, overdue);
+  }
+
+  private receive(batch: Buffer, clock: StreamClock): void {
+    const { isStateless } = this.definition;
+    if (batchLastOffset(batch) <= clock.received || this.sendTimes !== null) return;
+    const announced = clock.announcedTimesOf(batch);
+    const times = announced ?? clock.estimatedTimesOf(batch);
+    if (isStateless) return void (this.sendTimes = times);
+    this.waiting.add(batch, times, { isEstimated: announced === null });
+    clock.received = batchLastOffset(batch);
+  }
+
+  private passMark(mark: Mark, batch: Buffer, overdue: () => boolean): boolean {
+    const [clock, { logTime }] = [this.clock!, this.at];
+    this.at = { offset: batchLastOffset(batch), logTime };
+    clock.meetMark(mark);
+    if (this.release(mark.before, overdue) && this.passTime(mark.before - 1, overdue)) {
+      clock.passMark(mark);
+      return true;
+    }
+    // All hosts halt at the same event, unless it was too slow. They then have equal states, from which a new version can go on.
+    if (this.halt !== null && stoppedCallOf(this.halt) === null) {
+      this.map.advance({ offset: batchFirstOffset(batch), logTime }, null);
+      this.isWithinTimers = false;
+    }
+    return false;
+  }
+
+  /** Applies the waiting events that were sent before this time, each after the timers that are due by then. */
+  private release(before: number, overdue: () => boolean): boolean {
+    const { waiting } = this;
+    while (waiting.earliest < before || waiting.isOverfull) {
+      const time = waiting.earliest;
+      if (!this.passTime(time, overdue)) return false;
+      this.isWithinTimers = true;
+      this.applyWaiting(waiting.peek(), time);
+      if (this.halt !== null) return false;
+      waiting.shift(this.at.offset);
+      if (overdue()) return false;
+    }
+    this.isWithinTimers = false;
+    return true;
+  }
+
+  private applyWaiting(cursor: RecordCursor, sendTime: number): void {
+    if (!this.definition.takes(cursor.type ?? null)) return;
+    const { offset, logTime } = cursor;
+    this.releasedTime = sendTime;
+    const failure = this.skips.takes(this.at.offset, offset) ? SKIPPED : this.applyAt(cursor, offset, logTime);
+    this.releasedTime = null;
+    if (failure === null) return;
+    this.park(batchOfEvent(cursor), { ...failure, key: cursor.key }, offset);
+    // The later events keep their places, even if a corrected function no longer fails here.
+    if (this.halt === null) this.nextPlace();
+  }
+
+  protected override beginRecord(overdue: () => boolean): boolean {
+    const { clock, cursor } = this;
+    this.at = { offset: cursor.offset, logTime: this.at.logTime };
+    if (clock?.mode !== 'history' || !isEventAt(cursor)) return true;
+    return this.passTime(clock.timeOfHistory(cursor.timestamp), overdue);
+  }
+
+  protected override applyEvent(logTime: LogTime): boolean {
+    const waits = this.cursor.offset <= (this.clock?.received ?? 0) && isEventAt(this.cursor);
+    return !waits && super.applyEvent(logTime);
+  }
+
+  protected override endBatch(): void {
+    this.clock?.endBatch(this.batch!);
+    this.sendTimes = null;
+  }
+
+  private passTime(time: number, overdue: () => boolean): boolean {
+    if (!this.runTimers(time, overdue)) return false;
+    this.map.moveTime(time);
+    return true;
+  }
+
+  private runTimers(until: number, overdue: () => boolean): boolean {
     for (;;) {
-      if (this.due.length === 0) {
+      if (this.due.length === 0 && (this.map.nextExpiry() ?? Infinity) <= until) {
         const first = this.map.removals.firstToExpire(until);
         this.due = first.sort((a, b) => b.offset - a.offset || Buffer.compare(b.key, a.key));
       }
       const state = this.due.at(-1);
       this.isWithinTimers = state !== undefined;
       if (state === undefined) return true;
-      this.runTimer(state);
+      if (isHiddenKey(state.key)) this.sent.expire(state);
+      else this.runTimer(state);
       if (this.halt !== null) return false;
       this.due.pop();
       if (overdue()) return false;
@@ -147,48 +338,92 @@ export class StreamProjection extends Projection {
 
   /** The map's time stays before that of the timer, so that nothing else removes the states that are due. */
   private runTimer({ key, value, offset, expiresAt }: Entry): void {
-    const { map, partition, parked } = this;
-    const time = expiresAt!;
-    const at = { offset: asOffset(map.offset + 1), logTime: map.logTime };
-    const { step, ...rest } = this.skips.takes(at.offset, offset)
+    const { map, partition, clock } = this;
+    const time = (this.timerTime = expiresAt!);
+    const outcome = this.skips.takes(this.at.offset, offset)
       ? SKIPPED_TIMER
-      : this.definition.chain.expire({ key, text: value.toString(), logTime: time, partition, offset });
+      : this.definition.chain.expire({ key, text: value.toString(), logTime: time, partition, offset }, this);
+    const { step } = outcome;
     if (step.effect === 'error') {
-      // Only the states that one record has replayed share an offset. They are listed under the free ones before it.
-      let listed = offset;
-      while (step.overrun === undefined && parked.offsets.includes(listed)) listed = asOffset(listed - 1);
       const headers = [JSON_HEADER, failedIn('timer')];
-      this.parkOrHalt(encodeBatch([{ key, value, headers }], { createTime: time }), { ...step, key }, at, listed);
-      if (this.halt !== null) return;
+      this.park(encodeBatch([{ key, value, headers }], { createTime: time }), { ...step, key }, offset);
     }
-    const ttlMs = step.effect === 'put' && step.ttlMs !== null ? step.ttlMs + time - at.logTime : null;
-    this.store(step.effect === 'put' ? { ...step, ttlMs } : { effect: 'delete', key }, offset, at.logTime);
-    this.send(rest, this.outbox.nextPlace('timer', time, offset), at.offset);
+    if (this.halt === null) {
+      const ttlMs = step.effect === 'put' && step.ttlMs !== null ? step.ttlMs + time - map.logTime : null;
+      this.store(step.effect === 'put' ? { ...step, ttlMs } : { effect: 'delete', key }, offset, map.logTime);
+      const place = clock === null ? this.outbox.nextPlace('timer', time, offset) : this.nextPlace();
+      this.send(outcome, place, { key, offset, sendTime: clock?.sendAt(time) ?? time });
+    }
+    this.timerTime = null;
+  }
+
+  /** The states that one record has replayed share an offset, so a failure is listed under the first free offset up to its own. */
+  private park(batch: Buffer, failure: Failure & { readonly key: Buffer | null }, offset: Offset): void {
+    let listed = offset;
+    while (failure.overrun === undefined && this.parked.offsets.includes(listed)) listed = asOffset(listed - 1);
+    // Under the first rule, the log time would become the map's time before all timers have run.
+    this.parkOrHalt(batch, failure, this.clock === null ? { ...this.at, logTime: this.map.logTime } : this.at, listed);
+  }
+
+  private nextPlace(): RemovalPlace {
+    return this.outbox.nextPlace('event', this.at.logTime, this.at.offset);
   }
 
   protected override applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
-    const place = this.outbox.nextPlace('event', logTime, offset);
+    // With a clock, the last place outlasts a restart. An event that halts the stream is tried again, and so must not take one.
+    const firstRulePlace = this.clock === null ? this.nextPlace() : null;
     const event = streamEventOf(cursor, this.partition, logTime);
     if (typeof event === 'string') return { message: event };
     const part = cursor.offset === offset ? undefined : event.headers[FAILED_IN];
     if (part === undefined && event.bytes === null) return null;
     const outcome =
-      part === undefined
-        ? this.definition.chain.apply(event, (key) => this.map.read(key, logTime)?.valueText ?? null)
-        : this.retry(part, event, cursor);
+      part === undefined ? this.definition.chain.apply(event, this.stateOf, this) : this.retry(part, event, cursor);
     const failure = this.store(outcome.step, offset, logTime);
-    this.send(outcome, place, offset);
-    return failure;
+    if (failure !== null) return failure;
+    const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };
+    this.send(outcome, firstRulePlace ?? this.nextPlace(), cause);
+    if (outcome.isLate && this.at.offset >= this.note.sendsFrom) this.countLate(event);
+    return null;
+  }
+
+  private readonly stateOf = (key: Buffer): string | null => this.map.read(key, asLogTime(this.now))?.valueText ?? null;
+
+  private sendTimeOf(cursor: RecordCursor): number {
+    const { clock, releasedTime, sendTimes } = this;
+    if (clock === null) return this.at.logTime;
+    if (clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
+    return cursor === this.cursor && sendTimes !== null
+      ? sendTimes[cursor.index]
+      : clock.sendAt(releasedTime ?? clock.time);
+  }
+
+  private countLate({ key, offset }: StreamEvent): void {
+    const lastLate = { key: key && key.slice(0, KEY_CHARS_NOTED), offset, logTime: this.at.logTime };
+    this.changeNote({ lateEvents: this.note.lateEvents + 1, lastLate });
+  }
+
+  protected override erase(key: Buffer, logTime: LogTime): boolean {
+    const { lastLate } = this.note;
+    this.waiting.erase(key, this.at.offset);
+    this.sent.forget(key, this.at.offset);
+    if (lastLate?.key === textOfKey(key).slice(0, KEY_CHARS_NOTED))
+      this.changeNote({ lastLate: { ...lastLate, key: null } });
+    return super.erase(key, logTime);
+  }
+
+  override shareEvents(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
+    super.shareEvents(shares, partitionOfKey);
+    this.waiting.share(shares, partitionOfKey);
   }
 
   /** Replays a dead letter of a timer or of the sender. The cursor is at its first record. */
   private retry(part: string, first: StreamEvent, cursor: RecordCursor): Outcome {
     const { chain } = this.definition;
     if (part === 'timer') {
-      const { keyBytes, bytes, logTime, partition, offset } = first;
-      const outcome = chain.expire({ key: keyBytes!, text: String(bytes), logTime, partition, offset });
+      const { keyBytes, bytes, partition, offset } = first;
+      const outcome = chain.expire({ key: keyBytes!, text: String(bytes), logTime: this.now, partition, offset }, this);
       // The key may have a new state by now, which its old timer must not replace.
-      const isTaken = outcome.step.effect !== 'error' && this.map.read(keyBytes!, logTime) !== null;
+      const isTaken = outcome.step.effect !== 'error' && this.stateOf(keyBytes!) !== null;
       return isTaken ? { ...outcome, step: { effect: 'none' } } : outcome;
     }
     const events = [first];
@@ -199,16 +434,24 @@ export class StreamProjection extends Projection {
     return { ...outcomes[0], outputs: outcomes.flatMap(({ outputs }) => outputs) };
   }
 
-  private send({ outputs, isLate }: Omit<Outcome, 'step'>, place: RemovalPlace, offset: Offset): void {
-    if (offset < this.note.sendsFrom) return;
-    this.outbox.add(outputs, place, offset);
-    if (isLate) this.changeNote({ lateEvents: this.note.lateEvents + 1 });
+  private send({ outputs, sessions }: Outcome, place: RemovalPlace, { key, offset, sendTime }: Cause): void {
+    if (sessions.length > 0 && this.clock !== null) this.sent.add(key!, sessions, { offset, time: this.now });
+    if (outputs.length === 0 || this.at.offset < this.note.sendsFrom) return;
+    const unsentFrom = Math.min(this.at.offset, this.waiting.firstOffset);
+    this.outbox.add(outputs, place, { offset, unsentFrom, sendTime });
   }
 
   /** The last offset of the source whose records have all arrived. */
   get sentOffset(): Offset {
-    return asOffset((this.outbox.oldest?.offset ?? this.offset + 1) - 1);
+    return asOffset(Math.min(this.outbox.oldest?.unsentFrom ?? this.offset + 1, this.waiting.firstOffset) - 1);
   }
+}
+
+/** An event, or the state of a timer. */
+interface Cause {
+  readonly key: Buffer | null;
+  readonly offset: Offset;
+  readonly sendTime: number;
 }
 
 /** Returns the partition of a projection or of a stream. `map` is as for `Projection`. */

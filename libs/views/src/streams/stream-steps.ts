@@ -1,3 +1,4 @@
+import type { Delays } from '#wire';
 import type { Placed } from '../boundary/places.js';
 import type { ChainStep, RowFunction } from '../derived/steps.js';
 import type { Expiring, Next, ViewStart } from '../projection/definition.js';
@@ -19,6 +20,8 @@ export type Emit<Out> = (value: Out, options?: { readonly timestamp?: number }) 
 /** An event as the fold of a stream sees it. */
 export interface FoldEvent<Out = unknown> extends ViewEvent {
   readonly key: string;
+  /** The stream's time, from which a state's lifetime counts. In an old log it is the event's timestamp, and later about the present. */
+  readonly streamTime: number;
   readonly emit: Emit<Out>;
   /** Counts the event in the stream's `lateEvents`. */
   readonly late: () => void;
@@ -27,9 +30,29 @@ export interface FoldEvent<Out = unknown> extends ViewEvent {
 /** The end of a state's lifetime. */
 export interface FoldTimer<Out = unknown> {
   readonly key: string;
-  /** The time at which the lifetime has ended. */
+  /** The stream time at which the lifetime has ended. */
   readonly logTime: number;
   readonly emit: Emit<Out>;
+}
+
+/** The first and the last millisecond of a session or a window. */
+export type Extent = readonly [start: number, end: number];
+
+/** The facts about a partition's time that the built-in folds need. */
+export interface FoldTime {
+  /** The stream time. */
+  readonly now: number;
+  readonly delays: Delays;
+  /** False if every timestamp is believed, as under the rule of 0.4.0 and in a test that has no present. */
+  readonly doubtsClocks: boolean;
+  /** Returns the sessions that were sent lately for the key. */
+  sentSessions(key: Buffer): readonly Extent[];
+}
+
+/** The last argument of the handlers of built-in folds. */
+export interface FoldContext extends Omit<FoldTime, 'sentSessions'> {
+  sentSessions(): readonly Extent[];
+  noteSent(session: Extent): void;
 }
 
 /** A fold as a chain holds it. */
@@ -43,8 +66,10 @@ export interface Folding {
   readonly initial: unknown;
   /** A handler, or one for each type of event. */
   readonly on: unknown;
-  readonly expired?: ((state: never, timer: FoldTimer) => unknown) | undefined;
+  readonly expired?: ((state: never, timer: FoldTimer, context: FoldContext) => unknown) | undefined;
   readonly ttlMs?: number | undefined;
+  /** Returns the delays of the fold's records, given those of its events. By default they are the same. */
+  readonly delaysAfter?: (delays: Delays) => Delays;
   /** The user's functions and values, whose texts tell that the code has changed. */
   readonly code: readonly unknown[];
 }

@@ -179,14 +179,15 @@ describe('the folds with names', () => {
       best: top(1, ({ n }: Click) => n),
     };
     const result = run(clicks.sessions(10, columns, { graceMs: 20 }), (views) => {
-      ofTimes(0, 16, 8, 8, 100, 3)(views);
+      ofTimes(0, 16, 8, 8, 100, 3, 40)(views);
       views.advance(29);
       ofTimes(105)(views);
       views.advance(30);
     });
     expect(values(result)).toMatchObject([
       { key: 'ann', start: 0, end: 16, clicks: 4, mean: 32 / 3, ns: 3, best: [{ n: 16 }] },
-      { start: 3, end: 3, clicks: 1 },
+      // The late event at 3 lies within the session that was sent.
+      { start: 40, end: 40, clicks: 1 },
       { start: 100, end: 105, clicks: 2 },
     ]);
     expect(result.states).toEqual({});

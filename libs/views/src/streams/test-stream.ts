@@ -1,6 +1,7 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError, revealed } from '#kernel';
 import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
-import { ControlKind, encodeBatch, encodeControlBatch, stampBatch } from '#wire';
+import { NO_BOOKMARK, batchRecordCount, encodeBatch, sequenceAfter, stampBatch, streamWriterOf } from '#wire';
+import { encodeBookmarkedBatch, encodeSendTimes } from '#wire';
 import { unpackedFailure } from '../boundary/boundary.js';
 import { MapView } from '../map/map-view.js';
 import type { FoldedEvent } from '../projection/fold-view.js';
@@ -20,8 +21,17 @@ export interface TestDeadLetter {
 /** Returns the JSON text of a view's row. */
 export type RowReader = (view: string, key: Buffer) => string | null;
 
-/** Returns a record of a stream as a test would append it. */
-const asAppended = ({ key, value, type, timestamp, headers }: StreamRecord): FoldedEvent => ({
+/** A record of a stream, as a test would append it. */
+export interface SentRecord extends FoldedEvent {
+  readonly sendTime: number;
+}
+
+/** The bookmark of every batch of a test. No log checks it. */
+export const TEST_BOOKMARK = { ...NO_BOOKMARK, sequence: sequenceAfter(NO_BOOKMARK) };
+const WRITER = streamWriterOf('test');
+
+const asAppended = ({ key, value, type, timestamp, headers }: StreamRecord, sendTime: number): SentRecord => ({
+  sendTime,
   ...(key !== null && { key }),
   ...(type !== undefined && { type }),
   value,
@@ -37,8 +47,11 @@ export class TestStream {
   constructor(
     readonly definition: StreamDefinition,
     private readonly rowOf: RowReader,
+    { believesClocks }: { readonly believesClocks: boolean },
   ) {
     this.projection = new StreamProjection(definition, new MapView(projectionMapOptions(definition)), 0);
+    this.projection.believesClocks = believesClocks;
+    this.projection.beginOwnTime();
   }
 
   get deadLetters(): TestDeadLetter[] {
@@ -46,8 +59,9 @@ export class TestStream {
     return [...events.map(({ key, error }) => ({ key: key && key.toString(), error })), ...this.failedLookups];
   }
 
-  /** Returns the records that the event gives. */
-  apply({ keyBytes, bytes, value, type, headers, timestamp, offset, logTime }: ViewEvent): FoldedEvent[] {
+  /** Returns the records that the event gives. The event of a stream has a send time, and the offset before it is free for that. */
+  apply(event: ViewEvent, sendTime: number | null): SentRecord[] {
+    const { keyBytes, bytes, value, type, headers, timestamp, offset, logTime } = event;
     const all = value === bytes ? headers : { [CONTENT_TYPE_HEADER]: JSON_TYPE, ...headers };
     const record = {
       key: keyBytes,
@@ -55,38 +69,36 @@ export class TestStream {
       ...(type !== null && { type }),
       headers: Object.entries(all).map(([name, text]) => ({ name, value: Buffer.from(text) })),
     };
-    return this.applyBatch(encodeBatch([record], { createTime: timestamp }), offset, logTime);
+    if (sendTime === null) return this.applyBatch(encodeBatch([record], { createTime: timestamp }), offset, logTime);
+    const times = encodeSendTimes([sendTime], WRITER, { from: TEST_BOOKMARK, to: TEST_BOOKMARK });
+    this.applyBatch(times, asOffset(offset - 1), logTime);
+    return this.applyBatch(encodeBookmarkedBatch([{ ...record, timestamp }], WRITER, TEST_BOOKMARK), offset, logTime);
   }
 
-  /** Returns the records of the timers that are due by this log time. */
-  advance(offset: Offset, logTime: number): FoldedEvent[] {
-    return this.applyBatch(encodeControlBatch(ControlKind.TimeRecord, Buffer.alloc(0), logTime), offset, logTime);
-  }
-
-  /** @throws TidelineError `view-halted` if a function throws and the stream has `onError: 'halt'` */
-  private applyBatch(batch: Buffer, offset: Offset, logTime: number): FoldedEvent[] {
+  /** Applies a batch that ends at this offset. @throws TidelineError `view-halted` if a function throws and the stream has `onError: 'halt'` */
+  applyBatch(batch: Buffer, lastOffset: Offset, logTime: number): SentRecord[] {
     const { projection, definition } = this;
     const { outbox } = projection;
     stampBatch(batch, {
-      firstOffset: asOffset(offset),
+      firstOffset: asOffset(lastOffset + 1 - batchRecordCount(batch)),
       term: NO_TERM,
       logTime: asLogTime(logTime),
       group: asGroupId(0),
     });
     projection.applyBatches(batch);
     if (projection.halt !== null) throw this.halted(projection.halt.reason);
-    const records: StreamRecord[] = [];
+    const records: SentRecord[] = [];
     while (outbox.oldest !== undefined) {
       const round = outbox.round(1);
       const items = round.byPartition.get(0)!;
       outbox.release(round);
-      for (const record of definition.chain.hasLookups ? this.lookedUp(items) : items.map((item) => item.record))
-        records.push(record);
+      const plain = (): SentRecord[] => items.map(({ record, sendTime }) => asAppended(record, sendTime));
+      for (const record of definition.chain.hasLookups ? this.lookedUp(items) : plain()) records.push(record);
     }
-    return records.map(asAppended);
+    return records;
   }
 
-  private lookedUp(items: readonly OutboxItem[]): StreamRecord[] {
+  private lookedUp(items: readonly OutboxItem[]): SentRecord[] {
     const events = byPlace(items);
     const lookups = this.definition.chain.lookUp(events.map((all) => all.map(({ waiting }) => waiting!)));
     let step = lookups.next();
@@ -95,7 +107,7 @@ export class TestStream {
       step = lookups.next(keys.map((key) => this.rowOf(view, key)));
     }
     return step.value.flatMap((result, i) => {
-      if (typeof result !== 'string') return result;
+      if (typeof result !== 'string') return result.map((record) => asAppended(record, events[i][0].sendTime));
       const { message } = unpackedFailure(result);
       if (this.definition.onError === 'halt') throw this.halted(message);
       this.failedLookups.push({ key: events[i][0].waiting!.event.key, error: message });

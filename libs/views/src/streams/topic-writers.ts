@@ -3,6 +3,7 @@ import { wrongView } from '../derived/chain-checks.js';
 import type { DerivedPlan } from '../derived/plan.js';
 import { wrongStream } from './stream-checks.js';
 import type { StreamDefinition } from './stream-definition.js';
+import { StreamGraph } from './stream-graph.js';
 
 /** A stream, or a derived view with `publishTo`, in any of its versions. */
 export interface TopicWriter {
@@ -28,6 +29,7 @@ const topicsOf = ({ sources }: DerivedPlan): string[] => sources.map(({ view, to
 
 /** Knows which streams and derived views append to each topic. They form no circle, so a read can wait for all that are upstream. */
 export class TopicWriters {
+  readonly graph: StreamGraph;
   private readonly flows: readonly Flow[];
 
   /** @throws TidelineError `bad-option` */
@@ -55,6 +57,7 @@ export class TopicWriters {
     });
     this.flows = [...ofViews, ...ofStreams];
     for (const flow of this.flows) this.check(flow);
+    this.graph = new StreamGraph(streams);
   }
 
   /** Returns the topics whose writers a default read of this view waits for. A stream's states wait whenever its records do. */
@@ -77,8 +80,14 @@ export class TopicWriters {
    * writers has all their records in its states once it has sent its own.
    */
   private topicsBehind(view: string): string[] {
+    const isPlain = this.statesIn(view).length === 0 && this.plansOf(view).length === 0;
+    return isPlain ? [this.topicOfProjection(view) ?? view] : this.topicsOfStatesIn(view);
+  }
+
+  /** Returns the targets of the streams whose states the view has, and whose events may wait for other writers. */
+  topicsOfStatesIn(view: string): string[] {
     const states = this.statesIn(view);
-    if (states.length === 0 && this.plansOf(view).length === 0) return [this.topicOfProjection(view) ?? view];
+    if (states.length === 0) return [];
     const written = [...this.streams.map(({ target }) => target), ...this.plans.map(({ publishTo }) => publishTo)];
     return states.flatMap(({ topic, target }) => (written.includes(topic) ? target : []));
   }

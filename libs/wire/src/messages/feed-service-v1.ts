@@ -77,6 +77,17 @@ export type DerivedDigest = Decoded<typeof derivedDigest>;
 const drainRequest = message({ view: text, partition: varint, partitions: varint, offset, timeoutMs: u32 });
 export type DrainRequest = Decoded<typeof drainRequest>;
 
+/** The caller needs all records up to the send time `wanted`. `isForRead` says that a default read waits for them. */
+const timeRequest = message({ view: text, partition: varint, partitions: varint, wanted: u64, isForRead: bool });
+export type TimeRequest = Decoded<typeof timeRequest>;
+
+/**
+ * All records with a send time below `before` have arrived. `reason` says why that is not more, and may be empty. A partition whose
+ * `partitions` are fewer than the caller's has not passed a fence yet, and answers for its children too.
+ */
+const timeAnswer = message({ before: u64, partitions: varint, reason: text });
+export type TimeAnswer = Decoded<typeof timeAnswer>;
+
 export const feedServiceV1 = {
   /** Streams one partition of a map view or a projection: all its entries, and then runs of changes. */
   feed: streamCall(0x0360, feedRequest, chunk),
@@ -86,4 +97,6 @@ export const feedServiceV1 = {
    * published every write that was acknowledged before the call. Hosts before 0.4.0 do not have this call.
    */
   drain: requestCall(0x0362, drainRequest, nothing),
+  /** Answers after a moment how far a partition of a stream has got, even if that is less than is wanted. Hosts before 0.5.0 do not have this call. */
+  time: requestCall(0x0363, timeRequest, timeAnswer),
 } as const;

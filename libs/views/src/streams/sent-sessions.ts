@@ -1,0 +1,39 @@
+import { hiddenKey, type Offset } from '#kernel';
+import type { MapView } from '../map/map-view.js';
+import type { Entry } from '../state/view-query.js';
+import type { Extent } from './stream-steps.js';
+
+/** The stream time for which a key's sessions are remembered after the last one was sent, and their number. */
+const KEEP_MS = 3_600_000;
+const SESSIONS_MAX = 8;
+
+const keyOf = (key: Buffer): Buffer => hiddenKey('sentSessions', key);
+
+/**
+ * The sessions that a stream has sent lately, so that a late event gives no session within one of them. Each key has a hidden entry with
+ * their extents in JSON. Readers of the states do not see it, a split keeps it with its key, and a new version begins without it.
+ */
+export class SentSessions {
+  constructor(private readonly map: MapView) {}
+
+  of(key: Buffer): readonly Extent[] {
+    const { map } = this;
+    return JSON.parse(map.read(keyOf(key), map.logTime)?.valueText ?? '[]') as Extent[];
+  }
+
+  add(key: Buffer, sessions: readonly Extent[], { offset, time }: { offset: Offset; time: number }): void {
+    const { logTime } = this.map;
+    const value = Buffer.from(JSON.stringify([...this.of(key), ...sessions].slice(-SESSIONS_MAX)));
+    this.map.set(keyOf(key), { value, ttlMs: time + KEEP_MS - logTime, isComputed: true }, { offset, logTime });
+  }
+
+  forget(key: Buffer, offset: Offset): void {
+    this.map.set(keyOf(key), null, { offset, logTime: this.map.logTime });
+  }
+
+  /** Removes an entry that is due, unless another timer of the same millisecond has renewed it. */
+  expire({ key, offset, expiresAt }: Entry): void {
+    const { map } = this;
+    if (map.read(key, expiresAt!) === null) map.set(key, null, { offset, logTime: map.logTime });
+  }
+}

@@ -1,0 +1,39 @@
+import type { Delays } from '#wire';
+import { NO_DELAYS } from './stream-clock.js';
+import type { StreamDefinition } from './stream-definition.js';
+
+/** Tells how the declared streams, in all their versions, lead from topic to topic. They form no circle. */
+export class StreamGraph {
+  private readonly beforeStates = new Set<string>();
+
+  constructor(private readonly streams: readonly StreamDefinition[]) {
+    for (const { topic, isStateless } of streams) if (!isStateless) this.beforeStates.add(topic);
+    for (const topic of this.beforeStates) for (const stream of this.into(topic)) this.beforeStates.add(stream.topic);
+  }
+
+  /** Returns the streams that write the topic. */
+  into(topic: string): StreamDefinition[] {
+    return this.streams.filter(({ target }) => target === topic);
+  }
+
+  /** Whether a stream with a state reads the topic, directly or through other streams. Its writers must then tell their time. */
+  leadsToState(topic: string): boolean {
+    return this.beforeStates.has(topic);
+  }
+
+  /** Returns the *first topics*, which no stream writes, whose events meet those of this topic on their way to a state. */
+  firstTopicsWith(topic: string): string[] {
+    const topics = new Set([topic]);
+    for (const each of topics)
+      for (const { topic: source, target } of this.streams)
+        if ((source === each || target === each) && this.leadsToState(target)) topics.add(source).add(target);
+    return [...topics].filter((each) => this.into(each).length === 0).sort();
+  }
+
+  /** Returns the delays with which the streams before the topic send its records. */
+  delaysIn(topic: string): Delays {
+    const all = this.into(topic).map((stream) => stream.delaysAfter(this.delaysIn(stream.topic)));
+    if (all.length === 0) return NO_DELAYS;
+    return { minMs: Math.min(...all.map(({ minMs }) => minMs)), maxMs: Math.max(...all.map(({ maxMs }) => maxMs)) };
+  }
+}
