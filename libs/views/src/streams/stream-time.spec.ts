@@ -1,0 +1,141 @@
+import { describe, expect, test } from '@jest/globals';
+import { count, events, testViews } from '../index.js';
+import type { Events, TestViews } from '../index.js';
+
+const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000];
+const NOW = Date.UTC(2026, 0, 10);
+const LAST_WEEK = NOW - 7 * DAY;
+const readings = events<{ at: number }>('readings');
+const n = { n: count() };
+
+/** Runs a chain over readings of one device, with these timestamps. A function among them is called instead. */
+const run = <Value>(chain: Events<Value>, ...steps: (number | ((views: TestViews) => void))[]) => {
+  const stream = chain.to('out', { name: 'out', version: 1 });
+  const views = testViews([stream], { now: NOW });
+  for (const step of steps)
+    if (typeof step === 'number') views.append('readings', { key: 'd', value: { at: step }, timestamp: step });
+    else step(views);
+  const values = views.records(stream).map(({ value }) => value as any);
+  return { values, note: (views as any).streamOf(stream).projection.note };
+};
+const after = (ms: number) => (views: TestViews) => views.advance(ms);
+const silences = (source: Events<{ at: number }>, ttlMs: number) =>
+  source.fold<number, number>({ initial: 0, ttlMs, on: (_, { at }) => at, expired: (at, { emit }) => emit(at) });
+const rekeyed = readings.keyBy(() => 'all').to('all', { name: 'all', version: 1 });
+
+describe.each([
+  ['a first topic', readings],
+  ['a topic of a stream', rekeyed],
+])('in %s', (_, source) => {
+  const old = [0, 2 * HOUR, 2 * HOUR + MINUTE, 5 * HOUR].map((ms) => LAST_WEEK + ms);
+
+  test('old events are deduplicated by their timestamps', () => {
+    expect(run(source.deduplicate(HOUR), ...old).values.map(({ at }) => at)).toEqual([old[0], old[1], old[3]]);
+  });
+
+  test('timers run between old events, and the last one once the history has been quiet for ten seconds', () => {
+    const chain = silences(source, 5 * MINUTE);
+    expect(run(chain, ...old, after(9 * SECOND)).values).toEqual([old[0], old[2]]);
+    expect(run(chain, ...old, after(10 * SECOND)).values).toEqual([old[0], old[2], old[3]]);
+  });
+
+  test('an event keeps its log time, and also has the stream time', () => {
+    const chain = source.fold<null, number[]>({
+      initial: null,
+      on: (_state, _value, { logTime, streamTime, emit }) => void emit([logTime, streamTime]),
+    });
+    expect(run(chain, LAST_WEEK).values).toEqual([[NOW, LAST_WEEK]]);
+  });
+
+  test.each([
+    ['a year', 365 * DAY, [3, 1]],
+    ['an hour', HOUR, [3, 1]],
+    ['two minutes', 2 * MINUTE, [2, 1, 1]],
+  ])('a timestamp that is %s ahead spoils no later event of its key', (_name, aheadMs, counts) => {
+    const chain = source.finalWindows({ sizeMs: MINUTE }, n);
+    const steps = [NOW, NOW + aheadMs, after(SECOND), NOW + SECOND, after(MINUTE), NOW + MINUTE + SECOND, after(HOUR)];
+    const { values, note } = run(chain, ...steps);
+    expect([values.map((window) => window.n), note.lateEvents]).toEqual([counts, 0]);
+  });
+
+  test('a timestamp of next year does not end a history', () => {
+    const { values } = run(source.sessions(HOUR, n), old[1], NOW + 365 * DAY, old[2], old[3], after(MINUTE));
+    expect(values.map(({ start, n: events }) => [start, events])).toEqual([
+      [old[1], 3],
+      [old[3], 1],
+    ]);
+  });
+
+  test.each([
+    ['after other events', [NOW, NOW + 365 * DAY, NOW + 1]],
+    ['as the first event', [NOW + 365 * DAY, NOW, NOW + 1]],
+  ])('a result of `at` from next year stays in its own window, %s', (_name, times) => {
+    const { values, note } = run(source.finalWindows({ sizeMs: MINUTE, at: ({ at }) => at }, n), ...times, after(HOUR));
+    expect([values.map((window) => window.n), note.lateEvents]).toEqual([[2], 0]);
+  });
+
+  test('a device whose clock is behind keeps its visit, while the stream is live', () => {
+    const behind = [0, 1, 2].flatMap((i) => [NOW - 30 * SECOND + i * 5 * SECOND, after(5 * SECOND)]);
+    const live = (views: TestViews) => views.append('readings', { key: 'other', value: { at: NOW } });
+    const chain = source.filter(({ at }) => at !== NOW).sessions(10 * SECOND, n);
+    expect(run(chain, live, ...behind, after(MINUTE)).values).toMatchObject([{ n: 3 }]);
+  });
+
+  test.each<[string, Events<unknown>, number]>([
+    ['finalWindows', source.finalWindows({ sizeMs: SECOND }, n), 1],
+    ['sessions', source.sessions(SECOND, n), 1],
+    ['deduplicate', source.deduplicate(SECOND), 2],
+    [
+      'joinWithin',
+      source.joinWithin(
+        source.filter(() => false),
+        SECOND,
+        () => 0,
+        { unmatched: () => 1 },
+      ),
+      2,
+    ],
+    ['a fold with ttlMs', silences(source, SECOND), 2],
+  ])('%s counts a late event, and notes it as an example', (_name, chain, records) => {
+    const { values, note } = run(chain, NOW, after(MINUTE), NOW, after(MINUTE));
+    expect(values).toHaveLength(records);
+    expect(note).toMatchObject({
+      lateEvents: 1,
+      lastLate: { key: source === rekeyed ? 'all' : 'd', logTime: NOW + MINUTE },
+    });
+  });
+});
+
+describe('behind a join with unmatched', () => {
+  const checkouts = (type: string) => events<{ id: number }>('checkouts', type);
+  const settled = checkouts('order')
+    .joinWithin(checkouts('payment'), 15 * MINUTE, (order) => order, { unmatched: (order) => order })
+    .keyBy(() => 'shop')
+    .to('settled', { name: 'settled', version: 1 });
+
+  test.each([
+    ['the default grace', {}],
+    ['a grace for the producers', { graceMs: 5000 }],
+  ])('windows with %s count the unmatched events too', (_name, grace) => {
+    const totals = settled.finalWindows({ sizeMs: MINUTE, ...grace }, n).to('totals', { name: 'totals', version: 1 });
+    const views = testViews([totals], { now: NOW });
+    for (let id = 0; id < 60; id++) {
+      for (const type of id % 4 === 0 ? ['order'] : ['order', 'payment'])
+        views.append('checkouts', { key: `${id}`, type, value: { id } });
+      views.advance(30 * SECOND);
+    }
+    views.advance(HOUR);
+    expect(views.records(totals).map(({ value }) => value!.n)).toEqual(Array.from({ length: 30 }, () => 2));
+  });
+});
+
+test('the histories of two topics meet in the order of their timestamps, whichever is loaded first', () => {
+  const [first, second] = ['a', 'b'].map((name) => events<number>(name).to('both', { name, version: 1 }));
+  const all = first
+    .fold({ initial: null, on: (_, value, { emit }) => void emit(value) })
+    .to('all', { name: 'all', version: 1 });
+  const views = testViews([second, all], { now: NOW });
+  for (const [topic, values] of Object.entries({ a: [1, 4, 5], b: [2, 3, 6] }))
+    for (const value of values) views.append(topic, { key: 'k', value, timestamp: LAST_WEEK + value });
+  expect(views.records(all).map(({ value }) => value)).toEqual([1, 2, 3, 4, 5, 6]);
+});
