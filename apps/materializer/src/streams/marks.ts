@@ -1,5 +1,5 @@
 import type { LogTopic, Target } from '#command-log';
-import { NO_OFFSET, isTidelineError, toTidelineError, type Offset } from '#kernel';
+import { NO_OFFSET, isTidelineError, pause, toTidelineError, type Offset } from '#kernel';
 import type { TopicWriters } from '#views';
 import { MARK_WRITER, encodeMark, feedServiceV1, type TimeAnswer, type TimeRequest } from '#wire';
 import { HERE, type SourceHosts } from '../derived/source-hosts.js';
@@ -8,6 +8,9 @@ import type { AwaitedInput, PartitionHost } from '../partition/hosted-partition.
 
 /** The time after which another host of a stream is asked. */
 const HOST_MS = 1_000;
+
+/** The least time between the beginnings of two rounds for one topic, unless a read waits. */
+const ROUND_EVERY_MS = 25;
 
 /** The streams of this host. */
 export interface LocalStreams {
@@ -38,6 +41,7 @@ interface Input {
  */
 export class Marks {
   private readonly rounds = new Map<string, Promise<LeastTime>>();
+  private readonly roundsAtMs = new Map<string, number>();
   private readonly inputs = new Map<string, Input>();
   private readonly writers = new Map<string, { readonly writer: BookmarkedWriter; last: Promise<unknown> }>();
 
@@ -78,7 +82,10 @@ export class Marks {
   }
 
   private async askAll(topic: string, need: TimeNeed): Promise<LeastTime> {
-    const { log } = this.parts;
+    const { log, clock, scheduler } = this.parts;
+    const restMs = (this.roundsAtMs.get(topic) ?? -Infinity) + ROUND_EVERY_MS - clock.monotonicMs();
+    if (restMs > 0 && !need.isForRead) await pause(scheduler, restMs);
+    this.roundsAtMs.set(topic, clock.monotonicMs());
     const streams = new Map(
       this.local.writers.graph.into(topic).map((stream) => [`${stream.name} ${stream.topic}`, stream]),
     );

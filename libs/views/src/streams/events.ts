@@ -24,8 +24,8 @@ export interface StreamFoldOptions<Value, State, Out> {
   /** Lifetime of a state, unless `expiring` gives another. Default: for ever. */
   readonly ttlMs?: number;
   /**
-   * Called when the lifetime of a state ends. The state is gone afterwards, unless this returns a next one. It runs by log time, about a
-   * tenth of a second late, and before any later event of that key.
+   * Called when the lifetime of a state ends. The state is gone afterwards, unless this returns a next one. It runs by the stream's
+   * time, up to a second late, and before any later event of that key.
    */
   readonly expired?: (state: NonNullable<NoInfer<State>>, timer: FoldTimer<Out>) => Next<NoInfer<State>> | void;
 }
@@ -96,14 +96,14 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   }
 
   /**
-   * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of log time. The state lists a key's ids,
+   * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of the stream's time. The state lists a key's ids,
    * so it is for keys with tens of them.
    */
   deduplicate(ms: number, id?: (value: Value, event: ViewEvent) => string | number): Events<Value> {
     return folded(this.step, deduplicating(ms, id as RowFunction | undefined));
   }
 
-  /** One event for each run of a key's events that are less than `gapMs` apart, once that run has ended. */
+  /** One event for each run of a key's events that are less than `gapMs` apart, once that run has ended. A late event within a run that was sent in the last hour is dropped. */
   sessions<Columns extends Aggregates<Value, ViewEvent>>(
     gapMs: number,
     columns: Columns,
@@ -126,7 +126,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
 
   /**
    * One event for each pair of events that have the same key and are at most `ms` apart. Both sides read the same topic. An event waits for
-   * partners for `ms + graceMs` of log time. The state lists a key's events, so it is for keys with tens of them.
+   * partners for `ms + graceMs` of the stream's time. The state lists a key's events, so it is for keys with tens of them.
    */
   joinWithin<Other, Out, Unmatched = never>(
     other: Events<Other>,
