@@ -260,6 +260,25 @@ describe('a live chain', () => {
     expect(await world.entries()).toEqual(before);
   });
 
+  test.each([
+    ['in a first topic', events<number>('events')],
+    ['behind a stream', rekeyed()],
+  ])('counts an event whose append an outage has held up, %s', async (_, source) => {
+    const world = new Chains();
+    const visits = source.sessions(4000, { n: count() }).to('out', { name: 'order', version: 1 });
+    const first = await world.start(visits);
+    const from = world.time.wallMs();
+    await world.write([0], { from });
+    await world.time.advance(500);
+    first.close();
+    await world.time.advance(8000);
+    world.log.cluster.elect(world.log.node.id);
+    const second = await world.start(visits);
+    await world.write([0], { from: from + 1000 });
+    await world.time.advance(5000);
+    expect([await world.sent(), orderOf(second).stream!.note.lateEvents]).toMatchObject([[{ n: 2 }], 0]);
+  });
+
   test('takes the events of producers in the topic of a stream, and those of an empty input later', async () => {
     const world = new Chains();
     await world.start(rekeyed('more'), inOrder(rekeyed()));

@@ -163,11 +163,15 @@ export class Timekeeper implements StreamTime {
     const isUntimed = this.eventsFrom > need.wanted;
     const barrier = await this.untilEnd({ isUntimed });
     if (barrier === null) return false;
-    if (barrier.held === undefined) this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
-    else this.ownReason = `a transaction is open in topic ${hosted.target.topic}`;
-    // Timers run only when a batch comes.
-    if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time) && barrier.held === undefined)
-      await this.note('live');
+    const isRetrying = barrier.time < clock.retriesUntil;
+    if (barrier.held !== undefined) this.ownReason = `a transaction is open in topic ${hosted.target.topic}`;
+    else if (isRetrying && !need.isForRead)
+      this.ownReason = 'producers may still repeat their appends after an election';
+    else {
+      this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
+      // Timers run only when a batch comes.
+      if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time)) await this.note('live');
+    }
     return true;
   }
 

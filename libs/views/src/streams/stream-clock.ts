@@ -1,5 +1,6 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
-import { RecordCursor, batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
+import { ControlKind, RecordCursor, batchControlKind, batchIsControl } from '#wire';
+import { batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
 import type { Delays, Mark, TimeMode, TimeNote } from '#wire';
 import type { MapView } from '../map/map-view.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
@@ -11,6 +12,9 @@ export const OLD_MS = 10_000;
 /** A timestamp that is further ahead than this comes from a wrong clock. */
 export const AHEAD_MS_MAX = 5 * 60_000;
 
+/** The longest time that producers get after an election, to repeat the appends that the outage has held up. */
+const GRACE_AFTER_ELECTION_MS_MAX = 3_000;
+
 export const NO_DELAYS: Delays = { minMs: 0, maxMs: 0 };
 
 /** The map's note `time`, in JSON. A stream without it goes by log time, as in 0.4.0. */
@@ -18,6 +22,8 @@ interface ClockNote {
   mode: TimeMode;
   /** The last log time of the source. */
   logTime: LogTime;
+  /** The log time until which a live stream goes by timestamps, after an election. */
+  retriesUntil: number;
   /** `before` of the last mark, and its delays. */
   mark: number;
   delays: Delays;
@@ -77,7 +83,7 @@ export class StreamClock {
   /** Gives the map a clock, which goes on from the map's time. */
   static begin(map: MapView, place: RemovalPlace): StreamClock {
     const { logTime } = map;
-    const unknown = { mark: 0, received: 0, delays: NO_DELAYS, isOld: null, estimates: {} };
+    const unknown = { mark: 0, retriesUntil: 0, received: 0, delays: NO_DELAYS, isOld: null, estimates: {} };
     const clock = new StreamClock(map, { mode: 'history', logTime, sent: logTime, place, ...unknown });
     clock.save(place);
     return clock;
@@ -93,6 +99,16 @@ export class StreamClock {
 
   get logTime(): LogTime {
     return this.note.logTime;
+  }
+
+  get retriesUntil(): number {
+    return this.note.retriesUntil;
+  }
+
+  /** Whether the time is the greatest timestamp so far. */
+  get goesByTimestamps(): boolean {
+    const { mode, logTime, retriesUntil } = this.note;
+    return mode === 'history' || (mode === 'live' && logTime < retriesUntil);
   }
 
   get mark(): number {
@@ -123,7 +139,7 @@ export class StreamClock {
   /** The least send time of the events that are still to come in the log. */
   get nextSendTime(): number {
     const { mode, mark, sent, logTime } = this.note;
-    return mode === 'marks' ? mark : mode === 'history' ? this.time : Math.max(sent, logTime - PUNCTUAL_MS);
+    return mode === 'marks' ? mark : this.goesByTimestamps ? this.time : Math.max(sent, logTime - PUNCTUAL_MS);
   }
 
   save(place: RemovalPlace): void {
@@ -134,6 +150,11 @@ export class StreamClock {
   /** Called before each batch, and again whenever a batch is taken up after a pause. */
   meetBatch(batch: Buffer, logTime: LogTime): void {
     const { note } = this;
+    if (batchIsControl(batch) && batchControlKind(batch) === ControlKind.Noop) {
+      // The outage has lasted at most since the batch before, and producers pause for longer the longer it lasts.
+      const graceMs = Math.min(2 * (logTime - note.logTime), GRACE_AFTER_ELECTION_MS_MAX);
+      note.retriesUntil = Math.max(note.retriesUntil, logTime + graceMs);
+    }
     note.logTime = asLogTime(Math.max(note.logTime, logTime));
     const times = sendTimesIn(batch);
     if (times !== null) this.map.notes.set(SEND_TIMES + batchWriter(batch), times);
@@ -144,9 +165,10 @@ export class StreamClock {
     if (batchSourceTime(batch) !== null) this.map.notes.delete(SEND_TIMES + batchWriter(batch));
   }
 
-  /** A mode never goes back. */
+  /** A mode never goes back. A live note also ends the wait for repeated appends. */
   meetNote({ mode }: TimeNote): void {
     if (this.note.mode === 'history' || mode === 'marks') this.note.mode = mode;
+    if (mode === 'live') this.note.retriesUntil = 0;
   }
 
   /** Called before the events that a mark releases. */
@@ -161,8 +183,8 @@ export class StreamClock {
     note.estimates = Object.fromEntries(Object.entries(note.estimates).filter(([, time]) => time >= before));
   }
 
-  /** Returns the time that an event of the history reaches. A wrong clock cannot tell it, and so does not end an import. */
-  timeOfHistory(timestamp: number): number {
+  /** Returns the time that an event reaches by its timestamp. A wrong clock cannot tell it, and so does not end an import. */
+  timeOfEvent(timestamp: number): number {
     const { note } = this;
     if (timestamp < 0 || timestamp > note.logTime + AHEAD_MS_MAX) return note.isOld === true ? 0 : note.logTime;
     note.isOld = note.logTime - timestamp > OLD_MS;
@@ -171,8 +193,7 @@ export class StreamClock {
 
   /** Returns the send time of a producer's event in a first topic. */
   sendTimeOfEvent(timestamp: number): number {
-    const { mode, logTime } = this.note;
-    return this.sendAt(mode === 'live' ? liveSendTimeOf(timestamp, logTime) : this.time);
+    return this.sendAt(this.goesByTimestamps ? this.time : liveSendTimeOf(timestamp, this.note.logTime));
   }
 
   /** Returns the send time for something that happens at this time. Send times never go back, so they keep a partition's order. */

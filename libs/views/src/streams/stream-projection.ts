@@ -236,7 +236,7 @@ export class StreamProjection extends Projection implements FoldTime {
     if (note !== null) clock.meetNote(note);
     const mark = markIn(batch);
     if (mark !== null) return this.passMark(mark, batch, overdue);
-    if (clock.mode !== 'marks') return this.passTime(clock.mode === 'live' ? logTime : (note?.time ?? 0), overdue);
+    if (clock.mode !== 'marks') return this.passTime(clock.goesByTimestamps ? (note?.time ?? 0) : logTime, overdue);
     if (!batchIsControl(batch)) this.receive(batch, clock);
     // A version without a state may have inherited waiting events.
     return this.release(this.definition.isStateless ? Infinity : 0, overdue);
@@ -299,8 +299,8 @@ export class StreamProjection extends Projection implements FoldTime {
   protected override beginRecord(overdue: () => boolean): boolean {
     const { clock, cursor } = this;
     this.at = { offset: cursor.offset, logTime: this.at.logTime };
-    if (clock?.mode !== 'history' || !isEventAt(cursor)) return true;
-    return this.passTime(clock.timeOfHistory(cursor.timestamp), overdue);
+    if (clock?.goesByTimestamps !== true || !isEventAt(cursor)) return true;
+    return this.passTime(clock.timeOfEvent(cursor.timestamp), overdue);
   }
 
   protected override applyEvent(logTime: LogTime): boolean {
