@@ -168,8 +168,8 @@ export class MaterializerModule {
         {
           provide: ViewHealth,
           inject: [ViewHost, CATALOG, COMMAND_LOG],
-          useFactory: ({ hosted, derived: derivedViews }: ViewHost, catalog: Catalog, ports: LogPorts) =>
-            new ViewHealth(hosted, derivedViews, catalog, ports, machine),
+          useFactory: ({ hosted, derived: derivedViews, streams }: ViewHost, catalog: Catalog, ports: LogPorts) =>
+            new ViewHealth(hosted, derivedViews, streams, catalog, ports, machine),
         },
         { provide: DeclaredTopics, useValue: declared },
         {

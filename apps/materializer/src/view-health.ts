@@ -11,12 +11,14 @@ import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
 import { misplacedKeyProblems } from './misplaced-keys.js';
+import { StreamProblemLog, streamProblems } from './stream-problems.js';
+import type { HostedStreams } from './streams/hosted-streams.js';
 
 /** A view this far behind its log, in records, is a problem. */
 const LAG_RECORDS_MAX = 100_000;
 /** The catalog is asked this often, and has failed if an answer takes longer. */
 const PING_EVERY_MS = 2_000;
-const LEFT_OUT_EVERY_MS = 1_000;
+const LOG_EVERY_MS = 1_000;
 
 const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
   if (problem !== null) return problem;
@@ -39,17 +41,20 @@ export class ViewHealth {
   private isPinging = false;
   private cancelPing: () => void = () => undefined;
   private readonly leftOutLog: LeftOutLog;
-  private cancelLeftOut: () => void = () => undefined;
+  private readonly streamLog: StreamProblemLog;
+  private cancelLog: () => void = () => undefined;
 
   constructor(
     private readonly views: HostedViews,
     private readonly derived: DerivedViews,
+    private readonly streams: Pick<HostedStreams, 'writers'>,
     private readonly catalog: Catalog,
     private readonly ports: LogPorts,
     private readonly machine: Machine,
   ) {
     this.judge = new FaultJudge(machine.clock, 0);
     this.leftOutLog = new LeftOutLog(machine.clock, (line) => new Logger('Views').warn(line));
+    this.streamLog = new StreamProblemLog(machine.clock, (line) => new Logger('Views').warn(line));
   }
 
   start(health: HealthRegistry): void {
@@ -66,12 +71,18 @@ export class ViewHealth {
       health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
     beats?.problemSources.add(() => this.problems);
     this.ping();
-    this.logLeftOut();
+    this.logProblems();
   }
 
-  private logLeftOut(): void {
-    this.cancelLeftOut = this.machine.scheduler.after(LEFT_OUT_EVERY_MS, () => this.logLeftOut());
+  private logProblems(): void {
+    this.cancelLog = this.machine.scheduler.after(LOG_EVERY_MS, () => this.logProblems());
     this.leftOutLog.note(leftOutOf(this.views));
+    this.streamLog.note(this.streamProblems);
+  }
+
+  private get streamProblems(): NodeProblem[] {
+    const described = this.views.reports().map(({ description }) => description);
+    return streamProblems(described, this.streams.writers);
   }
 
   private checkLag(): CheckResult {
@@ -112,6 +123,7 @@ export class ViewHealth {
       ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
       ...views.problems,
       ...leftOutOf(views).map(leftOutProblem),
+      ...this.streamProblems,
       ...misplacedKeyProblems(views),
     ];
   }
@@ -135,6 +147,6 @@ export class ViewHealth {
 
   close(): void {
     this.cancelPing();
-    this.cancelLeftOut();
+    this.cancelLog();
   }
 }

@@ -114,6 +114,9 @@ const GAUGES = {
   tideline_view_lag_seconds: ({ lagSeconds }) => lagSeconds,
   tideline_stream_lag_records: ({ stream }) => stream?.lag ?? null,
   tideline_stream_handover: ({ stream }) => (stream ? Number(stream.isHandingOver) : null),
+  tideline_stream_time_seconds: ({ stream }) => (stream?.clock?.time ? stream.clock.time / 1000 : null),
+  tideline_stream_history: ({ stream }) => (stream?.clock ? Number(stream.clock.isHistory) : null),
+  tideline_stream_waiting_events: ({ stream }) => stream?.clock?.waitingEvents ?? null,
   tideline_view_entries: ({ entries }) => entries,
   tideline_view_bytes: ({ bytes }) => bytes,
   tideline_view_dead_letters: ({ parked }) => parked,
@@ -154,6 +157,16 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
     stops.push(stop);
   }
   stops.push(
+    // Each input has its series all the time, so that none comes and goes with a wait.
+    metrics.collect('tideline_stream_wait_seconds', (gauge) => {
+      for (const stats of host.hosted.partitionStats()) {
+        if (!stats.stream?.clock) continue;
+        const { source, waitsFor } = stats.stream;
+        for (const { name: input } of host.streams.writers.graph.into(source))
+          gauge.set({ ...labelsOf(stats), input }, 0);
+        if (waitsFor !== null) gauge.set({ ...labelsOf(stats), input: waitsFor.stream! }, waitsFor.seconds);
+      }
+    }),
     metrics.collect('tideline_view_problems', (gauge) => {
       for (const { view, code } of host.hosted.problems) gauge.set({ view, code }, 1);
     }),

@@ -56,6 +56,23 @@ export interface View {
     readonly problem: string;
     /** Present while the answering node's version has given way to a later one. */
     readonly handover?: { readonly from: number; readonly to: number };
+    /** The last late event. `isRecent` says that it was counted within the last hour. */
+    readonly lastLate?: {
+      readonly partition: number;
+      readonly offset: number;
+      readonly key: string | null;
+      readonly countedAt: number;
+      readonly isRecent: boolean;
+    };
+    /** Present if the stream keeps its own time. `time` is the least of its partitions, and null before the first event. */
+    readonly clock?: { readonly time: number | null; readonly isHistory: boolean; readonly waitingEvents: number };
+    /** The input that has held the time back for seconds. Its name is null for a user who may not know it. */
+    readonly waitsFor?: {
+      readonly stream: string | null;
+      readonly partition: number;
+      readonly reason: string;
+      readonly seconds: number;
+    };
   };
   readonly rejection?: string;
   /** The log time from which the view has every event; absent if it has the whole history. */

@@ -26,3 +26,14 @@ test('a problem of one view is named once for all nodes', () => {
     { code: 'view-halted', detail: 'node 2: b at 3' },
   ]);
 });
+
+test("a stream's wait is left out if a stream before it has stopped on any node", () => {
+  const waiting = { code: 'view-waiting', view: 'c', detail: 'c waits', causes: ['b', 'a'] };
+  const codesBeside = (code: string, view: string): string[] =>
+    reportedProblems(beatsOf({ problems: [waiting] }, { problems: [{ code, view, detail: '' }] })).map(
+      (each) => each.code,
+    );
+  expect(codesBeside('view-stalled', 'a')).toEqual(['view-stalled']);
+  expect(codesBeside('view-stalled', 'other')).toEqual(['view-waiting', 'view-stalled']);
+  expect(codesBeside('view-late-events', 'b')).toEqual(['view-waiting', 'view-late-events']);
+});

@@ -14,11 +14,17 @@ export const ownProblemsOf = (beat: Beat, beats: ReadonlyMap<NodeId, Beat>): str
   return codes.filter((code) => alike.filter((each) => each.has(code)).length * 2 <= alike.length);
 };
 
-/** One problem for all nodes that report the same code for the same view, in the words of the first. */
+/** The codes that say why a view does not go on. */
+const STOPS = new Set(['view-halted', 'view-rejected', 'view-stalled', 'view-unbuildable', 'view-waiting']);
+
+/** One problem for all nodes that report the same code for the same view, in the words of the first. One that another explains is left out. */
 export const reportedProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'] => {
   const found = new Map<string, { readonly code: string; readonly detail: string; readonly nodes: Set<NodeId> }>();
+  const all = [...beats.values()].flatMap(({ problems = [] }) => problems);
+  const stopped = new Set(all.filter(({ code }) => STOPS.has(code)).map(({ view }) => view));
   for (const [id, { problems = [] }] of [...beats].toSorted(([a], [b]) => a - b)) {
-    for (const { code, view, detail } of problems) {
+    for (const { code, view, detail, causes = [] } of problems) {
+      if (causes.some((cause) => stopped.has(cause))) continue;
       const key = view === '' ? `${code} ${detail}` : `${code}/${view}`;
       if (!found.has(key)) found.set(key, { code, detail, nodes: new Set() });
       found.get(key)!.nodes.add(id);

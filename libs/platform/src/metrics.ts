@@ -77,11 +77,21 @@ export const METRICS = {
   tideline_view_lag_seconds: gauge('age of the oldest committed record that the view has not applied yet', VIEW),
   tideline_stream_lag_records: gauge("committed records whose results have not reached the stream's topic yet", VIEW),
   tideline_stream_handover: gauge('1 while this version of a stream has given way to a later one, else 0', VIEW),
+  tideline_stream_time_seconds: gauge('the stream time, since the epoch; it stands still while nothing is due', VIEW),
+  tideline_stream_history: gauge('1 while a stream of a first topic reads history, else 0', VIEW),
+  tideline_stream_waiting_events: gauge(
+    'events that wait until all inputs of the stream have reached their time',
+    VIEW,
+  ),
+  tideline_stream_wait_seconds: gauge('how long the stream has waited for this input; 0 below two seconds', [
+    ...VIEW,
+    'input',
+  ]),
   tideline_view_entries: gauge('entries in memory', VIEW),
   tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
   tideline_view_dead_letters: gauge('events that a view has skipped, and rows that a derived view leaves out', VIEW),
   tideline_view_late_events: gauge(
-    'events that a derived view or a stream has dropped because their windows had ended',
+    'events that came too late for a window of a derived view, or for the state of a stream',
     VIEW,
   ),
   tideline_view_expired_total: counter('entries removed after they expired', VIEW),

@@ -125,4 +125,5 @@ export type { HashScanItems } from './map/hash-scan.js';
 export type { StoredEntry } from './memory/stored-entry.js';
 export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection/version-remedies.js';
 export { sourcesOf } from './state/view-sources.js';
+export { mergeStreamFigures } from './state/stream-figures.js';
 export { encodeErasure, isErasureIn, type Erasure } from './removal/erasure.js';

@@ -60,6 +60,10 @@ export {
   type PlacedEntry,
   type ProjectionBuilding,
   type ProjectionMessage,
+  type StreamWait,
+  type LateEvent,
+  type StreamFigures,
+  type StreamClockFigures,
 } from './messages/projection-service-v1.js';
 export * from './messages/feed-service-v1.js';
 export * from './messages/meeting-service-v1.js';

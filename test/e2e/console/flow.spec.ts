@@ -98,6 +98,30 @@ withBrowser('the flow of the data', () => {
     await now.getByText('the state of the views is unknown').waitFor();
   });
 
+  test("shows a stream's wait, and on its page the time and a late event, whose key stays text", async () => {
+    const page = await console.open('#/users');
+    const figures = {
+      clock: { time: 86_400_000, isHistory: true, waitingEvents: 12 },
+      waitsFor: { stream: 'stream.before', partition: 3, reason: 'it is paused', seconds: 5 },
+      lastLate: { partition: 1, offset: 17, key: ODD_GROUP, countedAt: 0, isRecent: false },
+      lateEvents: 2,
+    };
+    await page.route('**/v1/views', async (route) => {
+      const { views } = (await (await route.fetch()).json()) as ViewList;
+      const changed = views.map((view) => (view.stream ? { ...view, stream: { ...view.stream, ...figures } } : view));
+      await route.fulfill({ json: { views: changed } });
+    });
+    await page.getByRole('link', { name: 'Flow' }).click();
+    await lookAgain(page);
+    await boxOf(page, 'stream named').getByText('waits for before').waitFor();
+    await page.getByRole('link', { name: 'stream named', exact: true }).click();
+    await page.getByText('Stream time 1970-01-02 00:00:00.000, reads history · 12 waiting events').waitFor();
+    expect(await page.locator('p.notice').allTextContents()).toEqual([
+      'Waits for stream.before, partition 3, for 5 s: it is paused',
+      `2 late events: the last one is at 1:17 of topic orders, with key "${ODD_GROUP}", counted at 1970-01-01 00:00:00.000`,
+    ]);
+  });
+
   test("gives a stream's topic a rate in the list of topics, though no client writes to it", async () => {
     const page = await console.open('#/topics');
     const row = page.getByRole('row', { name: /^named/ });

@@ -1,5 +1,7 @@
 import { expect, test } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, DeadLetterPage, View } from '#api';
+import { TidelineClient } from '#client';
 import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
@@ -77,5 +79,79 @@ test(
     for (const node of [old, last]) await release(node, 2);
     await untilStatus('its end', ({ handovers, problems }) => handovers === undefined && !problems.length);
     expect(await call(old, '/v1/views/stream.sums/entries/k')).toBe(7);
+  }),
+);
+
+const CHAIN = `
+  import { count, events } from 'tideline/views';
+  const checked = events('orders').map((n) => n.toFixed(0)).to('both', { name: 'checked', version: 1, onError: 'halt' });
+  export const phoned = events('calls').to('both', { name: 'phoned', version: 1 });
+  export const windows = checked.finalWindows({ sizeMs: 1000 }, { n: count() }).to('out', { name: 'windows', version: 1 });`;
+
+test(
+  'every node names the input that a stream waits for, and its late events, to those who may know them',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ args: ['--topics=orders:2,calls,both:2,out'], views: CHAIN });
+    const [node] = nodes;
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    const append = (topic: string, value: string, agoMs = 0) =>
+      client.append(topic, [{ key: 'ann', value, timestamp: Date.now() - agoMs }]);
+    const streamOn = async (each: SeededNode, token?: string) =>
+      (await call<View>(each, '/v1/views/stream.windows', token ? { token } : {})).stream!;
+    const codes = async (): Promise<string[]> => (await statusOf(node)).problems.map(({ code }) => code);
+
+    for (let round = 0; round < 30; round++, await pause(100)) {
+      await append('orders', '1');
+      for (const each of nodes) expect((await streamOn(each)).waitsFor).toBeUndefined();
+    }
+    await append('orders', '2', 60_000);
+    await untilTrue('the late event', async () => (await codes()).length > 0);
+    await pause(2000);
+    expect((await cluster.tideline(node, 'cluster', 'status')).stdout.match(/^.* late .*$/gm)).toEqual([
+      expect.stringMatching(/^nodes 1, 2, 3: view stream\.windows has counted late events .* with key "ann"/),
+    ]);
+    expect(await node.isReady()).toBe(true);
+
+    const idle = /^tideline_stream_wait_seconds{view="stream.windows@1",partition="0",input="stream.phoned".*} 0$/m;
+    expect(await metricsOf(node)).toMatch(idle);
+    await append('orders', '"no number"');
+    await pause(1500);
+    await append('calls', '3');
+    await pause(6000);
+    for (const each of nodes) {
+      expect(await streamOn(each)).toMatchObject({
+        clock: { time: expect.any(Number), isHistory: false, waitingEvents: 1 },
+        waitsFor: { stream: 'stream.checked', reason: expect.stringContaining('toFixed') },
+      });
+    }
+    expect((await cluster.tideline(node, 'view', 'describe', 'stream.windows')).stdout).toMatch(
+      /^state +waiting$[^]*^waitingEvents +1\nwaitsFor +stream\.checked, partition \d, for \d+ s: .*\nlateEvents +1\nlastLate +\d:\d+, key "ann"/m,
+    );
+    expect(await metricsOf(node)).toMatch(/^tideline_stream_wait_seconds{.*input="stream.checked".*} [1-9]/m);
+    await pause(60_000);
+    expect(node.process!.output.stderr).toContain(
+      'view stream.windows has waited for more than a minute for stream.checked',
+    );
+    expect((await codes()).toSorted()).toEqual(['view-halted', 'view-late-events']);
+
+    const add = async (name: string, allow: string[], token?: string): Promise<string> =>
+      (
+        await call<{ token: string }>(node, '/v1/users', {
+          body: { name, allow, token: true },
+          ...(token && { token }),
+        })
+      ).token;
+    const root = await add('root', ['admin']);
+    expect(await streamOn(node, await add('narrow', ['read stream.windows'], root))).toMatchObject({
+      waitsFor: { stream: null, reason: '' },
+      lastLate: { key: '[only for readers of both]' },
+    });
+    const wide = await add('wide', ['read stream.*', 'read both'], root);
+    expect(await streamOn(node, wide)).toMatchObject({
+      waitsFor: { stream: 'stream.checked', reason: expect.stringContaining('[only for readers of orders]') },
+      lastLate: { key: 'ann' },
+    });
+    const monitored = await ask(node, '/v1/cluster', { token: await add('monitor', ['monitor'], root) });
+    expect([monitored.text.includes('late events'), monitored.text.includes('ann\\"')]).toEqual([true, false]);
   }),
 );

@@ -2,7 +2,7 @@ import type { DeadLetter, DeadLetterPage, ViewList } from '#api';
 import type { ViewDescription } from '#client';
 import type { Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
-import { printObject, printRows } from '../output.js';
+import { printObject, printRows, timeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
 import { viewsOfOneNode } from '../views-of-node.js';
@@ -37,6 +37,7 @@ const statesOf = (view: ViewDescription, loading?: string): { state: string; bui
   if (state !== 'halted' && view.projection?.stream?.problem) return { state: 'paused', building: null };
   const handover = view.projection?.stream?.handover;
   if (state !== 'halted' && handover) return { state: 'handover', building: `version ${handover.to}: takes over` };
+  if (state === 'live' && building === null && view.projection?.stream?.waitsFor) return { state: 'waiting', building };
   if (loading !== undefined && (building === null || building.version === version))
     return { state: 'loading', building: loading };
   if (building === null) return { state, building };
@@ -101,6 +102,25 @@ const flowText = (name: string, { lag, problem }: { readonly lag: number | null;
 const flowsOf = ({ sources, publishTo }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
   sources: sources.map((source) => flowText(source.kind === 'table' ? source.view : source.topic, source)).join(', '),
   ...(publishTo && { publishTo: flowText(publishTo.topic, publishTo) }),
+});
+
+type Stream = NonNullable<NonNullable<ViewDescription['projection']>['stream']>;
+
+const lateText = ({ partition, offset, key, countedAt }: NonNullable<Stream['lastLate']>): string =>
+  `${partition}:${offset}${key === null ? '' : `, key ${JSON.stringify(key)}`}, counted at ${timeText(countedAt)}`;
+
+const waitText = ({ stream, partition, reason, seconds }: NonNullable<Stream['waitsFor']>): string =>
+  `${stream ?? 'another stream'}, partition ${partition}, for ${seconds} s${reason && `: ${reason}`}`;
+
+const streamLinesOf = ({ to, clock, waitsFor, lateEvents, lastLate, ...flow }: Stream): Record<string, unknown> => ({
+  to: flowText(to, flow),
+  ...(clock && {
+    time: `${clock.time === null ? 'none yet' : timeText(clock.time)}${clock.isHistory ? ' (reads history)' : ''}`,
+    waitingEvents: clock.waitingEvents,
+  }),
+  ...(waitsFor && { waitsFor: waitText(waitsFor) }),
+  lateEvents,
+  ...(lastLate && { lastLate: lateText(lastLate) }),
 });
 
 const pathOf = (view: string, rest: string): string => `/v1/views/${encodeURIComponent(view)}/${rest}`;
@@ -261,10 +281,7 @@ export const registerViewCommands = (program: Command): void => {
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),
-          ...(projection?.stream && {
-            to: flowText(projection.stream.to, projection.stream),
-            lateEvents: projection.stream.lateEvents,
-          }),
+          ...(projection?.stream && streamLinesOf(projection.stream)),
           ...(projection?.eventsSince && { eventsSince: new Date(projection.eventsSince).toISOString() }),
           ...(projection?.rejection && { rejection: projection.rejection }),
         });

@@ -157,6 +157,21 @@ describe('the graph', () => {
     expect(boxOf(view('totals', 'x'), problems).troubles).toEqual([]);
   });
 
+  test("is red for a stream's recent late events and long wait, and not for a handover or a short wait", () => {
+    const troublesOf = (more: object, problems: Lists['problems'] = []): string[] =>
+      boxOf(view('stream.a', 'x', { stream: stream('y', more) }), problems).troubles.map(
+        ({ is, title }) => `${is} ${title}`,
+      );
+    const waitsFor = { stream: 'stream.b', partition: 1, reason: '', seconds: 3 };
+    const lastLate = { partition: 0, offset: 5, key: 'k', countedAt: 1, isRecent: true };
+    const long = [{ code: 'view-waiting', detail: 'node 1: view stream.a has waited' }];
+    expect(troublesOf({ handover: { from: 1, to: 2 } })).toEqual(['busy handover']);
+    expect(troublesOf({ waitsFor })).toEqual(['busy waits for b']);
+    expect(troublesOf({ waitsFor: { ...waitsFor, stream: null } }, long)).toEqual(['bad waits for another stream']);
+    expect(troublesOf({ lateEvents: 2, lastLate })).toEqual(['bad 2 late events']);
+    expect(troublesOf({ lateEvents: 2, lastLate: { ...lastLate, isRecent: false } })).toEqual([]);
+  });
+
   test("takes a function's mistake and a difference between nodes from there too", () => {
     const problems = [
       { code: 'view-mistake', detail: 'node 1: view totals: field at of the state is a Date' },

@@ -1,5 +1,6 @@
 import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { byTopic, groupLagOf, type Lag } from '../group-progress';
+import { STREAM_PREFIX } from '../stream-texts';
 import { troublesOfGroup, troublesOfTopic, troublesOfView, worstFirst, type Trouble } from './troubles';
 
 export type BoxKind = 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
@@ -40,8 +41,6 @@ export interface Lists {
 export const topicId = (name: string): string => `topic ${name}`;
 export const viewId = (name: string): string => `view ${name}`;
 export const groupId = (name: string): string => `group ${name}`;
-
-const STREAM_PREFIX = /^stream\./;
 
 /** Returns the offsets that a view is behind; null if no host has reported them. */
 export const lagOfView = ({ state, lag, partitions = [], derived, stream }: View): number | null => {

@@ -1,7 +1,7 @@
 import type { Cluster, GroupSummary, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { STUCK_HINT, groupLagOf, stuckAmong } from '../group-progress';
-import { handoverText } from '../stream-texts';
+import { STREAM_PREFIX, handoverText, inputText, lateText, waitText } from '../stream-texts';
 
 /** Something that keeps data from flowing, or from being complete. */
 export interface Trouble {
@@ -47,6 +47,14 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
   else if (state === 'building' || restoring.length > 0) troubles.push(busy('being built'));
   const stall = stream?.problem || problemOf('view-stalled', view, ofCluster);
   if (stall) troubles.push(bad('paused', stall));
+  if (stream?.waitsFor) {
+    const kind = problemOf('view-waiting', view, ofCluster) === undefined ? busy : bad;
+    troubles.push(
+      kind(`waits for ${inputText(stream.waitsFor).replace(STREAM_PREFIX, '')}`, waitText(stream.waitsFor)),
+    );
+  }
+  if (stream?.lastLate?.isRecent)
+    troubles.push(bad(countOf(stream.lateEvents, 'late event'), lateText(stream.lastLate, view.topic)));
   for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
     if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
   if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));

@@ -8,10 +8,18 @@ import { kindOf } from '../view-kind';
 import { DeadLetterCount, DeadLetters } from './dead-letters';
 import { Sources } from './view-sources';
 
-const VIEW_STATES = { live: 'good', building: 'busy', handover: 'busy', halted: 'bad', rejected: 'bad' } as const;
+const VIEW_STATES = {
+  live: 'good',
+  building: 'busy',
+  handover: 'busy',
+  waiting: 'busy',
+  halted: 'bad',
+  rejected: 'bad',
+} as const;
 
 export const ViewState = ({ of: { state = 'live', stream } }: { of: View }): JSX.Element => {
-  const shown = stream?.handover && VIEW_STATES[state] !== 'bad' ? 'handover' : state;
+  const ofStream = stream?.handover ? 'handover' : stream?.waitsFor ? 'waiting' : state;
+  const shown = VIEW_STATES[state] === 'bad' ? state : ofStream;
   return <State is={VIEW_STATES[shown]}>{shown}</State>;
 };
 

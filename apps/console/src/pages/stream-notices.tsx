@@ -1,7 +1,9 @@
 import type { JSX } from 'preact';
 import type { Cluster, View } from '#api';
+import { countOf } from '../counts';
+import { dateText } from '../display';
 import { link } from '../route';
-import { handoverText } from '../stream-texts';
+import { handoverText, inputText, lateText, waitText } from '../stream-texts';
 
 /** Lists the streams of the cluster that are between two versions. */
 export const Handovers = ({ of: handovers = [] }: { of: Cluster['handovers'] }): JSX.Element => (
@@ -16,12 +18,39 @@ export const Handovers = ({ of: handovers = [] }: { of: Cluster['handovers'] }):
 );
 
 /** Says on a stream's own pages how it stands. */
-export const StreamNotices = ({ of: { stream } }: { of: View }): JSX.Element => (
-  <>
-    {stream?.handover && (
-      <p class="notice busy">
-        <b>Handover</b>: {handoverText(stream.handover)}
-      </p>
-    )}
-  </>
-);
+export const StreamNotices = ({ of: { stream, topic } }: { of: View }): JSX.Element | null => {
+  if (stream === undefined) return null;
+  const { clock, handover, waitsFor, lastLate, lateEvents } = stream;
+  return (
+    <>
+      {clock && (
+        <p class="muted">
+          Stream time {clock.time === null ? 'none yet' : dateText(clock.time)}
+          {clock.isHistory && ', reads history'} · {countOf(clock.waitingEvents, 'waiting event')}
+        </p>
+      )}
+      {handover && (
+        <p class="notice busy">
+          <b>Handover</b>: {handoverText(handover)}
+        </p>
+      )}
+      {waitsFor && (
+        <p class="notice busy">
+          <b>Waits</b> for{' '}
+          {waitsFor.stream === null ? (
+            inputText(waitsFor)
+          ) : (
+            <a href={link(['views', waitsFor.stream])}>{waitsFor.stream}</a>
+          )}
+          , {waitText(waitsFor)}
+        </p>
+      )}
+      {lastLate && (
+        <p class={lastLate.isRecent ? 'notice bad' : 'notice'}>
+          <b>{countOf(lateEvents, 'late event')}</b>: {lateText(lastLate, topic)}, counted at{' '}
+          {dateText(lastLate.countedAt)}
+        </p>
+      )}
+    </>
+  );
+};

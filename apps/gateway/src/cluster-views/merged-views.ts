@@ -1,4 +1,5 @@
 import { asLogTime, encodeCursor, keyDigest } from '#kernel';
+import { mergeStreamFigures } from '#views';
 import type { ArchivedEntry, ArchivePage, ProjectionBuilding, ProjectionDescription, ViewStats } from '#views';
 
 /** Each host reports on its own partitions, and each partition is in one answer. The functions of this file merge the answers. */
@@ -37,7 +38,7 @@ const joined = (one: ProjectionDescription, other: ProjectionDescription): Proje
   halted: [...one.halted, ...other.halted],
   deadLetters: one.deadLetters + other.deadLetters,
   ...(one.derived && other.derived && joinedDerived(one, other)),
-  ...(one.stream && other.stream && { stream: joinedStream(one.stream, other.stream) }),
+  ...(one.stream && other.stream && { stream: mergeStreamFigures(one.stream, other.stream) }),
   missedOutcomes: one.missedOutcomes || other.missedOutcomes,
   ...latestSince([one, other]),
 });
@@ -65,17 +66,6 @@ const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription)
   const deadLetters = Math.max(one.deadLetters, other.deadLetters);
   return { derived: { ...one.derived!, sources, publishTo }, deadLetters };
 };
-
-type StreamFigures = NonNullable<ProjectionDescription['stream']>;
-
-const joinedStream = (one: StreamFigures, other: StreamFigures): StreamFigures => ({
-  ...other,
-  ...one,
-  lookups: [...new Set([...one.lookups, ...other.lookups])],
-  lag: one.lag === null || other.lag === null ? null : one.lag + other.lag,
-  lateEvents: one.lateEvents + other.lateEvents,
-  problem: one.problem || other.problem,
-});
 
 const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): ProjectionBuilding => {
   const offset = one.offset + other.offset;

@@ -216,6 +216,13 @@ export const components = {
           lag: orNull(integer),
           lateEvents: integer,
           handover: Type.Optional(object(integers('from', 'to'))),
+          lastLate: Type.Optional(
+            object({ ...integers('partition', 'offset', 'countedAt'), key: orNull(string), isRecent: boolean }),
+          ),
+          clock: Type.Optional(object({ time: orNull(integer), isHistory: boolean, waitingEvents: integer })),
+          waitsFor: Type.Optional(
+            object({ stream: orNull(string), ...integers('partition', 'seconds'), reason: string }),
+          ),
         }),
         description:
           "Present for a stream: its topic, the views that it looks up, and the source's committed records whose results have not arrived there",

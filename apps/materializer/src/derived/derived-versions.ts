@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
-import { NO_OFFSET, SLOTS, TidelineError, repartitioned } from '#kernel';
+import { NO_OFFSET, SLOTS, TidelineError, repartitioned, type Clock } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type ViewStats, type ReadPoint } from '#views';
 import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
@@ -277,12 +277,12 @@ export class DerivedVersions implements ServedView {
     };
   }
 
-  gauges(wallMs: number): PartitionStats[] {
+  gauges(clock: Clock): PartitionStats[] {
     const view = this.serving();
     return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
       ...figures,
       view: view!.dataflow.plan.definition.id,
-      lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, wallMs - logTime) / 1000 : 0,
+      lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, clock.wallMs() - logTime) / 1000 : 0,
       parked: i === 0 ? view!.dataflow.deadRows.size : 0,
       lateEvents: i === 0 ? lateEventsOf(view!) : null,
       archiveIncomplete: null,

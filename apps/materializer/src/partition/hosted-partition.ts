@@ -37,6 +37,7 @@ import { after } from './scheduled.js';
 import { SharedOrigin } from './shared-origin.js';
 import { TransactionWatch } from './transaction-watch.js';
 import { RetryPauses } from './retry-pauses.js';
+import { LateEvents } from './late-events.js';
 import { VersionHandover } from './version-handover.js';
 
 /** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
@@ -110,6 +111,7 @@ export class HostedPartition implements LogReader {
   readonly origin: SharedOrigin | null;
   readonly split: PartitionSplit;
   readonly handover: VersionHandover;
+  readonly lateEvents: LateEvents;
   /** Offset of the snapshot that the view started from; 0: it started from no snapshot. */
   startOffset: Offset;
   /** How a projection's code has changed under its version; null if it has not. */
@@ -171,6 +173,7 @@ export class HostedPartition implements LogReader {
     this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
     this.handover = new VersionHandover(this, host);
+    this.lateEvents = new LateEvents(this, clock);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;
     this.origin = shared && new SharedOrigin(host.log, target, view);

@@ -189,7 +189,7 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** Figures of each partition of each view, for the metrics. */
   partitionStats(): readonly PartitionStats[] {
-    return this.allServed.flatMap((view) => view.gauges(this.clock.wallMs()));
+    return this.allServed.flatMap((view) => view.gauges(this.clock));
   }
 
   get allServed(): ServedView[] {

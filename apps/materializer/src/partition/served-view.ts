@@ -1,6 +1,6 @@
-import { TidelineError, type Offset } from '#kernel';
+import { TidelineError, type Clock, type Offset } from '#kernel';
 import { versionRejection, type Dataflow, type ProjectionDescription, type ViewStats } from '#views';
-import type { NodeProblem, ParkedEvent, PartitionPlace, ReadPoint } from '#wire';
+import type { StreamWait, NodeProblem, ParkedEvent, PartitionPlace, ReadPoint, StreamClockFigures } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
 
 /** A view of any kind, in whichever version answers under its name. */
@@ -11,7 +11,7 @@ export interface ServedView {
   isReady(partition: number): boolean;
   /** Returns null if no version is served. */
   stats(): ViewStats | null;
-  gauges(wallMs: number): PartitionStats[];
+  gauges(clock: Clock): PartitionStats[];
   /** A map view has no code, and no report. `places` restricts the figures to these partitions. */
   report?(places?: readonly PartitionPlace[]): ViewStatus;
 }
@@ -60,9 +60,14 @@ export interface PartitionStats {
 }
 
 export interface StreamStats {
+  /** The topic that it reads. */
+  readonly source: string;
   /** The committed records whose results it has not sent yet; null in a handover, when only the later version knows them. */
   readonly lag: number | null;
   readonly isHandingOver: boolean;
+  /** Null unless it keeps its own time. */
+  readonly clock: StreamClockFigures | null;
+  readonly waitsFor: StreamWait | null;
 }
 
 /** `refusal` says why the newest version cannot begin. @throws TidelineError if the served version is too early for the reader */

@@ -1,4 +1,12 @@
-import { NO_OFFSET, asLogTime, ownerOfPartials, viewNameOf, type Offset, type TidelineError } from '#kernel';
+import {
+  NO_OFFSET,
+  asLogTime,
+  ownerOfPartials,
+  viewNameOf,
+  type Clock,
+  type Offset,
+  type TidelineError,
+} from '#kernel';
 import { StreamDefinition, lastingRefusal, versionRejection } from '#views';
 import type { PartitionPlace, ProjectionBuilding, ProjectionDefinition, ProjectionDescription } from '#views';
 import type { NodeProblem } from '#wire';
@@ -63,8 +71,8 @@ export class ProjectedView extends LogView {
     return startOffset === 0 && (logEnd === null || view.offset < logEnd) && !this.caughtUp && this.older === null;
   }
 
-  override gauges(wallMs: number): PartitionStats[] {
-    return [this.newest, this.older].flatMap((view) => (view === null ? [] : partitionStatsOf(view, wallMs)));
+  override gauges(clock: Clock): PartitionStats[] {
+    return [this.newest, this.older].flatMap((view) => (view === null ? [] : partitionStatsOf(view, clock)));
   }
 
   report(places?: readonly PartitionPlace[]): ViewStatus {
@@ -99,7 +107,10 @@ export class ProjectedView extends LogView {
       rejection,
       ...(since > 0 && { eventsSince: asLogTime(since) }),
       ...(definition instanceof StreamDefinition && {
-        stream: streamFiguresOf(definition, [...older, ...newest], rejection !== ''),
+        stream: streamFiguresOf(definition, [...older, ...newest], {
+          isRejected: rejection !== '',
+          monotonicMs: this.parts.clock.monotonicMs(),
+        }),
       }),
       missedOutcomes: served.some((hosted) => this.missedOutcomes(hosted)),
     };

@@ -1,4 +1,4 @@
-import { TidelineError, asOffset, partitionOf, repartitioned, type Offset } from '#kernel';
+import { TidelineError, asOffset, partitionOf, repartitioned, type Clock, type Offset } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import type { ReadPoint, ViewStats } from '#views';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
@@ -92,8 +92,8 @@ export class LogView implements ServedView {
     return this.serving && statsOf(this.name, this.serving);
   }
 
-  gauges(wallMs: number): PartitionStats[] {
-    return partitionStatsOf(this.serving!, wallMs);
+  gauges(clock: Clock): PartitionStats[] {
+    return partitionStatsOf(this.serving!, clock);
   }
 }
 

@@ -1,30 +1,61 @@
-import type { ProjectionDescription, StreamDefinition } from '#views';
+import { mergeStreamFigures, type StreamDefinition } from '#views';
+import type { StreamWait, StreamFigures, StreamClockFigures } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { StreamStats } from '../partition/served-view.js';
 
-/** Returns the committed records of the source whose results are not known to have arrived. */
-const streamLagOf = ({ stream, backlog }: HostedPartition): number => backlog.commitOffset - stream!.sentOffset;
+/** A shorter wait is the usual way in which time passes from stream to stream, and is not shown. */
+const SHOWN_WAIT_MS_MIN = 2_000;
 
-export const streamStatsOf = (hosted: HostedPartition): StreamStats => {
-  const isHandingOver = hosted.handover.versions !== null;
-  return { lag: isHandingOver ? null : streamLagOf(hosted), isHandingOver };
+/** Returns the committed records of the source whose results are not known to have arrived. */
+const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
+  handover.versions === null ? backlog.commitOffset - stream!.sentOffset : null;
+
+/** A version that has given way has the time at which it stopped, which is not the stream's. */
+const clockOf = ({ stream }: HostedPartition): StreamClockFigures | null => {
+  const { clock, waitingEvents, hasGivenWay } = stream!;
+  if (clock === null || hasGivenWay) return null;
+  return { time: clock.time > 0 ? clock.time : null, isHistory: clock.mode === 'history', waitingEvents };
 };
+
+const waitOf = ({ stream, awaitedInput }: HostedPartition, monotonicMs: number): StreamWait | null => {
+  if (awaitedInput === null || stream!.hasGivenWay) return null;
+  const { stream: input, partition, reason, sinceMs } = awaitedInput;
+  const waitedMs = monotonicMs - sinceMs;
+  return waitedMs < SHOWN_WAIT_MS_MIN
+    ? null
+    : { stream: input, partition, reason, seconds: Math.floor(waitedMs / 1000) };
+};
+
+export const streamStatsOf = (hosted: HostedPartition, monotonicMs: number): StreamStats => ({
+  source: hosted.target.topic,
+  lag: lagOf(hosted),
+  isHandingOver: hosted.handover.versions !== null,
+  clock: clockOf(hosted),
+  waitsFor: waitOf(hosted, monotonicMs),
+});
 
 /** `partitions` are those of all open versions, the older version first. Each partition counts once, by its newest. */
 export const streamFiguresOf = (
   { target, chain }: StreamDefinition,
   partitions: readonly HostedPartition[],
-  isRejected: boolean,
-): NonNullable<ProjectionDescription['stream']> => {
-  const newest = [...new Map(partitions.map((hosted) => [hosted.partition, hosted])).values()];
-  const paused = newest.find(({ forwardError }) => forwardError !== null);
-  const [handover] = newest.flatMap((hosted) => hosted.handover.versions ?? []);
-  return {
-    to: target,
-    lookups: chain.lookupViews,
-    lag: isRejected || handover ? null : newest.reduce((sum, hosted) => sum + streamLagOf(hosted), 0),
-    lateEvents: newest.reduce((sum, { stream }) => sum + stream!.note.lateEvents, 0),
-    problem: paused === undefined ? '' : `partition ${paused.partition}: ${paused.forwardError!.message}`,
-    ...(handover && { handover }),
-  };
+  { isRejected, monotonicMs }: { readonly isRejected: boolean; readonly monotonicMs: number },
+): StreamFigures => {
+  const none = { to: target, lookups: chain.lookupViews, lag: isRejected ? null : 0, lateEvents: 0, problem: '' };
+  const newest = new Map(partitions.map((hosted) => [hosted.partition, hosted]));
+  const all = [...newest.values()].map((hosted): StreamFigures => {
+    const { partition, stream, forwardError, handover, lateEvents } = hosted;
+    const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
+    const lastLate = lateEvents.last;
+    return {
+      ...none,
+      lag,
+      lateEvents: stream!.note.lateEvents,
+      problem: forwardError === null ? '' : `partition ${partition}: ${forwardError.message}`,
+      ...(handover.versions && { handover: handover.versions }),
+      ...(lastLate && { lastLate }),
+      ...(clock && { clock }),
+      ...(waitsFor && { waitsFor }),
+    };
+  });
+  return all.reduce((sum, each) => mergeStreamFigures(sum, each), none);
 };

@@ -1,5 +1,5 @@
 import type { PartitionDescription } from '#command-log';
-import { NO_OFFSET, SLOTS, type Offset } from '#kernel';
+import { NO_OFFSET, SLOTS, type Clock, type Offset } from '#kernel';
 import type { ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
@@ -13,7 +13,7 @@ import type { PartitionStats } from '../partition/served-view.js';
 const commitOffsetOf = ({ handover, view, backlog }: HostedPartition): Offset =>
   handover.versions === null ? backlog.commitOffset : view.offset;
 
-export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: number): PartitionStats[] =>
+export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock): PartitionStats[] =>
   partitions.filter(isOpen).map((hosted) => {
     const { partition, view, content, projection, stream, archiver, isArchiveComplete } = hosted;
     const commitOffset = commitOffsetOf(hosted);
@@ -23,12 +23,12 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: numbe
       partition,
       offset: view.offset,
       commitOffset,
-      lagSeconds: behind ? Math.max(0, wallMs - hosted.logTime) / 1000 : 0,
+      lagSeconds: behind ? Math.max(0, clock.wallMs() - hosted.logTime) / 1000 : 0,
       entries: content.entries,
       bytes: view.bytes,
       parked: projection?.parkedCount ?? null,
       lateEvents: stream?.note.lateEvents ?? null,
-      ...(stream && { stream: streamStatsOf(hosted) }),
+      ...(stream && { stream: streamStatsOf(hosted, clock.monotonicMs()) }),
       archiveIncomplete: archiver === null ? null : Number(!isArchiveComplete),
     };
   });

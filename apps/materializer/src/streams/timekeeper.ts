@@ -34,7 +34,7 @@ export interface TimekeeperParts {
  * and timers, for a later stream, or for a default read. A live stream needs neither, since Expiry asks the log for its time.
  */
 export class Timekeeper implements StreamTime {
-  private input: (AwaitedInput & { readonly notedAtMs: number }) | null = null;
+  private input: (AwaitedInput & { readonly notedAtMs: number; readonly wanted: number }) | null = null;
   /** Why the partition's own log holds the time back; empty if it does not. */
   private ownReason = '';
   /** The log time below which the source gets no further event. */
@@ -146,11 +146,12 @@ export class Timekeeper implements StreamTime {
     await this.applied(await parts.marks.append(hosted.target, least.before, needed));
   }
 
-  /** Notes the input that holds the time back, or that none does. */
+  /** Notes the input that holds the time back, or that none does. A wait ends at the time that it began for, since a busy stream always wants more. */
   noteInput({ before, input }: LeastTime, { wanted }: Pick<TimeNeed, 'wanted'>): void {
     const notedAtMs = this.host.clock.monotonicMs();
-    const { sinceMs = notedAtMs } = this.awaitedInput ?? {};
-    this.input = before > wanted || input === null ? null : { ...input, sinceMs, notedAtMs };
+    const goesOn = this.awaitedInput !== null && before <= this.input!.wanted;
+    const wait = goesOn ? this.input! : { sinceMs: notedAtMs, wanted };
+    this.input = before > wanted || input === null ? null : { ...wait, ...input, notedAtMs };
   }
 
   private async advanceFirst(need: TimeNeed): Promise<boolean> {

@@ -27,7 +27,7 @@ export interface StreamNote {
   /** The partition that has counted `lateEvents`. The children of a split get their parent's note. */
   readonly partition: number;
   readonly lateEvents: number;
-  /** The last of those events. Its log time is that of the record at which it was applied. */
+  /** The last of those events. It was counted no earlier than `logTime`, which is that of a record that the stream has applied. */
   readonly lastLate?: { readonly key: string | null; readonly offset: Offset; readonly logTime: LogTime } | undefined;
   /** An earlier version has sent the records of the offsets below this one. */
   readonly sendsFrom: Offset;
@@ -217,6 +217,9 @@ export class StreamProjection extends Projection implements FoldTime {
       this.map.advance(position, null);
       this.changeNote({ endedFor: note.version });
       this.giveWayTo(note.version);
+    } else if (note.from === 0 && this.note.lastLate !== undefined) {
+      // The stream has read the log before its first turn only after that turn was appended.
+      this.changeNote({ lastLate: { ...this.note.lastLate, logTime } });
     }
     return this.halt === null;
   }

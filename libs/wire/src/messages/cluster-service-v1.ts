@@ -134,8 +134,11 @@ const nodeLimits = joined(
   optionalField(LEVEL_OF.nodeLimits, 'filesMax', u64),
 );
 
-/** A fault that only the node itself can see. `view` is empty unless it concerns one view. */
-const nodeProblem = message({ code: text, view: text, detail: text });
+/** A fault that only the node itself can see. `view` is empty unless it concerns one view. A stop of one of the views `causes` explains it. */
+const nodeProblem = joined(
+  message({ code: text, view: text, detail: text }),
+  optionalField<'causes', readonly string[]>(LEVEL_OF.streamReports, 'causes', list(text)),
+);
 export type NodeProblem = Decoded<typeof nodeProblem>;
 
 /** The topics that the node's files declare, and whose writes gateways are to check. */

@@ -113,17 +113,59 @@ const streamFigures = message({
   lookups: list(text),
   /** Committed records of the source whose results have not all reached that topic yet. Null while a version is rejected or hands over. */
   lag: optional(u64),
-  /** Events that were dropped because their windows were closed. */
+  /** Events that came too late for their window, session, join or state. */
   lateEvents: u64,
   /** Why the stream is paused; empty if it runs. */
   problem: text,
 });
 
-/** `handover` is present while the host's version has given way to a later one, which runs on another host or is about to. */
+const lateEvent = message({
+  /** The event's place in the stream's source. */
+  partition: varint,
+  offset,
+  /** The beginning of its key, for those who may read the source. Null if it has none, or the key was erased. */
+  key: optional(text),
+  /** When it was counted, in ms since the epoch, and whether that was within the last hour. */
+  countedAt: u64,
+  isRecent: bool,
+});
+export type LateEvent = Decoded<typeof lateEvent>;
+
+const streamClock = message({
+  /** The least stream time of the partitions, in ms since the epoch; null before the first event. It stands still while nothing is due. */
+  time: optional(u64),
+  /** Whether the time still follows the timestamps of old events. */
+  isHistory: bool,
+  /** Events that have arrived, and wait until all inputs have reached their time. */
+  waitingEvents: u64,
+});
+export type StreamClockFigures = Decoded<typeof streamClock>;
+
+const streamWait = message({
+  /** The stream that holds the time back, and a partition of its source. The name is null for a user who may not know it. */
+  stream: optional(text),
+  partition: varint,
+  /** Empty if none is known. */
+  reason: text,
+  seconds: varint,
+});
+export type StreamWait = Decoded<typeof streamWait>;
+
+/**
+ * `handover` is present while the host's version has given way to a later one, which runs on another host or is about to. `clock` is present
+ * if the stream keeps its own time, and `waitsFor` once it has waited for two seconds.
+ */
 const stream = joined(
-  streamFigures,
-  optionalField(LEVEL_OF.streamReports, 'handover', message({ from: varint, to: varint })),
+  joined(streamFigures, optionalField(LEVEL_OF.streamReports, 'handover', message({ from: varint, to: varint }))),
+  joined(
+    optionalField(LEVEL_OF.streamReports, 'lastLate', lateEvent),
+    joined(
+      optionalField(LEVEL_OF.streamReports, 'clock', streamClock),
+      optionalField(LEVEL_OF.streamReports, 'waitsFor', streamWait),
+    ),
+  ),
 );
+export type StreamFigures = Decoded<typeof stream>;
 
 const withStart = joined(
   joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived)),

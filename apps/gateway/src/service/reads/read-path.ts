@@ -54,6 +54,7 @@ import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
 import { RequestMemory } from '../memory/request-memory.js';
 import { shownTo } from './dead-letter-rights.js';
 import { withPartials } from './hidden-projections.js';
+import { shownStream } from './shown-streams.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import type { User } from '../../access/user.js';
 
@@ -491,13 +492,11 @@ export class ReadPath {
 
   async projections(user: User): Promise<readonly ProjectionDescription[]> {
     user.enter();
-    return disclosedJson(withPartials(await this.parts.views.projections()), user.mayRead)
-      .filter(({ view }) => user.mayKnow(view))
-      .map(({ stream, ...rest }) =>
-        stream
-          ? { ...rest, stream: { ...stream, lookups: stream.lookups.filter((view) => user.mayKnow(view)) } }
-          : rest,
-      );
+    const all = disclosedJson(withPartials(await this.parts.views.projections()), user.mayRead);
+    const mayKnow = (view: string): boolean => user.mayKnow(view);
+    return all
+      .filter(({ view }) => mayKnow(view))
+      .map((each) => (each.stream ? { ...each, stream: shownStream(each, all, mayKnow) } : each));
   }
 
   /** Describes the projections that apply events for a view, which are hidden ones for a derived view. Nothing in it is withheld. */

@@ -1,0 +1,38 @@
+import { confidential, type Clock } from '#kernel';
+import type { LateEvent } from '#wire';
+import type { HostedPartition } from './hosted-partition.js';
+
+/** The status names a stream for this long after it has counted a late event. */
+const RECENT_MS = 3_600_000;
+
+/**
+ * Tells whether one partition of a stream has counted a late event recently. The stream's note has a log time for that, which outlasts a
+ * restart. That time is too early if the stream was far behind its log, so the time at which this host saw the count grow counts too.
+ */
+export class LateEvents {
+  private grewAtMs = 0;
+
+  constructor(
+    private readonly hosted: HostedPartition,
+    private readonly clock: Clock,
+  ) {
+    const { stream, applied } = hosted;
+    if (stream === null) return;
+    let count = stream.note.lateEvents;
+    applied.subscribe(() => {
+      if (stream.note.lateEvents > count) this.grewAtMs = clock.wallMs();
+      count = stream.note.lateEvents;
+    });
+  }
+
+  /** The last late event, with its key marked as confidential; null if there is none. */
+  get last(): LateEvent | null {
+    const { stream, partition, target } = this.hosted;
+    const { lastLate } = stream!.note;
+    if (lastLate === undefined) return null;
+    const { key, offset, logTime } = lastLate;
+    const countedAt = Math.max(logTime, this.grewAtMs);
+    const isRecent = this.clock.wallMs() - countedAt < RECENT_MS;
+    return { partition, offset, key: key === null ? null : confidential([target.topic], key), countedAt, isRecent };
+  }
+}

@@ -1,0 +1,97 @@
+import { expect, test } from '@jest/globals';
+import { revealed, withheld } from '#kernel';
+import { count, events } from '#views';
+import { encodeBatch, type NodeProblem } from '#wire';
+import { StreamProblemLog, streamProblems } from './stream-problems.js';
+import { World, event } from './testing/projection-world.js';
+import type { ViewHost } from './view-host.js';
+
+const MINUTE_MS = 60_000;
+const windows = events('events')
+  .finalWindows({ sizeMs: 1000 }, { n: count() })
+  .to('out', { name: 'windows', version: 1 });
+
+class LateWorld extends World {
+  constructor() {
+    super([
+      { name: 'events', partitions: 2 },
+      { name: 'out', partitions: 1 },
+    ]);
+  }
+
+  /** Appends an event of now, and one of a minute ago with the same key. */
+  async appendLate(partition: number, key: string): Promise<void> {
+    for (const agoMs of [0, MINUTE_MS]) {
+      const batch = encodeBatch([event(key, '{}')], { createTime: this.time.wallMs() - agoMs });
+      await this.time.until(this.log.append({ topic: 'events', partition }, batch));
+    }
+    await this.time.advance(1000);
+  }
+
+  async problemsOf(host: ViewHost): Promise<NodeProblem[]> {
+    return streamProblems(await host.reader.projections(), host.streams.writers);
+  }
+}
+
+test('a stream has one problem for an hour, with its last late event, whose key needs the right to the source', async () => {
+  const world = new LateWorld();
+  const host = world.host([windows]);
+  await world.time.advance(2 * MINUTE_MS);
+  expect(await world.problemsOf(host)).toEqual([]);
+  await world.appendLate(0, 'ann');
+  await world.appendLate(1, 'a "b"\n');
+  const [problem, ...others] = await world.problemsOf(host);
+  expect([problem.code, others, host.hosted.problems]).toEqual(['view-late-events', [], []]);
+  expect(revealed(problem.detail)).toMatch(
+    /^view stream\.windows .* 1:\d+ of topic events, with key "a \\"b\\"\\n".*graceMs/,
+  );
+  expect(withheld(problem.detail)).toContain('with key "[only for readers of events]"');
+  await world.time.advance(59 * MINUTE_MS);
+  expect(await world.problemsOf(host)).toHaveLength(1);
+  await world.time.advance(MINUTE_MS);
+  expect([await world.problemsOf(host), (await world.described(host)).stream]).toMatchObject([
+    [],
+    { lateEvents: 2, lastLate: { partition: 1, isRecent: false } },
+  ]);
+});
+
+test('the hour of an old log begins with its replay, and a restart neither ends nor renews it', async () => {
+  const world = new LateWorld();
+  await world.time.advance(2 * MINUTE_MS);
+  await world.appendLate(0, 'ann');
+  await world.time.advance(120 * MINUTE_MS);
+  const first = world.host([windows]);
+  await world.time.advance(30 * MINUTE_MS);
+  expect(await world.problemsOf(first)).toHaveLength(1);
+  await world.time.until(first.finish(5000));
+  first.close();
+  const second = world.host([windows]);
+  await world.time.advance(MINUTE_MS);
+  expect(await world.problemsOf(second)).toHaveLength(1);
+  await world.time.advance(30 * MINUTE_MS);
+  expect(await world.problemsOf(second)).toEqual([]);
+});
+
+test('a stream that has stood still names the late events that it counts when it goes on', async () => {
+  const world = new LateWorld();
+  const first = world.host([windows]);
+  await world.time.advance(2 * MINUTE_MS);
+  await world.time.until(first.finish(5000));
+  first.close();
+  await world.appendLate(0, 'ann');
+  await world.time.advance(120 * MINUTE_MS);
+  const second = world.host([windows]);
+  await world.time.advance(1000);
+  expect(await world.problemsOf(second)).toHaveLength(1);
+});
+
+test('a problem is logged once, and again only after it has been gone for ten minutes', () => {
+  let nowMs = 0;
+  const lines: string[] = [];
+  const log = new StreamProblemLog({ monotonicMs: () => nowMs, wallMs: () => nowMs }, (line) => lines.push(line));
+  for (const minute of [0, 9, 18, 28]) {
+    nowMs = minute * MINUTE_MS;
+    log.note([{ code: 'view-waiting', view: 'stream.a', detail: `at ${minute}` }]);
+  }
+  expect(lines).toEqual(['at 0', 'at 28']);
+});

@@ -1,0 +1,59 @@
+import type { Clock } from '#kernel';
+import type { ProjectionDescription, TopicWriters } from '#views';
+import type { NodeProblem } from '#wire';
+
+/** An input's restart, or the end of a history, holds a stream back for less than this. */
+const WAIT_SECONDS_MAX = 60;
+/** A problem that comes and goes has at most one log line in this time. */
+const LINE_EVERY_MS = 10 * 60_000;
+
+/** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */
+const lateProblems = ({ view, topic, stream }: ProjectionDescription): NodeProblem[] => {
+  if (stream?.lastLate?.isRecent !== true) return [];
+  const { partition, offset, key } = stream.lastLate;
+  const example = `${partition}:${offset} of topic ${topic}${key === null ? '' : `, with key ${JSON.stringify(key)}`}`;
+  const detail =
+    `view ${view} has counted late events within the last hour, such as ${example}, so its results may be wrong. ` +
+    "Give it a graceMs that covers the producers' disorder, in a new version, and load history before live events";
+  return [{ code: 'view-late-events', view, detail }];
+};
+
+/** Returns the stream with all streams before it. */
+const upstreamOf = (input: string, topic: string, writers: TopicWriters): string[] => {
+  const streams = new Set(writers.graph.into(topic).filter(({ name }) => name === input));
+  for (const { topic: source } of streams) for (const each of writers.graph.into(source)) streams.add(each);
+  return [...new Set([input, ...[...streams].map(({ name }) => name)])];
+};
+
+const waitProblems = ({ view, topic, stream }: ProjectionDescription, writers: TopicWriters): NodeProblem[] => {
+  if (stream?.waitsFor === undefined || stream.waitsFor.seconds < WAIT_SECONDS_MAX) return [];
+  const { stream: input, partition, reason } = stream.waitsFor;
+  const detail =
+    `view ${view} has waited for more than a minute for ${input}, partition ${partition}${reason && ` (${reason})`}. ` +
+    `Nothing is lost, and it goes on when that stream does: tideline view describe ${input}`;
+  return [{ code: 'view-waiting', view, detail, causes: upstreamOf(input!, topic, writers) }];
+};
+
+/** Returns the streams that have counted late events, or have waited for long. Neither is a fault of the node, or of the stream's code. */
+export const streamProblems = (views: readonly ProjectionDescription[], writers: TopicWriters): NodeProblem[] =>
+  views.flatMap((view) => [...lateProblems(view), ...waitProblems(view, writers)]);
+
+/** Logs each problem when it begins. */
+export class StreamProblemLog {
+  /** For each problem, when it was last seen. */
+  private readonly seenAtMs = new Map<string, number>();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly write: (line: string) => void,
+  ) {}
+
+  note(problems: readonly NodeProblem[]): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const [key, atMs] of this.seenAtMs) if (nowMs - atMs >= LINE_EVERY_MS) this.seenAtMs.delete(key);
+    for (const { code, view, detail } of problems) {
+      if (!this.seenAtMs.has(`${code}/${view}`)) this.write(detail);
+      this.seenAtMs.set(`${code}/${view}`, nowMs);
+    }
+  }
+}
