@@ -342,7 +342,7 @@ export class Machine {
         ...(swarm.hasProjection && this.runsProjection ? [OffsetSums] : []),
         ...(swarm.moreViews ?? []),
         ...this.ownViews,
-        ...(world.streams?.operator.codeFor(this) ?? []),
+        ...((world.streams ?? world.chain)?.operator.codeFor(this) ?? []),
         ...(swarm.hasDerivedViews ? derivedViewsOn(swarm, id) : []),
       ],
       network: { transport, rng },

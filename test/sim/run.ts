@@ -160,6 +160,7 @@ export const runSeed = (
     if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
     if (swarm.changesRetention && script === undefined) retaining = new RetainingClient(world, root.fork());
     if (script === undefined) world.streams?.operator.actAtRandom();
+    if (script === undefined) world.chain?.actAtRandom();
     if (script === undefined) world.transactions?.actAtRandom(swarm.safetyMs);
     if (script === undefined) world.run(swarm.safetyMs);
     else script.play(world, growing);
@@ -169,6 +170,7 @@ export const runSeed = (
     world.transactions?.stop();
     growing?.end();
     world.streams?.stop();
+    world.chain?.stop();
     new LivenessChecker(world).check(clients);
     for (const client of clients) client.end();
     world.end();
@@ -217,6 +219,7 @@ export const runSeed = (
       derivedViews: world?.derivedViews?.compared ?? 0,
       publishedRows: world?.publishedRows.records ?? 0,
       ...world?.streams?.seen,
+      ...world?.chain?.seen,
       ...world?.transactions?.seen,
       splits: growing?.checker.splits ?? 0,
       projections: world?.sameOutcomes.projections ?? 0,

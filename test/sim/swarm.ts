@@ -45,6 +45,8 @@ export interface Swarm {
   readonly changesRetention: boolean;
   /** Whether the hosts run streams. They need the same. */
   readonly hasStreams: boolean;
+  /** When they get a chain of states in place of those streams, relative to the loading of its history. Null: never. */
+  readonly chain: (typeof CHAIN_STARTS)[number] | null;
   /** Whether clients use transactions across partitions. They need the same, and logs that forget no producer. */
   readonly hasTransactions: boolean;
   readonly valueBytesMax: number;
@@ -80,6 +82,8 @@ export interface Swarm {
   /** Whether `events` has a view of only a few entries. It takes effect in runs with an archive. It also turns on `expiredTo`. */
   readonly evictions: boolean;
 }
+
+export const CHAIN_STARTS = ['before', 'during', 'after'] as const;
 
 export const FAULT_KINDS = [
   'crash',
@@ -177,6 +181,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     hasCompaction: false,
     changesRetention: false,
     hasStreams: false,
+    chain: null,
     hasTransactions: false,
     valueBytesMax: oneOf(rng, [16, 64, 400, 3000]),
     network: {
@@ -209,10 +214,13 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     batchBytesMax: oneOf(rng, [1, REQUEST_BYTES_MAX]),
   };
   return mutant === null
-    ? withSplits(
-        withScripts(
-          withConsumers(
-            withRegions(withOlderDisk(withCopies(withTopics(withArchive(swarm, rng), rng), rng), rng), rng),
+    ? withChain(
+        withSplits(
+          withScripts(
+            withConsumers(
+              withRegions(withOlderDisk(withCopies(withTopics(withArchive(swarm, rng), rng), rng), rng), rng),
+              rng,
+            ),
             rng,
           ),
           rng,
@@ -280,10 +288,12 @@ const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
   hasMixedVersions: randomChance(rng, 0.3),
 });
 
-/** A split needs snapshots. Gateways remember an old count by their wall clocks. */
+/** A split needs snapshots, and copies that the cluster places. */
+const maySplit = (swarm: Swarm): boolean => swarm.copies !== 'all' && swarm.snapshotEveryMs > 0;
+
+/** Gateways remember an old count by their wall clocks. */
 const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
-  const maySplit = swarm.copies !== 'all' && swarm.snapshotEveryMs > 0;
-  const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
+  const hasSplits = maySplit(swarm) && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
   const hasSplitReaders = hasSplits && randomChance(rng, 0.5);
   return {
     ...swarm,
@@ -291,10 +301,15 @@ const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
     hasSplitReaders,
     isUpgraded: randomChance(rng, 0.25),
     changesRetention: swarm.hasCompaction && randomChance(rng, 0.5),
-    hasStreams: maySplit && randomChance(rng, 0.4),
-    hasTransactions: maySplit && swarm.sessionsMax >= 10_000,
+    hasStreams: maySplit(swarm) && randomChance(rng, 0.4),
+    hasTransactions: maySplit(swarm) && swarm.sessionsMax >= 10_000,
   };
 };
+
+const withChain = (swarm: Swarm, rng: Rng): Swarm => ({
+  ...swarm,
+  chain: maySplit(swarm) && !swarm.hasStreams && randomChance(rng, 0.5) ? oneOf(rng, CHAIN_STARTS) : null,
+});
 
 /** Adds the faults and settings that a mutant needs to show. */
 const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {

@@ -61,6 +61,7 @@ import { GroupRecord, Observer, type Replica } from './observer.js';
 import { EVENTS, THINGS, keyIn, type Place } from './place.js';
 import { LIMITED_ENTRIES, LimitedReference, ReferenceView } from './reference-view.js';
 import { ArchiveDatabase } from './simulated-archive.js';
+import { Chain } from './streams/chain.js';
 import { Streams } from './streams/streams.js';
 import type { Swarm } from './swarm.js';
 import { Trace } from './trace.js';
@@ -118,6 +119,7 @@ export class World {
   derivedViews: DerivedViewsChecker | null = null;
   readonly publishedRows = new PublishedRowsChecker(this);
   readonly streams: Streams | null;
+  readonly chain: Chain | null;
   readonly transactions: Transactions | null;
   readonly sameOutcomes = new SameOutcomesChecker();
   readonly foundingLevel = new FoundingLevelChecker();
@@ -186,6 +188,7 @@ export class World {
     this.scripts = new ScriptsChecker(swarm.partitions);
     this.bounds = new BoundsChecker({ sessionsMax: swarm.sessionsMax, pendingAppendsMax: 1000 });
     this.streams = swarm.hasStreams ? new Streams(this, rng.fork()) : null;
+    this.chain = swarm.chain === null ? null : new Chain(this, rng.fork());
     this.transactions = swarm.hasTransactions ? new Transactions(this, rng.fork()) : null;
     this.observer = new Observer([
       new OneLeaderChecker(),
@@ -210,6 +213,7 @@ export class World {
       this.forwardedExpiries,
       this.publishedRows,
       ...(this.streams === null ? [] : [this.streams.lookups]),
+      ...(this.chain === null ? [] : [this.chain.history]),
       this.exactlyOnce,
       new ProducerOrderChecker(),
       { committed: (record, entry) => this.ledger.committed(record, entry) },
@@ -457,6 +461,7 @@ export class World {
     this.forwardedExpiries.end();
     this.publishedRows.end();
     this.streams?.check();
+    this.chain?.check();
     this.transactions?.check();
     for (const machine of this.machines) {
       if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);

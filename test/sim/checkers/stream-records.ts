@@ -1,4 +1,4 @@
-import type { Cause, Made } from '../streams/naive-streams.js';
+import { compareRanks, type Cause, type Made } from '../streams/naive-streams.js';
 import type { Logged } from '../streams/topic-records.js';
 import { must } from '../violation.js';
 
@@ -6,8 +6,6 @@ const INVARIANT = 72;
 
 /** A cause's place, and the number of a record among those of its cause. */
 type Rank = readonly number[];
-
-const compare = (a: Rank, b: Rank): number => a.map((each, i) => each - b[i]).find((step) => step !== 0) ?? 0;
 
 /** The sequences that a cause belongs to. Only its key stays the same across a split. */
 const sequencesOf = ({ key, partition }: Pick<Cause, 'key' | 'partition'>): string[] =>
@@ -45,12 +43,15 @@ export const checkStreamRecords = (
     versions.set(cause, value.by);
     const rank = [...cause.place, i];
     for (const lane of sequencesOf(cause).flatMap((from) => sequencesOf(got).map((to) => `from ${from} to ${to}`))) {
-      check(compare(rank, lastRanks.get(lane) ?? [-1]) > 0, () => `${what()} arrives after a later record ${lane}`);
+      check(
+        compareRanks(rank, lastRanks.get(lane) ?? [-1]) > 0,
+        () => `${what()} arrives after a later record ${lane}`,
+      );
       lastRanks.set(lane, rank);
     }
   }
   const lastVersions = new Map<string, number>();
-  for (const [cause, version] of [...versions].sort(([a], [b]) => compare(a.place, b.place))) {
+  for (const [cause, version] of [...versions].sort(([a], [b]) => compareRanks(a.place, b.place))) {
     for (const sequence of sequencesOf(cause)) {
       check(
         version >= (lastVersions.get(sequence) ?? 0),

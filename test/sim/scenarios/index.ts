@@ -8,6 +8,7 @@ import { SKIPS } from './skips.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
+import { CHAIN_CHANGES, CHAIN_LAGS, CHAIN_UNDER_FAULTS } from './chains.js';
 import { STREAM_STALLS, STREAMS_UNDER_FAULTS, STREAM_CHANGES, STREAM_LATE_FENCE, STREAM_MIRROR } from './streams.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
@@ -63,6 +64,9 @@ export const SCENARIOS = {
   'stream-mirror': STREAM_MIRROR,
   'stream-late-fence': STREAM_LATE_FENCE,
   'stream-faults': STREAMS_UNDER_FAULTS,
+  'chain-lags': CHAIN_LAGS,
+  'chain-changes': CHAIN_CHANGES,
+  'chain-faults': CHAIN_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
   'transaction-commands': TRANSACTION_COMMANDS,
   'transaction-stalls': TRANSACTION_STALLS,

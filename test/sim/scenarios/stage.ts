@@ -15,6 +15,7 @@ export const quiet = (swarm: Swarm): Swarm => ({
   regions: 1,
   hasSplits: false,
   hasStreams: false,
+  chain: null,
   hasTransactions: false,
   partitions: 1,
   clients: 4,

@@ -3,7 +3,7 @@ import { STREAM_SIZES } from '#views';
 import { batchBookmark, batchHasBookmark } from '#wire';
 import type { Script } from '../run.js';
 import { COUNT, GAP_MS, ITEMS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
-import { SMALL_SIZES } from '../streams/streams.js';
+import { SMALL_SIZES } from '../streams/stream-sizes.js';
 import type { Swarm } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
@@ -14,6 +14,7 @@ import { holdBack, joined, requestNodeChange, settled, withAutomaticPlacement } 
 const withStreams = (swarm: Swarm): Swarm => ({
   ...swarm,
   hasStreams: true,
+  chain: null,
   hasTransactions: false,
   snapshotEveryMs: 1500,
   partitions: 1,

@@ -20,6 +20,7 @@ const withTransactions = (swarm: Swarm): Swarm => ({
   hasDerivedViews: false,
   hasSplits: false,
   hasStreams: false,
+  chain: null,
 });
 
 const swarm: Script['swarm'] = (given) => ({

@@ -1,6 +1,7 @@
 import type { Replacement } from '../mutants.js';
 
 const UPSTREAM = 'apps/materializer/src/derived/upstream.js';
+const PROJECTION = 'libs/views/src/streams/stream-projection.js';
 
 /** The defects of streams. See ../mutants.ts. */
 export const STREAM_MUTANTS = {
@@ -16,9 +17,7 @@ export const STREAM_MUTANTS = {
     },
   ],
   /** A version goes on after it has given its turn away. */
-  'both-versions-emit': [
-    { file: 'libs/views/src/streams/stream-projection.js', find: 'this.giveWayTo(note.version);', replace: '' },
-  ],
+  'both-versions-emit': [{ file: PROJECTION, find: 'this.giveWayTo(note.version);', replace: '' }],
   'snapshot-with-full-outbox': [
     {
       file: 'apps/materializer/src/maintenance/snapshot-rounds.js',
@@ -57,10 +56,33 @@ export const STREAM_MUTANTS = {
   'drain-skips-publishers': [
     { file: UPSTREAM, find: 'writers.of(topic)', replace: "writers.of(topic).filter(({ kind })=>kind === 'stream')" },
   ],
+  /** A partition tells a time beyond the records that are still in its outbox. */
+  'mark-before-its-records': [{ file: PROJECTION, find: ', outbox.earliest)', replace: ')' }],
+  'greatest-mark': [
+    {
+      file: 'apps/materializer/src/streams/marks.js',
+      find: 'each.before < least.before',
+      replace: 'each.before > least.before',
+    },
+  ],
+  'senders-never-pause': [
+    { file: 'apps/materializer/src/streams/stream-sender.js', find: 'await this.lead.untilRoom();', replace: ';' },
+  ],
+  'waiting-lost-in-split': [
+    { file: 'libs/views/src/streams/waiting-events.js', find: 'partitionOfKey(key) === partition', replace: 'false' },
+  ],
+  'waiting-lost-in-version': [
+    { file: 'libs/views/src/streams/stream-definition.js', find: ' || note === WAITING_NOTE', replace: '' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 export const STREAM_SCENARIO_OF: Readonly<Record<string, string>> = {
   ...Object.fromEntries(Object.keys(STREAM_MUTANTS).map((name) => [name, 'stream-stalls'])),
   'both-versions-emit': 'stream-changes',
   'timers-run-past-the-fence': 'stream-late-fence',
+  'mark-before-its-records': 'chain-lags',
+  'greatest-mark': 'chain-lags',
+  'senders-never-pause': 'chain-lags',
+  'waiting-lost-in-split': 'chain-changes',
+  'waiting-lost-in-version': 'chain-changes',
 };

@@ -9,15 +9,23 @@ export interface Made {
   readonly by: number;
 }
 
+/** Within one millisecond timers come before events. A timer has the offset of its key's last event. */
+type Place = readonly [time: number, isEvent: 0 | 1, version: number, offset: number];
+
+const NEVER = 2 ** 50;
+
+/** Compares places, which may be followed by further numbers. */
+export const compareRanks = (a: readonly number[], b: readonly number[]): number =>
+  a.map((each, i) => each - b[i]).find((step) => step !== 0) ?? 0;
+
 /** An event or a timer. */
 export interface Cause {
   /** The id of its dead letter. */
   readonly id: string;
   readonly key: string;
-  /** Null for a timer whose state has moved in a split, since it may have run in either partition. */
+  /** Null for a timer or a waiting event whose key has moved in a split, since it may have run in either partition. */
   readonly partition: number | null;
-  /** Within one millisecond timers come before events. A timer has the offset of its key's last event. */
-  readonly place: readonly [logTime: number, isEvent: 0 | 1, offset: number];
+  readonly place: Place;
   readonly fails: boolean | 'by its row';
   readonly records: readonly DueRecord[];
 }
@@ -29,7 +37,7 @@ export interface DueRecord {
 }
 
 const eventOf = ({ value: { id }, key, partition, logTime, offset }: Logged<{ readonly id: string }>) =>
-  ({ id, key, partition, place: [logTime, 1, offset] }) as const;
+  ({ id, key, partition, place: [logTime, 1, 0, offset] }) as const;
 
 export const rekeyed = (orders: readonly Logged<Order>[]): Cause[] =>
   orders.map((event) => {
@@ -42,31 +50,45 @@ export const rekeyed = (orders: readonly Logged<Order>[]): Cause[] =>
     };
   });
 
-/** Every timer runs in the end. `partitions` is the last count of the source. */
-export const counted = (items: readonly Logged<Item>[], partitions: number): Cause[] => {
+/**
+ * Every timer runs in the end. `partitions` is the last count of the source. A live event's time is only bounded (invariant 86), so it is
+ * taken from its record in `arrived`, and so is the order within a millisecond. An item without a record comes after all others.
+ */
+export const counted = (
+  items: readonly Logged<Item>[],
+  partitions: number,
+  arrived: readonly Logged<Visit>[],
+): Cause[] => {
   const causes: Cause[] = [];
   const visit = (key: string, value: Omit<Visit, 'by'>): DueRecord[] => [
     { id: value.id, as: ({ by }) => [key, { ...value, by }] },
   ];
+  const places = new Map<string, Place>(
+    arrived.map(({ value, offset }) => [value.id, [value.time, 1, value.by, offset]]),
+  );
+  const placeOf = ({ value, offset }: Logged<Item>): Place => places.get(value.id) ?? [NEVER, 1, 0, offset];
+  const inOrder = items.toSorted((a, b) => compareRanks(placeOf(a), placeOf(b)));
   for (const key of new Set(items.map((item) => item.key))) {
     let timers: Cause[] = [];
     let count = 0;
-    for (const event of items.filter((item) => item.key === key)) {
-      while (timers.length > 0 && timers[0].place[0] <= event.logTime) causes.push(timers.shift()!);
+    for (const event of inOrder.filter((item) => item.key === key)) {
+      const place = placeOf(event);
+      const [time] = place;
+      while (timers.length > 0 && timers[0].place[0] <= time) causes.push(timers.shift()!);
       if (timers.length === 0) count = 0;
       const { id, order } = event.value;
       const fails = IS_BAD.item(event.value);
-      causes.push({ ...eventOf(event), fails, records: visit(key, { id, order, items: count + 1 }) });
+      const partition = partitionOf(Buffer.from(key), partitions) === event.partition ? event.partition : null;
+      causes.push({ id, key, partition, place, fails, records: visit(key, { id, order, items: count + 1, time }) });
       if (fails) continue;
       const user = { id, items: ++count };
-      const partition = partitionOf(Buffer.from(key), partitions) === event.partition ? event.partition : null;
       timers = (IS_BAD.user(user) ? [`${id}/idle`] : [`${id}/idle`, `${id}/idle/gone`]).map((timer, i) => ({
         id: timer,
         key,
         partition,
-        place: [event.logTime + (i + 1) * GAP_MS, 0, event.offset],
+        place: [time + (i + 1) * GAP_MS, 0, 0, event.offset],
         fails: IS_BAD.user(user),
-        records: visit(key, { id: timer, order: null, items: user.items }),
+        records: visit(key, { id: timer, order: null, items: user.items, time: time + (i + 1) * GAP_MS }),
       }));
     }
     causes.push(...timers);

@@ -6,6 +6,7 @@
  *                                             prices
  */
 import { count, events, expiring, table, type ViewDeclaration } from '#views';
+import type { Deployment } from './stream-operator.js';
 
 export const ORDERS = 'orders';
 export const ITEMS = 'items';
@@ -19,8 +20,6 @@ export const MIRROR = 'mirror';
 export const REKEY = { name: 'rekey', source: ORDERS, target: ITEMS } as const;
 export const COUNT = { name: 'count', source: ITEMS, target: VISITS } as const;
 export const PRICE = { name: 'price', source: VISITS, target: PRICED } as const;
-export const STREAMS = [REKEY, COUNT, PRICE] as const;
-export type StreamRoute = (typeof STREAMS)[number];
 
 const USERS = 6;
 export const ARTICLES = 3;
@@ -46,6 +45,8 @@ export interface Visit {
   readonly order: number | null;
   /** The user's items since the state began. */
   readonly items: number;
+  /** The stream time of the item or the timer. */
+  readonly time: number;
   readonly by: number;
 }
 
@@ -78,7 +79,7 @@ const failIf = (isBad: boolean): void => {
   if (isBad) throw new Error('a bad value');
 };
 
-export const streamsOf = (version: number): ViewDeclaration[] => [
+const streamsOf = (version: number): ViewDeclaration[] => [
   events<Order>(ORDERS)
     .flatMap(({ order, parts }) =>
       Array.from({ length: parts }, (_, part): Item => ({ id: `${order}.${part}`, order, part, by: version })),
@@ -91,16 +92,16 @@ export const streamsOf = (version: number): ViewDeclaration[] => [
   events<Item>(ITEMS)
     .fold<User, Visit>({
       initial: { id: '', items: 0 },
-      on: (user: User, item: Item, { emit }) => {
+      on: (user: User, item: Item, { emit, streamTime }) => {
         const items = user.items + 1;
-        emit({ id: item.id, order: item.order, items, by: version });
+        emit({ id: item.id, order: item.order, items, time: streamTime, by: version });
         failIf(IS_BAD.item(item));
         return expiring({ id: `${item.id}/idle`, items }, GAP_MS);
       },
       // A state's first timer starts a second one.
-      expired: (user, { emit }) => {
+      expired: (user, { emit, logTime }) => {
         const { id, items } = user;
-        emit({ id, order: null, items, by: version });
+        emit({ id, order: null, items, time: logTime, by: version });
         failIf(IS_BAD.user(user));
         return id.endsWith('/idle') ? expiring({ id: `${id}/gone`, items }, GAP_MS) : null;
       },
@@ -114,7 +115,7 @@ export const streamsOf = (version: number): ViewDeclaration[] => [
     .to(PRICED, { name: PRICE.name, version }),
 ];
 
-export const DERIVED_VIEWS: readonly ViewDeclaration[] = [
+const derivedViews: readonly ViewDeclaration[] = [
   events<Priced>(PRICED)
     .filter(({ order }) => order !== null)
     .groupBy(({ order }) => ({ order }))
@@ -122,3 +123,10 @@ export const DERIVED_VIEWS: readonly ViewDeclaration[] = [
     .view({ name: PER_ORDER, version: 1, publishTo: TOTALS }),
   table(TOTALS).view({ name: MIRROR, version: 1 }),
 ];
+
+export const PIPELINE: Deployment = {
+  partitions: { [ORDERS]: 2, [ITEMS]: 2, [VISITS]: 1, [PRICED]: 1, [PRICES]: 1, [TOTALS]: 1 },
+  routes: [REKEY, COUNT, PRICE],
+  streamsOf,
+  derivedViews,
+};

@@ -18,7 +18,7 @@ const PARTS_MAX = 4;
 const READ_CHANCE = 0.35;
 const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
 
-const recordOf = (key: string, value: unknown): RecordInput => ({
+export const recordOf = (key: string, value: unknown): RecordInput => ({
   key: Buffer.from(key),
   value: Buffer.from(JSON.stringify(value)),
   headers: HEADERS,

@@ -6,37 +6,52 @@ import { EVENTS } from '../place.js';
 import { topicOf } from '../scenarios/split-steps.js';
 import { between, oneOf } from '../swarm.js';
 import type { World } from '../world.js';
-import { DERIVED_VIEWS, ITEMS, ORDERS, PRICED, PRICES, STREAMS, TOTALS, VISITS, streamsOf } from './pipeline.js';
 
 const OPERATE_EVERY_MS = 300;
 const DOWN_MS_MAX = 1000;
 const RESTORE_EVERY_MS = 4000;
-const LOGS = [ORDERS, ITEMS, VISITS, PRICED];
-const FIRST_COUNTS = { [ORDERS]: 2, [ITEMS]: 2, [VISITS]: 1, [PRICED]: 1, [PRICES]: 1, [TOTALS]: 1 };
 const NO_VIEW = { kind: 'none' } as const;
 const MAP_VIEW = { kind: 'map', ...VIEW_DEFAULTS, archive: false } as const;
 const FOR_EVER = { ms: null, bytes: null };
 const SHORT_RETENTION = { ms: 2000, bytes: null };
+
+export interface StreamRoute {
+  readonly name: string;
+  readonly source: string;
+  readonly target: string;
+}
+
+/** The topics and the code of an application with streams. */
+export interface Deployment {
+  /** The first count of each topic's partitions. The topics that no stream reads or writes have a map view. */
+  readonly partitions: Readonly<Record<string, number>>;
+  readonly routes: readonly StreamRoute[];
+  readonly streamsOf: (version: number) => ViewDeclaration[];
+  readonly derivedViews: readonly ViewDeclaration[];
+}
 
 /** Keeps bringing the cluster to the topics and the versions that are wanted, as the manual says. */
 export class StreamOperator {
   /** Whether the logs get a short retention. A first version reads only the retained log, so the streams must have begun. */
   trims = false;
   /** The versions that a node registers when it starts, ascending. */
-  private versions: readonly number[] = [1];
+  private versions: readonly number[] = [];
   private readonly started = new Map<Machine, readonly number[]>();
-  private readonly counts = new Map(Object.entries(FIRST_COUNTS));
+  private readonly counts: Map<string, number>;
   private restarting: Machine | null = null;
 
   constructor(
     private readonly world: World,
     private readonly rng: Rng,
+    readonly deployment: Deployment,
   ) {
+    this.counts = new Map(Object.entries(deployment.partitions));
     world.queue.after(OPERATE_EVERY_MS, 0, () => this.operate());
   }
 
+  /** It is 0 before the first release. */
   get version(): number {
-    return this.versions.at(-1)!;
+    return this.versions.at(-1) ?? 0;
   }
 
   /** Whether all nodes run the last release, and all topics have their partitions. */
@@ -51,12 +66,13 @@ export class StreamOperator {
   /** Returns the views of a process that starts now. */
   codeFor(machine: Machine): ViewDeclaration[] {
     this.started.set(machine, this.versions);
-    return [...this.versions.flatMap(streamsOf), ...DERIVED_VIEWS];
+    const { streamsOf, derivedViews } = this.deployment;
+    return this.version === 0 ? [] : [...this.versions.flatMap(streamsOf), ...derivedViews];
   }
 
-  /** Raises the version of all streams. The nodes are restarted one by one. */
+  /** Adds the streams, or raises their version. The nodes are restarted one by one. */
   release({ keepsOld }: { readonly keepsOld: boolean }): void {
-    this.register(keepsOld ? [this.version, this.version + 1] : [this.version + 1]);
+    this.register(keepsOld && this.version > 0 ? [this.version, this.version + 1] : [this.version + 1]);
   }
 
   /** Doubles a topic's partitions. */
@@ -81,7 +97,7 @@ export class StreamOperator {
   /** Has a host rebuild a stream from its snapshots. */
   private restore(): void {
     const { id, views } = oneOf(this.rng, this.world.machines);
-    const view = viewOfStream(oneOf(this.rng, STREAMS).name);
+    const view = viewOfStream(oneOf(this.rng, this.deployment.routes).name);
     this.world.trace.note(`node ${id} is to restore ${view}`);
     views?.upkeep.restoreSnapshots({ view, partition: null, offset: null }).catch(() => undefined);
   }
@@ -123,15 +139,16 @@ export class StreamOperator {
     const leader = machine!.leader!;
     for (const [name, partitions] of this.counts) {
       const topic = topics.get(name);
+      const isLog = this.deployment.routes.some(({ source, target }) => name === source || name === target);
       if (topic === undefined) {
-        const view = LOGS.includes(name) ? NO_VIEW : MAP_VIEW;
+        const view = isLog ? NO_VIEW : MAP_VIEW;
         leader.createTopic({ name, partitions, view, retention: FOR_EVER }).catch(() => undefined);
         continue;
       }
       const [group] = topic.partitions;
       const keepsAll = topic.retention !== 'state' && topic.retention.ms === null;
       if (groupsOf(topic).length < partitions) leader.alterTopic({ group, partitions }).catch(() => undefined);
-      else if (this.trims && keepsAll && LOGS.includes(name))
+      else if (this.trims && keepsAll && isLog)
         leader.alterTopic({ group, retention: SHORT_RETENTION }).catch(() => undefined);
     }
   }

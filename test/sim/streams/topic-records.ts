@@ -8,6 +8,7 @@ export interface Logged<Value> {
   readonly partition: number;
   readonly offset: number;
   readonly logTime: number;
+  readonly timestamp: number;
   readonly key: string;
   readonly value: Value;
   readonly batch: ShadowEntry;
@@ -22,10 +23,11 @@ export const recordsIn = <Value>(world: World, topic: TopicEntry): Logged<Value>
   groupsOf(topic)
     .flatMap((group, partition) =>
       world.record(group).committed.flatMap((batch) =>
-        decodeRecords(Buffer.from(batch.bytes!)).map(({ offset, logTime, key, value }) => ({
+        decodeRecords(Buffer.from(batch.bytes!)).map(({ offset, logTime, timestamp, key, value }) => ({
           partition,
           offset,
           logTime,
+          timestamp,
           key: String(key),
           value: JSON.parse(String(value)) as Value,
           batch,

@@ -1,0 +1,20 @@
+import type { Rng } from '#kernel';
+import { STREAM_SIZES } from '#views';
+import { oneOf, type Swarm } from '../swarm.js';
+
+export const REAL_SIZES = { ...STREAM_SIZES };
+/** With these sizes a few orders fill an outbox, and the records of one order exceed a batch. */
+export const SMALL_SIZES = {
+  ...REAL_SIZES,
+  outboxBytesMax: 4096,
+  batchRecords: 1,
+  lookupRecords: 2,
+  aheadBytesMax: 512,
+};
+
+export const drawSizes = (rng: Rng): void => void Object.assign(STREAM_SIZES, oneOf(rng, [REAL_SIZES, SMALL_SIZES]));
+
+/** With two records for each round trip between regions, a healthy stream is too slow for the backlog of the faults. */
+export const sizesAfterFaults = ({ regions }: Swarm): void => {
+  if (regions > 1) Object.assign(STREAM_SIZES, REAL_SIZES);
+};
