@@ -70,8 +70,8 @@ const streamFinding = (stream: StreamDefinition, served: ViewDescription, planne
   if (stream.version < version)
     return rejected(true, `a stream never goes back. Release this code as version ${version + 1}`);
   const old = planned.projections.find((each) => each.name === stream.name && each.version === version);
-  const problem = stream.migrationProblem(version, old instanceof StreamDefinition ? old.shape : stream.shape);
-  return problem === null ? null : rejected(hasEntries(served), `it ${problem}`);
+  const problem = stream.takeOver(version, old instanceof StreamDefinition ? old : stream);
+  return typeof problem === 'string' ? rejected(hasEntries(served), `it ${problem}`) : null;
 };
 
 /** Compares declared views with the served ones. It forecasts what the hosts decide in version-beginning.ts and stream-beginning.ts. */

@@ -101,6 +101,7 @@ export * from './streams/history-end.js';
 export { OLD_MS, clockNoteOf, type StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';
+export { columnMover } from './streams/stream-columns.js';
 export { StreamDefinition } from './streams/stream-definition.js';
 export * from './streams/stream-outbox.js';
 export { bytesOfRecord, type StreamRecord } from './streams/stream-output.js';

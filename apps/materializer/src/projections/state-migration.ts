@@ -94,17 +94,19 @@ export interface CarriedOver extends Pick<StateMigrationOptions, 'host' | 'view'
   /** The earlier version's view at the start of the new one. */
   readonly old: MapView;
   readonly start: Omit<VersionStart, 'since'>;
+  /** See `migrateStates`. */
+  readonly reshape?: ((key: Buffer, value: Buffer) => Buffer) | undefined;
 }
 
 /** Returns the new version's view with the states of `old`, or null if the request is cancelled. @throws (rejects) a `versionRejection` */
 export const migratedView = async (carried: CarriedOver, request: StartRequest): Promise<MapView | null> => {
-  const { host, mapOptions, partition, fromVersion, old, start } = carried;
+  const { host, mapOptions, partition, fromVersion, old, start, reshape } = carried;
   const definition = carried.view.definition!;
   const state = new ViewState({ ...mapOptions, partitions: old.partitions });
   state.isSplit = old.isSplit;
   const view = new MapView(mapOptions, state);
   const { level } = host.cluster?.describe() ?? THIS_PROGRAM;
-  const steps = migrateStates(definition, old, view, { isLenient: level < LEVEL_OF.boundary });
+  const steps = migrateStates(definition, old, view, { isLenient: level < LEVEL_OF.boundary, reshape });
   let step = steps.next();
   while (step.done !== true) {
     repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);

@@ -3,7 +3,9 @@ import { pause, viewVersionOf, type Offset } from '#kernel';
 import {
   Projection,
   clockNoteOf,
+  columnMover,
   comparePlaces,
+  formOfStatesIn,
   lastPlaceOf,
   streamNoteOf,
   versionRejection,
@@ -221,9 +223,10 @@ export class StreamBeginning extends VersionBeginning {
     if (found === null) return this.recomputed(start, from, search);
     const { view: old, version: fromVersion } = found;
     const hasStates = new Projection(stream, old, options.partition).entries > waitingEntriesOf(old);
-    const problem = hasStates ? stream.migrationProblem(fromVersion, streamNoteOf(old)!.shape) : null;
-    if (problem !== null) throw versionRejection(`version ${stream.version} ${problem}`);
-    const view = await migratedView({ ...options, fromVersion, old, start }, search.request);
+    const taken = stream.takeOver(fromVersion, formOfStatesIn(old));
+    if (typeof taken === 'string' && hasStates) throw versionRejection(`version ${stream.version} ${taken}`);
+    const reshape = taken === null || typeof taken === 'string' ? undefined : columnMover(taken);
+    const view = await migratedView({ ...options, fromVersion, old, start, reshape }, search.request);
     return view && { view, name: `the states of version ${fromVersion}`, archiveIncomplete: false, isNew: true };
   }
 

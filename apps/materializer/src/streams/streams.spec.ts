@@ -1,6 +1,18 @@
 import { afterAll, describe, expect, jest, test } from '@jest/globals';
 import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset, pause } from '#kernel';
-import { Apply, STREAM_SIZES, View, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
+import {
+  Apply,
+  STREAM_SIZES,
+  View,
+  count,
+  encodeReplay,
+  events,
+  expiring,
+  max,
+  sum,
+  table,
+  viewDefinitionOf,
+} from '#views';
 import type { Events, StreamOptions, Table, ViewDeclaration } from '#views';
 import { batchIsControl, decodeFrom, encodeBatch, type RecordInput } from '#wire';
 import { World, errorOf } from '../testing/projection-world.js';
@@ -480,6 +492,77 @@ describe('a new version', () => {
     world.host([tagged(2)]);
     await world.write(4);
     expect(await world.sent()).toEqual(BY_BOTH);
+  });
+});
+
+describe('the columns of a new version', () => {
+  const [cents, items] = [sum((n: number) => 100 * n), sum((n: number) => n)];
+  const largest = max((n: number) => n);
+  const FOLDS: Record<'sessions' | 'finalWindows', (columns: Columns) => Events<{ key: string }>> = {
+    sessions: (columns) => numbers.sessions(60_000, columns, { at: () => 0 }),
+    finalWindows: (columns) => numbers.finalWindows({ sizeMs: 60_000, at: () => 0 }, columns),
+  };
+  type Columns = Parameters<typeof numbers.sessions>[1];
+  const restarted = async (fold: keyof typeof FOLDS, columns: Columns, version = 2) => {
+    const world = new Streams();
+    const first = world.host([toOut(FOLDS[fold]({ cents, items, largest }))]);
+    await world.write(2);
+    await world.stop(first);
+    const host = world.host([toOut(FOLDS[fold](columns), version)]);
+    await world.write(3);
+    return { world, host };
+  };
+
+  describe.each(['sessions', 'finalWindows'] as const)('of %s', (fold) => {
+    test.each<[string, Columns, object]>([
+      ['reordered', { items, cents, largest }, { items: 5, cents: 500, largest: 3 }],
+      ['removed', { largest, items }, { largest: 3, items: 5 }],
+      ['renamed', { cents, pieces: items, largest }, { cents: 500, pieces: 5, largest: 3 }],
+    ])('may be %s', async (_, columns, expected) => {
+      const { world } = await restarted(fold, columns);
+      await world.time.advance(70_000);
+      const [result, ...others] = (await world.sent()) as object[];
+      expect([Object.entries(result).slice(-Object.keys(columns).length), others]).toEqual([
+        Object.entries(expected),
+        [],
+      ]);
+    });
+  });
+
+  test.each<[Columns, string]>([
+    [{ cents, items, largest, orders: count() }, 'its column orders is new'],
+    [{ cents, euros: sum((n: number) => n / 100), largest }, 'its column euros is new'],
+    [{ pieces: items, cents, largest }, 'its column pieces is new'],
+    [{ cents, largest: items, items: largest }, 'its column largest has another aggregate'],
+  ])('are rejected if one has no earlier value (%#)', async (columns, reason) => {
+    const { world, host } = await restarted('sessions', columns);
+    expect((await world.described(host)).rejection).toContain(`states of version 1, since ${reason}: give it migrate`);
+  });
+
+  test('halt the stream if they were reordered under the same version, until that is raised', async () => {
+    const { world, host } = await restarted('sessions', { items, cents, largest }, 1);
+    expect(host.hosted.partition('stream.copy', 0).haltedError?.message).toContain('raise the version');
+    host.close();
+    world.host([toOut(FOLDS.sessions({ items, cents, largest }), 2)]);
+    await world.time.advance(70_000);
+    expect(await world.sent()).toMatchObject([{ cents: 500, items: 5 }]);
+  });
+
+  test("are also moved in a failed timer's state, beside a session that was sent", async () => {
+    const world = new Streams();
+    const failing = FOLDS.sessions({ cents, items }).map((each) => (each.key === 'k' ? (null as any).n : each));
+    const first = world.host([toOut(failing)]);
+    await world.append(0, record(2), record(1, 'other'));
+    await world.time.advance(70_000);
+    await world.stop(first);
+    const second = world.host([toOut(FOLDS.sessions({ items, cents }), 2)]);
+    await world.time.advance(1000);
+    expect(await world.dead(second)).toMatchObject([{ attempts: 1, error: expect.stringContaining('null') }]);
+    await world.replay();
+    expect(await world.sent()).toMatchObject([
+      { key: 'other', cents: 100, items: 1 },
+      { key: 'k', cents: 200, items: 2 },
+    ]);
   });
 });
 

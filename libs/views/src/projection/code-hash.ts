@@ -23,7 +23,7 @@ export interface CodeChange {
 }
 
 /** Hashes the texts of a projection's functions, without their white space. What they import or close over is not in their texts. */
-export const codeHashOf = ({ code }: ProjectionDefinition): string =>
+export const codeHashOf = ({ code }: Pick<ProjectionDefinition, 'code'>): string =>
   keyDigest(Buffer.from(code.map((part) => String(part).replaceAll(/\s+/g, '')).join('\n'))).toString('hex', 0, 8);
 
 /** Notes which code makes the map's states from now on. Returns null unless other code has made some of them. */

@@ -7,16 +7,21 @@ import { isReservedKey, type ProjectionDefinition, type Step } from './definitio
 const STEP_KEYS = 100;
 const KEY_CHARS_SHOWN = 100;
 
+interface MigrationOptions {
+  readonly isLenient?: boolean;
+  readonly reshape?: ((key: Buffer, value: Buffer) => Buffer) | undefined;
+}
+
 /**
  * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the view's own
  * entries and notes. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
- * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too.
+ * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too. `reshape` changes each entry before anything else reads it.
  */
 export function* migrateStates(
   definition: ProjectionDefinition,
   old: MapView,
   map: MapView,
-  { isLenient = false } = {},
+  { isLenient = false, reshape }: MigrationOptions = {},
 ): Generator<void, string | null, undefined> {
   const { logTime } = old;
   const migrated = (entry: Parameters<ProjectionDefinition['migrate']>[0], ttlMs: number | null): Step => {
@@ -28,7 +33,8 @@ export function* migrateStates(
   for (let from: number | null = 0; from !== null;) {
     const page = old.scanHashes({ from, limit: STEP_KEYS, time: logTime });
     for (const { key } of page.keys) {
-      const { value, offset, expiresAt } = old.get(key, logTime)!;
+      const { value: stored, offset, expiresAt } = old.get(key, logTime)!;
+      const value = reshape?.(key, stored) ?? stored;
       if (isReservedKey(key)) {
         map.set(key, { value, isComputed: false }, { offset, logTime });
         continue;

@@ -26,6 +26,9 @@ export const PARKED_DIRECTORY_KEY = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.f
 export const parkedKey = (offset: Offset): Buffer =>
   Buffer.concat([PARKED_DIRECTORY_KEY, Buffer.from(`/${offset.toString(16).padStart(16, '0')}`)]);
 
+export const isParkedKey = (key: Buffer): boolean =>
+  key.length > PARKED_DIRECTORY_KEY.length && key.subarray(0, PARKED_DIRECTORY_KEY.length).equals(PARKED_DIRECTORY_KEY);
+
 export const encodeDirectory = (offsets: readonly Offset[]): Buffer => {
   const bytes = Buffer.alloc(offsets.length * NUMBER_BYTES);
   for (const [i, offset] of offsets.entries()) bytes.writeDoubleLE(offset, i * NUMBER_BYTES);
@@ -36,12 +39,12 @@ export const decodeDirectory = (bytes: Buffer): Offset[] =>
   Array.from({ length: bytes.length / NUMBER_BYTES }, (_, i) => asOffset(bytes.readDoubleLE(i * NUMBER_BYTES)));
 
 /** Returns the event at the cursor as a batch of one record. */
-export const batchOfEvent = (cursor: RecordCursor): Buffer =>
+export const batchOfEvent = (cursor: RecordCursor, value: Buffer | null = cursor.value): Buffer =>
   encodeBatch(
     [
       {
         key: cursor.key,
-        value: cursor.value,
+        value,
         headers: cursor.headers,
         ...(cursor.type !== undefined && { type: cursor.type }),
         ...(cursor.ttlMs >= 0 && { ttlMs: cursor.ttlMs }),
@@ -69,6 +72,15 @@ export const withFailedAttempt = (parked: Buffer, failure: Failure): Buffer => {
   bytes.fill(0, 0, ERROR_BYTES);
   writeError(bytes, failure);
   writeU32(bytes, ERROR_BYTES, Math.min(0xffff_ffff, readU32(parked, ERROR_BYTES) + 1));
+  return bytes;
+};
+
+/** Returns a copy of a parked event of one record, with another value. */
+export const withValue = (parked: Buffer, value: Buffer): Buffer => {
+  const cursor = cursorAt(parked, new RecordCursor());
+  const { offset, logTime } = cursor;
+  const bytes = encodeParked(batchOfEvent(cursor, value), { offset, logTime, failure: { message: '' } });
+  parked.copy(bytes, 0, 0, HEAD_BYTES);
   return bytes;
 };
 

@@ -192,7 +192,15 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     return session.end + afterMs <= clock ? undefined : next;
   };
   const code = [gapMs, graceMs, options.at, ...summaries.code];
-  return { call: 'sessions', shape: `sessions ${summaries.shape}`, problem, code, on, ...parts };
+  return {
+    call: 'sessions',
+    shape: `sessions ${summaries.shape}`,
+    columns: summaries.columns,
+    problem,
+    code,
+    on,
+    ...parts,
+  };
 };
 
 export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Columns): Folding => {
@@ -226,7 +234,7 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
   };
   const code = [graceMs, keepMs, atOf, ...summaries.code];
   const id = `windows ${sizeMs} ${shape.everyMs} ${summaries.shape}`;
-  return { call: 'finalWindows', shape: id, problem, code, on, ...parts };
+  return { call: 'finalWindows', shape: id, columns: summaries.columns, problem, code, on, ...parts };
 };
 
 /** An event that waits for partners until a stream time. */

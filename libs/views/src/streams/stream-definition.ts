@@ -7,12 +7,24 @@ import { nameOfTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
 import { isClockNote } from './stream-clock.js';
+import { earlierPositionsOf, type Column } from './stream-columns.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
 
 import { WAITING_NOTE } from './waiting-events.js';
 
 /** The shape of a stream that has no fold. */
 const STATELESS = 'none';
+
+/** What a version must know of the states of the one before. */
+export interface StatesForm {
+  readonly shape: string;
+  /** Null for a fold without columns, and for states that only 0.4.0 has had. */
+  readonly columns: readonly Column[] | null;
+  /** False if another host may have the same states without their columns. It would take them by position. */
+  readonly isKnownToAll?: boolean;
+}
+
+const withoutColumns = (shape: string): string => shape.slice(0, shape.lastIndexOf(' '));
 
 /** Returns the user's functions and values in a chain, without those of the views that it looks up. */
 const codeOf = (step: ChainStep): unknown[] => {
@@ -35,6 +47,8 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly target: string;
   /** Differs between versions that cannot read each other's states. */
   readonly shape: string;
+  /** The columns of its sessions or final windows. */
+  readonly columns: readonly Column[] | null;
   /** The views whose rows the stream looks up. */
   readonly lookedUp: readonly string[];
   readonly chain: StreamChain;
@@ -63,6 +77,7 @@ export class StreamDefinition extends ProjectionDefinition {
     super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
     this.target = nameOfTopic(stream.target);
     this.shape = fold?.shape ?? STATELESS;
+    this.columns = fold?.columns ?? null;
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
     this.delaysAfter = fold?.delaysAfter ?? ofUsers;
@@ -76,14 +91,25 @@ export class StreamDefinition extends ProjectionDefinition {
     return this.shape === STATELESS;
   }
 
-  /** Returns why this version cannot take over the states of that one, or null if it can. */
-  migrationProblem(version: number, shape: string): string | null {
+  /**
+   * Returns why this version cannot take over the states of that one. Otherwise it returns the earlier position of each column, or null if
+   * the states keep their form.
+   */
+  takeOver(version: number, { shape, columns, isKnownToAll = true }: StatesForm): string | readonly number[] | null {
     const { migrate } = this.stream.options;
-    if (migrate === undefined && shape !== this.shape)
-      return `cannot read the states of version ${version}: give it migrate: { from: ${version}, state }, where state converts a state or returns null to drop it`;
-    if (migrate !== undefined && migrate.from !== version)
-      return `migrates from version ${migrate.from}, but the states are those of version ${version}: remove migrate, or give it from: ${version}`;
-    return null;
+    if (migrate !== undefined)
+      return migrate.from === version
+        ? null
+        : `migrates from version ${migrate.from}, but the states are those of version ${version}: remove migrate, or give it from: ${version}`;
+    const unreadable = (why: string): string =>
+      `cannot read the states of version ${version}${why}: give it migrate: { from: ${version}, state }, where state converts a state or returns null to drop it`;
+    if (columns === null || this.columns === null || withoutColumns(shape) !== withoutColumns(this.shape))
+      return shape === this.shape ? null : unreadable('');
+    const positions = earlierPositionsOf(this.columns, columns);
+    if (typeof positions === 'string') return unreadable(`, since ${positions}`);
+    if (positions.length === columns.length && positions.every((at, i) => at === i)) return null;
+    if (isKnownToAll) return positions;
+    return `cannot reorder or remove columns of version ${version}, which has stopped before all nodes ran 0.5.0: release the earlier columns as a higher version, and change them after the upgrade`;
   }
 
   isVersionOf({ name, version }: StreamDefinition): boolean {

@@ -13,6 +13,9 @@ export interface StreamEvent extends ViewEvent {
   readonly recordHeaders: readonly RecordHeader[];
 }
 
+/** A dead letter that is no event of the source has this header. A replay takes it up where it has failed. */
+export const FAILED_IN = 'tideline-failed-in';
+
 export const JSON_HEADER: RecordHeader = {
   name: CONTENT_TYPE_HEADER,
   value: Buffer.from(JSON_TYPE),

@@ -13,9 +13,10 @@ import type { Entry, Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
 import { SentSessions } from './sent-sessions.js';
 import { failedWith, type Outcome } from './stream-chain.js';
-import { NO_DELAYS, StreamClock } from './stream-clock.js';
-import { StreamDefinition } from './stream-definition.js';
-import { JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
+import { NO_DELAYS, StreamClock, clockNoteOf } from './stream-clock.js';
+import { columnsNoteOf, haveMoved, noteColumns } from './stream-columns.js';
+import { StreamDefinition, type StatesForm } from './stream-definition.js';
+import { FAILED_IN, JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
 import { StreamOutbox, lastPlaceOf, type OutboxItem } from './stream-outbox.js';
 import type { Extent, FoldTime } from './stream-steps.js';
 import { WaitingEvents } from './waiting-events.js';
@@ -39,8 +40,14 @@ const NOTE = 'stream';
 export const streamNoteOf = ({ notes }: MapView): StreamNote | null =>
   notes.has(NOTE) ? (JSON.parse(notes.get(NOTE)!.toString()) as StreamNote) : null;
 
-/** A dead letter that is no event of the source has this header. A replay takes it up where it has failed. */
-const FAILED_IN = 'tideline-failed-in';
+/** Describes the states in the map of a stream, without its code. */
+export const formOfStatesIn = (map: MapView): StatesForm => ({
+  shape: streamNoteOf(map)!.shape,
+  columns: columnsNoteOf(map),
+  // A stream has its own time only when no host of 0.4.0 is left, so every snapshot from there on has the columns.
+  isKnownToAll: clockNoteOf(map) !== null,
+});
+
 const failedIn = (part: 'timer' | 'lookup' | 'target'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
 
 const SKIPPED_TIMER = failedWith({ effect: 'error', ...SKIPPED });
@@ -94,7 +101,7 @@ export class StreamProjection extends Projection implements FoldTime {
     partition: number,
   ) {
     super(definition, map, partition);
-    const { target, shape } = definition;
+    const { target, shape, columns } = definition;
     const before = streamNoteOf(map);
     const counted = before?.partition === partition ? {} : { lateEvents: 0, lastLate: undefined };
     this.outbox = new StreamOutbox(partition);
@@ -103,10 +110,12 @@ export class StreamProjection extends Projection implements FoldTime {
     this.waiting = new WaitingEvents(map);
     this.sent = new SentSessions(map);
     this.note = { sendsFrom: NO_OFFSET, shape, lateEvents: 0, ...before, target, partition, ...counted };
-    const cannotRead = this.note.shape !== shape && this.entries > 0;
+    const cannotRead = (this.note.shape !== shape || haveMoved(columnsNoteOf(map), columns)) && this.entries > 0;
     this.changeNote(cannotRead ? {} : { shape });
+    if (!cannotRead) noteColumns(map, columns);
     if (before?.endedFor !== undefined) this.giveWayTo(before.endedFor);
-    else if (cannotRead) this.stop(`its states are of another form: raise the version, and give it migrate`);
+    else if (cannotRead)
+      this.stop(`its states are of another form: raise the version${columns ? '' : ', and give it migrate'}`);
   }
 
   override get entries(): number {

@@ -4,6 +4,7 @@ import type { ChainStep, RowFunction } from '../derived/steps.js';
 import type { Expiring, Next, ViewStart } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { DeclaredTopic } from '../topics/topic.js';
+import type { Column } from './stream-columns.js';
 
 /** The steps that only streams have. Like those of derived views, they are plain data. */
 export type StreamOnlyStep = KeyByStep | FoldStep | LookupStep | EitherStep;
@@ -61,6 +62,8 @@ export interface Folding {
   readonly call: string;
   /** Differs between folds that cannot read each other's states. */
   readonly shape: string;
+  /** The columns of sessions or final windows. */
+  readonly columns?: readonly Column[];
   /** The error in the call's arguments, or null. It is reported with the name of the stream. */
   readonly problem: string | null;
   readonly initial: unknown;
@@ -125,8 +128,10 @@ export interface StreamOptions {
    */
   readonly onError?: 'dead-letter' | 'halt';
   /**
-   * Converts the states of the version before. By default, they are carried over as they are. A version with another kind of fold, other
-   * aggregates or other windows is rejected without it. Remove it with the next version.
+   * Converts the states of the version before. By default, they are carried over as they are. The columns of sessions and final
+   * windows go by name: they may be reordered or removed, and renamed if they keep their position and function. A column whose function
+   * changes goes on from its old value. A version with another kind of fold, other windows, a new column or another aggregate in a column is
+   * rejected without it; `state: () => null` drops the open ones. Remove it with the next version.
    */
   readonly migrate?: StreamMigration;
 }

@@ -1,7 +1,9 @@
 import type { Input } from '../derived/aggregates.js';
 import { Grouping, type Contribution } from '../derived/grouping.js';
 import type { AggregateStep } from '../derived/steps.js';
+import { codeHashOf } from '../projection/code-hash.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import type { Column } from './stream-columns.js';
 
 /** The aggregates of some events, as JSON: their number, and for each column a short list of inputs that stands for them all. */
 export interface Summary {
@@ -19,9 +21,18 @@ export class Summaries {
     this.grouping = new Grouping({ aggregates, fields: undefined, window: undefined });
   }
 
-  /** Differs between columns whose summaries cannot be added. */
+  get columns(): Column[] {
+    const { names, calls } = this.grouping;
+    return calls.map(({ kind, limit = '', of }, i) => ({
+      name: names[i],
+      kind: kind + limit,
+      code: codeHashOf({ code: [of] }),
+    }));
+  }
+
+  /** The last word of a fold's shape, by which 0.4.0 tells columns apart. */
   get shape(): string {
-    return this.grouping.calls.map(({ kind, limit = '' }) => kind + limit).join();
+    return this.columns.map(({ kind }) => kind).join();
   }
 
   get code(): unknown[] {
