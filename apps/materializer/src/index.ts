@@ -17,4 +17,3 @@ export {
 } from './reads/view-handle.js';
 export { TopicCreation } from './topic-creation.js';
 export { ViewHost } from './view-host.js';
-export { LOADING_HISTORY } from './streams/timekeeper.js';

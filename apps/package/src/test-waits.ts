@@ -1,7 +1,7 @@
 /** Waits for conditions of a test node. Each wait has a time limit, and then rejects with the reason. */
 import type { INestApplication } from '@nestjs/common';
 import { GatewayServices, SYSTEM_USER } from '#apps/gateway';
-import { LOADING_HISTORY, TopicCreation, ViewHost } from '#apps/materializer';
+import { TopicCreation, ViewHost } from '#apps/materializer';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
@@ -78,7 +78,7 @@ export class TestWaits {
     await this.streamsDrained();
   }
 
-  /** Moves the time of the streams that have timers. Returns which one has not run those that are due; a history has its own time. */
+  /** Moves the time of the streams that have timers. Returns which one has not run those that are due. A history and an open transaction hold the time. */
   private async streamBefore(timeMs: number): Promise<string | null> {
     const all = [...this.host.hosted.values()].flatMap(({ partitions }) =>
       partitions.flatMap((hosted) => hosted ?? []),
@@ -88,8 +88,8 @@ export class TestWaits {
       if (!stream?.clock || haltedError !== null || !isDue()) continue;
       const { name } = stream.definition;
       const request = { view: name, partition, partitions: view.partitions, wanted: timeMs, isForRead: false };
-      const { reason } = await this.host.streams.time(request);
-      if (isDue() && !reason.includes(LOADING_HISTORY)) return `stream ${name} has timers that are due. ${reason}`;
+      const { reason, awaitsProducers } = await this.host.streams.time(request);
+      if (isDue() && !awaitsProducers) return `stream ${name} has timers that are due. ${reason}`;
     }
     return null;
   }

@@ -8,7 +8,7 @@ import type { PartitionHost } from '../partition/hosted-partition.js';
 const PAUSE_MS = 1_000;
 /** The log is sampled from these times ago. */
 const SAMPLED_MS = [OLD_MS, SETTLING_MS + PAUSE_MS, PAUSE_MS];
-const PAGE = { maxBytes: 32 * 1024, maxWaitMs: 0, isCommitted: true, isStored: true };
+const PAGE = { maxBytes: 32 * 1024, maxWaitMs: 0, isCommitted: true };
 /** The partitions of a host share a finding for this long. */
 const FINDING_MS = 250;
 

@@ -185,7 +185,8 @@ export class HostedStreams implements LocalWriters {
     if (partitions > request.partitions) throw repartitioned(partitions);
     // A read does not wait for an open transaction, or for a leader whose clock is behind that of another.
     const before = time.sentBefore(isForRead && isAtEnd ? wanted + 1 : 0);
-    return { before, partitions, reason: before > wanted ? '' : (hosted.lastingStall ?? time.reason) };
+    const { reason, awaitsProducers } = time.holdup;
+    return { before, partitions, reason: before > wanted ? '' : (hosted.lastingStall ?? reason), awaitsProducers };
   }
 }
 

@@ -23,7 +23,7 @@ export type TimeNeed = Pick<TimeRequest, 'wanted' | 'isForRead'>;
 /** The least answer of a topic's writers, and the input that has given it. That is null if no stream writes the topic. */
 export interface LeastTime {
   readonly before: number;
-  readonly input: Omit<AwaitedInput, 'sinceMs'> | null;
+  readonly input: (Omit<AwaitedInput, 'sinceMs'> & Pick<TimeAnswer, 'awaitsProducers'>) | null;
 }
 
 /** One partition of a stream that this host asks. */
@@ -140,7 +140,7 @@ export class Marks {
         return {
           before: answer.before,
           partitions: answer.partitions,
-          input: { stream, partition, reason: answer.reason },
+          input: { stream, partition, reason: answer.reason, awaitsProducers: answer.awaitsProducers },
         };
       } catch (thrown) {
         const error = toTidelineError(thrown);
@@ -149,6 +149,6 @@ export class Marks {
         if (error.code === 'repartitioned') break;
       }
     }
-    return { before: 0, partitions, input: { stream, partition, reason } };
+    return { before: 0, partitions, input: { stream, partition, reason, awaitsProducers: false } };
   }
 }

@@ -1,7 +1,7 @@
 import { viewOffsetOf, type Barrier } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, pause, retryDelayMs, toTidelineError, type Offset } from '#kernel';
 import type { StreamProjection, TopicWriters } from '#views';
-import type { TimeMode } from '#wire';
+import type { TimeAnswer, TimeMode } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
 import type { FirstTopics } from './first-topics.js';
@@ -21,7 +21,10 @@ const INPUT_KNOWN_MS = 5_000;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
 
-export const LOADING_HISTORY = 'old events are being loaded';
+/** Why a partition's time gets no further. The reason is a phrase, and is empty if it is not known. */
+export type Holdup = Pick<TimeAnswer, 'reason' | 'awaitsProducers'>;
+
+const NO_HOLDUP: Holdup = { reason: '', awaitsProducers: false };
 
 export interface TimekeeperParts {
   readonly writers: TopicWriters;
@@ -34,9 +37,9 @@ export interface TimekeeperParts {
  * and timers, for a later stream, or for a default read. A live stream needs neither, since Expiry asks the log for its time.
  */
 export class Timekeeper implements StreamTime {
-  private input: (AwaitedInput & { readonly notedAtMs: number; readonly wanted: number }) | null = null;
-  /** Why the partition's own log holds the time back; empty if it does not. */
-  private ownReason = '';
+  private input: (AwaitedInput & Holdup & { readonly notedAtMs: number; readonly wanted: number }) | null = null;
+  /** Why the partition's own log holds the time back. */
+  private own = NO_HOLDUP;
   /** The log time below which the source gets no further event. */
   private eventsFrom = 0;
   private readonly stream: StreamProjection;
@@ -55,7 +58,7 @@ export class Timekeeper implements StreamTime {
     this.notes = new TimeNotes(host, hosted.target, this.stream.definition.name);
   }
 
-  get awaitedInput(): AwaitedInput | null {
+  get awaitedInput(): (AwaitedInput & Holdup) | null {
     const { input } = this;
     return input !== null && this.host.clock.monotonicMs() - input.notedAtMs < INPUT_KNOWN_MS ? input : null;
   }
@@ -100,12 +103,11 @@ export class Timekeeper implements StreamTime {
     return this.stream.sentBefore(Math.max(this.eventsFrom, claimed));
   }
 
-  /** Why the time has not gone further, as a phrase; empty if that is not known. */
-  get reason(): string {
+  get holdup(): Holdup {
     const { awaitedInput: input } = this;
-    return input === null
-      ? this.ownReason
-      : `it waits for ${input.stream}, partition ${input.partition}${input.reason && `: ${input.reason}`}`;
+    if (input === null) return this.own;
+    const { stream, partition, reason, awaitsProducers } = input;
+    return { reason: `it waits for ${stream}, partition ${partition}${reason && `: ${reason}`}`, awaitsProducers };
   }
 
   async release(offset: Offset, timeoutMs: number): Promise<void> {
@@ -117,7 +119,7 @@ export class Timekeeper implements StreamTime {
       const wanted = stream.waiting.latestUpTo(offset);
       if (wanted < 0) return;
       if (host.clock.monotonicMs() >= untilMs) {
-        const why = this.reason || (hosted.lastingStall ?? 'its events wait');
+        const why = this.holdup.reason || (hosted.lastingStall ?? 'its events wait');
         throw new TidelineError('not-ready', `view ${hosted.source.view}, partition ${hosted.partition}: ${why}`);
       }
       await this.advance({ wanted, isForRead: true });
@@ -131,7 +133,7 @@ export class Timekeeper implements StreamTime {
       else if (this.isBehindStreams) await this.mark(need);
       else return await this.advanceFirst(need);
     } catch (thrown) {
-      this.ownReason = toTidelineError(thrown).message;
+      this.own = { ...NO_HOLDUP, reason: toTidelineError(thrown).message };
     }
     return false;
   }
@@ -141,7 +143,7 @@ export class Timekeeper implements StreamTime {
     if (Math.min(stream.clock!.mark, stream.waiting.earliest) > need.wanted) return;
     const least = await parts.marks.least(hosted.target.topic, need);
     this.noteInput(least, need);
-    this.ownReason = '';
+    this.own = NO_HOLDUP;
     const needed = Math.min(need.wanted, stream.waiting.earliest, hosted.view.nextExpiry() ?? Infinity);
     await this.applied(await parts.marks.append(hosted.target, least.before, needed));
   }
@@ -157,7 +159,7 @@ export class Timekeeper implements StreamTime {
   private async advanceFirst(need: TimeNeed): Promise<boolean> {
     const { hosted, stream } = this;
     const clock = stream.clock!;
-    this.ownReason = '';
+    this.own = NO_HOLDUP;
     if (clock.mode === 'history' && clock.time <= need.wanted) await this.advanceHistory(need);
     if (clock.mode !== 'live') return false;
     // A barrier with a time appends a record to an idle log, which a long wait for another input must not repeat.
@@ -165,10 +167,9 @@ export class Timekeeper implements StreamTime {
     const barrier = await this.untilEnd({ isUntimed });
     if (barrier === null) return false;
     const isRetrying = barrier.time < clock.retriesUntil;
-    if (barrier.held !== undefined) this.ownReason = `a transaction is open in topic ${hosted.target.topic}`;
-    else if (isRetrying && !need.isForRead)
-      this.ownReason = 'producers may still repeat their appends after an election';
-    else {
+    if (isRetrying && !need.isForRead)
+      this.own = { ...NO_HOLDUP, reason: 'producers may still repeat their appends after an election' };
+    else if (barrier.held === undefined) {
       this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
       // Timers run only when a batch comes.
       if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time)) await this.note('live');
@@ -185,7 +186,10 @@ export class Timekeeper implements StreamTime {
     const state = await parts.firstTopics.stateOf(parts.writers.graph.firstTopicsWith(topic));
     if (state === 'over' || (state === 'quiet' && clock.endsRecently)) await this.note('live');
     else if (state !== 'loading' && isForRead) await this.note('history', wanted + 1);
-    else this.ownReason = `${LOADING_HISTORY}, and topic ${topic} has no later one in this partition`;
+    else {
+      const reason = `old events are being loaded, and topic ${topic} has no later one in this partition`;
+      this.own = { reason, awaitsProducers: true };
+    }
   }
 
   /** A stream of 0.4.0 is live. A partition that is behind may have a note ahead of it. */
@@ -201,7 +205,10 @@ export class Timekeeper implements StreamTime {
 
   /** Returns a barrier that the partition has applied, or null if it is behind. */
   private async untilEnd(options: { readonly isUntimed: boolean }): Promise<Barrier | null> {
-    const barrier = await this.host.log.barrier(this.hosted.target, options);
+    const { target } = this.hosted;
+    const barrier = await this.host.log.barrier(target, options);
+    if (barrier.held !== undefined)
+      this.own = { reason: `a transaction is open in topic ${target.topic}`, awaitsProducers: true };
     return (await this.reaches(viewOffsetOf(barrier))) ? barrier : null;
   }
 

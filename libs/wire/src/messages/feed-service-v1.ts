@@ -83,9 +83,10 @@ export type TimeRequest = Decoded<typeof timeRequest>;
 
 /**
  * All records with a send time below `before` have arrived. `reason` says why that is not more, and may be empty. A partition whose
- * `partitions` are fewer than the caller's has not passed a fence yet, and answers for its children too.
+ * `partitions` are fewer than the caller's has not passed a fence yet, and answers for its children too. `awaitsProducers` says that a
+ * history or an open transaction holds the time.
  */
-const timeAnswer = message({ before: u64, partitions: varint, reason: text });
+const timeAnswer = message({ before: u64, partitions: varint, reason: text, awaitsProducers: bool });
 export type TimeAnswer = Decoded<typeof timeAnswer>;
 
 export const feedServiceV1 = {
