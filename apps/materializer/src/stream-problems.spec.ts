@@ -28,6 +28,13 @@ class LateWorld extends World {
     await this.time.advance(1000);
   }
 
+  /** The wall clock jumps, which spares the hosts' polls. */
+  async passMinutes(minutes: number): Promise<void> {
+    await this.time.advance(1000);
+    this.time.wallOffsetMs += minutes * MINUTE_MS - 2000;
+    await this.time.advance(1000);
+  }
+
   async problemsOf(host: ViewHost): Promise<NodeProblem[]> {
     return streamProblems(await host.reader.projections(), host.streams.writers);
   }
@@ -36,7 +43,7 @@ class LateWorld extends World {
 test('a stream has one problem for an hour, with its last late event, whose key needs the right to the source', async () => {
   const world = new LateWorld();
   const host = world.host([windows]);
-  await world.time.advance(2 * MINUTE_MS);
+  await world.passMinutes(2);
   expect(await world.problemsOf(host)).toEqual([]);
   await world.appendLate(0, 'ann');
   await world.appendLate(1, 'a "b"\n');
@@ -46,9 +53,9 @@ test('a stream has one problem for an hour, with its last late event, whose key 
     /^view stream\.windows .* 1:\d+ of topic events, with key "a \\"b\\"\\n".*graceMs/,
   );
   expect(withheld(problem.detail)).toContain('with key "[only for readers of events]"');
-  await world.time.advance(59 * MINUTE_MS);
+  await world.passMinutes(59);
   expect(await world.problemsOf(host)).toHaveLength(1);
-  await world.time.advance(MINUTE_MS);
+  await world.passMinutes(1);
   expect([await world.problemsOf(host), (await world.described(host)).stream]).toMatchObject([
     [],
     { lateEvents: 2, lastLate: { partition: 1, isRecent: false } },
@@ -57,29 +64,29 @@ test('a stream has one problem for an hour, with its last late event, whose key 
 
 test('the hour of an old log begins with its replay, and a restart neither ends nor renews it', async () => {
   const world = new LateWorld();
-  await world.time.advance(2 * MINUTE_MS);
+  await world.passMinutes(2);
   await world.appendLate(0, 'ann');
-  await world.time.advance(120 * MINUTE_MS);
+  await world.passMinutes(120);
   const first = world.host([windows]);
-  await world.time.advance(30 * MINUTE_MS);
+  await world.passMinutes(30);
   expect(await world.problemsOf(first)).toHaveLength(1);
   await world.time.until(first.finish(5000));
   first.close();
   const second = world.host([windows]);
-  await world.time.advance(MINUTE_MS);
+  await world.passMinutes(1);
   expect(await world.problemsOf(second)).toHaveLength(1);
-  await world.time.advance(30 * MINUTE_MS);
+  await world.passMinutes(30);
   expect(await world.problemsOf(second)).toEqual([]);
 });
 
 test('a stream that has stood still names the late events that it counts when it goes on', async () => {
   const world = new LateWorld();
   const first = world.host([windows]);
-  await world.time.advance(2 * MINUTE_MS);
+  await world.passMinutes(2);
   await world.time.until(first.finish(5000));
   first.close();
   await world.appendLate(0, 'ann');
-  await world.time.advance(120 * MINUTE_MS);
+  await world.passMinutes(120);
   const second = world.host([windows]);
   await world.time.advance(1000);
   expect(await world.problemsOf(second)).toHaveLength(1);
