@@ -14,7 +14,7 @@ const lateProblems = ({ view, topic, stream }: ProjectionDescription): NodeProbl
   const example = `${partition}:${offset} of topic ${topic}${key === null ? '' : `, with key ${JSON.stringify(key)}`}`;
   const detail =
     `view ${view} has counted late events within the last hour, such as ${example}, so its results may be wrong. ` +
-    "Give it a graceMs that covers the producers' disorder, in a new version, and load history before live events";
+    'Look for the producer that is behind, or give windows, sessions and joins a greater graceMs in a new version. Load history before live events';
   return [{ code: 'view-late-events', view, detail }];
 };
 

@@ -11,10 +11,11 @@ const statusOf = (node: SeededNode) => call<Cluster>(node, '/v1/cluster');
 const metricsOf = async (node: SeededNode): Promise<string> => (await ask(node, '/metrics')).text;
 
 const sums = (version: number): string => `
-  import { events, table } from 'tideline/views';
+  import { count, events, table } from 'tideline/views';
   export const sums = events('numbers')
     .fold({ initial: 0, on: (sum, n) => sum + (n < 0 ? null.n : n) })
     .to('out', { name: 'sums', version: ${version} });
+  export const total = sums.aggregate({ n: count() }).view({ name: 'total', version: 1 });
   export const copy = table('stream.sums').view({ name: 'copy', version: 1 });`;
 
 test(
@@ -65,12 +66,17 @@ test(
 
     await first.stop();
     await add(4);
-    const waiting = await ask(old, '/v1/views/stream.sums/entries/k');
-    expect(waiting.json).toMatchObject({ code: 'not-ready', detail: expect.stringContaining('handover') });
+    const reads = ['stream.sums/entries/k', 'total/entries/all'].map((path) => ask(old, `/v1/views/${path}`));
+    for (const { json } of await Promise.all(reads))
+      expect(json).toMatchObject({ code: 'not-ready', detail: expect.stringContaining('in a handover') });
     const isHalt = ({ code, detail }: Cluster['problems'][number]): boolean =>
       code === 'view-halted' && /^nodes 2, 3: view stream\.sums .*version 2, which runs on no node/.test(detail);
     await untilStatus('the halt', ({ problems, handovers }) => problems.some(isHalt) && handovers === undefined);
-    expect((await ask(old, '/v1/views/stream.sums/entries/k')).json.code).toBe('view-halted');
+    for (const path of ['stream.sums/entries/k', 'total/entries/all'])
+      expect((await ask(old, `/v1/views/${path}`)).json).toMatchObject({
+        code: 'view-halted',
+        detail: expect.stringContaining('runs on no node'),
+      });
     expect(await metricsOf(old)).toMatch(/^tideline_view_problems{view="stream.sums",code="view-halted".*} 1$/m);
     expect(await old.isReady()).toBe(true);
 

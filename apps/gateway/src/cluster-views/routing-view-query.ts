@@ -318,6 +318,7 @@ export class RoutingViewQuery implements ViewQuery {
       const host = await this.hostFor(part, round, deadline, failures.retriesUntilMs).catch(async (error: unknown) => {
         throw await explained(failures.best ?? toTidelineError(error));
       });
+      const isOverdue = clock.monotonicMs() >= deadline;
       try {
         if (host === HERE) return await answerHere(local!.views, name, request);
         const askOne = (each: ReconnectingPeer): Promise<Response<N>> =>
@@ -332,6 +333,8 @@ export class RoutingViewQuery implements ViewQuery {
         });
       } catch (thrown) {
         const error = toTidelineError(thrown);
+        // An earlier host has used up the time, and has said why.
+        if (isOverdue && error.code === 'timeout') throw await explained(failures.best ?? error);
         if (!this.mayAskAnother(error, part)) throw await explained(error);
         const isOfTopic = isOfView && this.hosts.knows(part.view);
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.

@@ -130,6 +130,7 @@ export class Upstream {
     const offset = kind === 'stream' ? viewOffsetOf(await parts.log.barrier({ ...place, id }, options)) : NO_OFFSET;
     if (local.isDrained({ ...asked, offset, timeoutMs: 0 })) return;
     let behindOpen: TidelineError | null = null;
+    let answered: TidelineError | null = null;
     for (let attempts = 0, refusals = 0; ; attempts++) {
       const candidates = hosts.inTurn(place);
       const host = candidates[attempts % candidates.length] ?? HERE;
@@ -143,10 +144,12 @@ export class Upstream {
       } catch (thrown) {
         const error = toTidelineError(thrown);
         if (error.code === 'transaction-open') behindOpen = error;
+        // A host that is away says nothing about the writer.
+        if (error.code !== 'connection-lost' || answered === null) answered = error;
         refusals = isLasting(error) || error.code === 'view-halted' ? refusals + 1 : 0;
         if (error.code === 'repartitioned' || refusals >= Math.max(1, candidates.length) || this.leftMs(run) === 1)
           // The last attempt may be too short for its host to find the transaction.
-          throw error.code === 'timeout' ? (behindOpen ?? error) : error;
+          throw error.code === 'timeout' ? (behindOpen ?? error) : answered;
         if (attempts + 1 >= candidates.length) await pause(parts.scheduler, retryDelayMs(attempts, RETRY));
       }
     }

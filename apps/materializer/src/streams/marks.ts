@@ -144,8 +144,8 @@ export class Marks {
         };
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        // A host that does not run the stream knows least about it.
-        if (reason === '' || error.code !== 'unknown-view') reason = error.message;
+        // A host that does not run the stream, or is away, says least about it.
+        if (reason === '' || !['unknown-view', 'connection-lost'].includes(error.code)) reason = error.message;
         if (error.code === 'repartitioned') break;
       }
     }
