@@ -50,6 +50,8 @@ export interface BenchmarkSettings {
 /** A system under measurement, Tideline or a peer. It is started once and run several times. */
 export interface Contender {
   readonly description: string;
+  /** The unit of a case that measures something else than its benchmark's other cases. */
+  readonly unit?: string;
   run(seconds: number): Promise<Sample>;
   /** Runs before the first run that counts; a short run by default. */
   warmUp?(seconds: number): Promise<unknown>;
@@ -65,6 +67,8 @@ export interface Benchmark {
   /** Settings of the same benchmark, each measured on its own, e.g. 1 or 64 in flight. */
   readonly cases: readonly string[];
   readonly peers: readonly PeerName[];
+  /** The cases that are never run beside a peer. */
+  readonly alone?: readonly string[];
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;
   /** Starts a peer other than the release. Returns null if it is not installed. */
   peer?(settings: BenchmarkSettings, which: string, peer: PeerName): Promise<Contender | null>;

@@ -92,8 +92,9 @@ const main = async (): Promise<number> => {
     }
     const vs = (values.vs as PeerName | undefined) ?? null;
     for (const which of cases) {
-      const usable = vs && benchmark.peers.includes(vs) ? vs : null;
-      if (vs && !usable && chosen.length === 1) console.error(`${benchmark.name} is not measured against ${vs}`);
+      const usable = vs && benchmark.peers.includes(vs) && !benchmark.alone?.includes(which) ? vs : null;
+      if (vs && !usable && chosen.length === 1)
+        console.error(`${benchmark.name} ${which} is not measured against ${vs}`);
       const result = await runCase(benchmark, which, {
         vs: usable,
         // A short run only shows that a benchmark works, so it warms up no longer than it runs.

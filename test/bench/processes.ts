@@ -50,10 +50,12 @@ export const cpuSeconds = (pid: number): number => {
   }
 };
 
-/** Resident memory of a process in bytes; 0 where /proc is missing. */
-export const residentBytes = (pid: number): number => {
+/** Resident memory of a process in bytes, now or at its peak (`VmHWM`); 0 where /proc is missing. */
+export const residentBytes = (pid: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS'): number => {
   try {
-    return Number(/VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * 1024;
+    return (
+      Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * 1024
+    );
   } catch {
     return 0;
   }

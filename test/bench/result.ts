@@ -74,7 +74,7 @@ export const resultOf = (
   return {
     name: benchmark.name,
     case: which,
-    unit: benchmark.unit,
+    unit: sides.ours.unit ?? benchmark.unit,
     higherIsBetter: benchmark.higherIsBetter,
     ours: ours.median,
     peer: peer?.median ?? null,

@@ -32,3 +32,27 @@ export const [behindOne, behindTwo] = [first, second].map((hop) =>
     .aggregate({ clicks: count() })
     .view({ name: `${hop.name}-view`, version: 1 }),
 );
+
+export const rekeyed = events<Click>('rekeys')
+  .keyBy(({ user }) => user)
+  .to('rekeyed', { name: 'rekeyed', version: 1 });
+
+/** Each event gives a record at once, so 0.4.0 does the same work. The timers of the states are far away. */
+export const counted = events<Click>('hops')
+  .keyBy(({ user }) => user)
+  .to('hops-by-user', { name: 'hops-by-user', version: 1 })
+  .fold<number, { clicks: number; ms: number }>({
+    initial: 0,
+    ttlMs: 3_600_000,
+    on: (before, { ms }, { emit }) => {
+      emit({ clicks: before + 1, ms });
+      return before + 1;
+    },
+  })
+  .to('counted', { name: 'counted', version: 1 });
+
+export const periods = events<Click>('history')
+  .keyBy(({ user }) => user)
+  .to('history-by-user', { name: 'history-by-user', version: 1 })
+  .finalWindows({ sizeMs: 600_000 }, { clicks: count() })
+  .to('periods', { name: 'periods', version: 1 });

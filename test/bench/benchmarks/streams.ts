@@ -1,12 +1,31 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { View } from '#api';
 import { TidelineClient } from '#client';
 import { copyViewsFile } from '../../support/views-file.js';
-import { FULL_SIZE_SECONDS, median, type Benchmark, type Contender, type Sample } from '../bench.js';
+import {
+  FULL_SIZE_SECONDS,
+  median,
+  type Benchmark,
+  type BenchmarkSettings,
+  type Contender,
+  type Sample,
+} from '../bench.js';
 import { PARTITIONS } from '../derived-load.js';
 import { startClickStreams } from '../peers/kafka-streams.js';
-import { residentBytes } from '../processes.js';
+import { cpuSeconds, residentBytes } from '../processes.js';
 import { COMMIT_INTERVAL_MS, Rounds, TOPICS, writeToRead, type StreamsUnderLoad } from '../stream-load.js';
+import {
+  REPLAYED,
+  WITHOUT_HOP,
+  WITH_HOP,
+  entriesIn,
+  loadHistory,
+  paced,
+  untilReplayed,
+  type Pace,
+} from '../stream-time-load.js';
 import { RELEASE } from '../release.js';
 import { startTideline, type TidelineCluster } from '../tideline-cluster.js';
 
@@ -17,6 +36,18 @@ const WARM_UP_ROUNDS = 10;
 const ROUNDS_OF_MEMORY = 15;
 const LAG_POLL_MS = 50;
 const MIB = 1024 * 1024;
+const DESCRIPTION = 'Tideline ×1, not synced';
+const PACES: Readonly<Record<string, Pace>> = {
+  'sparse hop': { everyMs: 230, events: 1 },
+  'steady hop': { everyMs: 10, events: 20 },
+};
+/** A short run replays a hundredth of these events. */
+const HISTORIES: Readonly<Record<string, number>> = { 'replay 1 M': 1_000_000, 'replay 10 M': 10_000_000 };
+/** Marks that were asked for with the last event may arrive for this long. */
+const IDLE_AFTER_MS = 1000;
+/** A file of views must declare something. */
+const NO_STREAMS =
+  "import { table } from 'tideline/views'; export const none = table('default').view({ name: 'none', version: 1 });";
 
 type Run = () => Promise<Sample>;
 
@@ -97,32 +128,114 @@ const sizeOf = (which: string, seconds: number): { readonly events: number; read
   warmUps: seconds >= FULL_SIZE_SECONDS && which !== 'memory' && which !== 'latency' ? WARM_UP_ROUNDS : 1,
 });
 
+interface StreamNode {
+  readonly cluster: TidelineCluster;
+  readonly client: TidelineClient;
+  readonly pids: readonly number[];
+  readonly stop: () => Promise<void>;
+}
+
+const writeViews = (directory: string): string =>
+  copyViewsFile(new URL('../stream-views.js', import.meta.url), directory);
+
+/** Starts a node that has these topics. The streams of other cases are not hosted, since their sources are missing. */
+const startNode = async (
+  { directory, release }: BenchmarkSettings,
+  topics: readonly string[],
+  views = writeViews(directory),
+): Promise<StreamNode> => {
+  const cluster = await startTideline(directory, { release, nodes: 1, given: { views, durability: 'os' } });
+  const client = await TidelineClient.connect({ addresses: [...cluster.addresses], timeoutMs: 60_000 });
+  for (const topic of topics.toReversed())
+    await client.createTopic(topic, { partitions: PARTITIONS, view: { kind: 'none' } });
+  const stop = async (): Promise<void> => {
+    await client.close();
+    await cluster.stop();
+  };
+  return { cluster, client, pids: cluster.launcher.processes.map(({ pid }) => pid), stop };
+};
+
+const rounds = async (settings: BenchmarkSettings, which: string): Promise<Contender> => {
+  const topics = TOPICS[which === 'memory' ? 'stateless' : which];
+  const { cluster, client, stop } = await startNode(settings, ['plain', ...topics]);
+  const { events, warmUps } = sizeOf(which, settings.seconds);
+  const [system, plain] = [underLoad(cluster, client, topics), underLoad(cluster, client, ['plain'])];
+  const run = which === 'memory' ? growthOf(system, events) : runOf(which, events, system, plain);
+  return contender(run, warmUps, { description: DESCRIPTION, stop });
+};
+
+/** The value and the percentiles are those of the chain with the hop. */
+const hop = async (settings: BenchmarkSettings, pace: Pace): Promise<Contender> => {
+  const { client, pids, stop } = await startNode(settings, [...WITH_HOP, ...WITHOUT_HOP]);
+  const run = async (seconds: number): Promise<Sample> => {
+    const without = await paced(client, pids, WITHOUT_HOP, { ...pace, seconds });
+    const sample = await paced(client, pids, WITH_HOP, { ...pace, seconds });
+    const value = sample.cpuUs!['servers'];
+    const also = {
+      'the hop adds: p50 ms': sample.p50Ms! - without.p50Ms!,
+      'p99 ms': sample.p99Ms! - without.p99Ms!,
+      'CPU µs': value - without.cpuUs!['servers'],
+    };
+    return { ...sample, value, also };
+  };
+  return { description: DESCRIPTION, run, stop };
+};
+
+/** Each run counts from the last result of some events, whose states stay open. */
+const idle = async (settings: BenchmarkSettings): Promise<Contender> => {
+  const { client, pids, stop } = await startNode(settings, WITH_HOP);
+  const run = async (seconds: number): Promise<Sample> => {
+    await paced(client, pids, WITH_HOP, { ...PACES['steady hop'], seconds: 0.2 });
+    await setTimeout(IDLE_AFTER_MS);
+    const before = await entriesIn(client, WITH_HOP);
+    await setTimeout(seconds * 1000);
+    return { value: (await entriesIn(client, WITH_HOP)) - before };
+  };
+  return { description: DESCRIPTION, unit: 'entries appended', run, stop };
+};
+
+/** Each run loads a new node, and restarts it with the streams. So the peak is that of the replay alone. */
+const replay = async (settings: BenchmarkSettings, fullSize: number): Promise<Contender> => {
+  const events = settings.seconds >= FULL_SIZE_SECONDS ? fullSize : fullSize / 100;
+  let node: StreamNode | undefined;
+  const run = async (): Promise<Sample> => {
+    const directory = mkdtempSync(join(settings.directory, 'replay-'));
+    const views = writeViews(directory);
+    writeFileSync(views, NO_STREAMS);
+    node = await startNode({ ...settings, directory }, REPLAYED, views);
+    await loadHistory(node.client, events);
+    const [server] = node.cluster.launcher.processes;
+    await server.stop();
+    writeViews(directory);
+    server.start();
+    await untilReplayed(node.client, events);
+    const also = { events, 'CPU µs/event': (cpuSeconds(server.pid) * 1e6) / events };
+    const value = residentBytes(server.pid, 'VmHWM') / MIB;
+    await node.stop();
+    rmSync(directory, { recursive: true });
+    return { value, also };
+  };
+  const stop = async (): Promise<void> => node?.stop();
+  return { description: DESCRIPTION, unit: 'MiB at the peak', run, warmUp: async () => undefined, stop };
+};
+
 export const streams: Benchmark = {
   name: 'streams',
   unit: 'µs/event',
   higherIsBetter: false,
   summary:
-    'CPU time of all servers per event, its write included; p50 and p99 are from a write to a read behind two streams',
-  cases: ['sessions', 'stateless', 'latency', 'memory'],
+    'CPU time of all servers per event, its write included; p50 and p99 are from a write to a read or a tail behind two streams',
+  cases: ['sessions', 'stateless', 'latency', 'memory', ...Object.keys(PACES), 'idle', ...Object.keys(HISTORIES)],
   peers: ['kafka', RELEASE.version],
-  ours: async ({ directory, release, seconds }, which) => {
-    const views = copyViewsFile(new URL('../stream-views.js', import.meta.url), directory);
-    const cluster = await startTideline(directory, { release, nodes: 1, given: { views, durability: 'os' } });
-    const client = await TidelineClient.connect({ addresses: [...cluster.addresses], timeoutMs: 60_000 });
-    const topics = TOPICS[which === 'memory' ? 'stateless' : which];
-    for (const topic of [...topics.toReversed(), 'plain'])
-      await client.createTopic(topic, { partitions: PARTITIONS, view: { kind: 'none' } });
-    const stop = async (): Promise<void> => {
-      await client.close();
-      await cluster.stop();
-    };
-    const { events, warmUps } = sizeOf(which, seconds);
-    const [system, plain] = [underLoad(cluster, client, topics), underLoad(cluster, client, ['plain'])];
-    const run = which === 'memory' ? growthOf(system, events) : runOf(which, events, system, plain);
-    return contender(run, warmUps, { description: 'Tideline ×1, not synced', stop });
+  // Release 0.4.0 drops most events of a history.
+  alone: ['idle', ...Object.keys(HISTORIES)],
+  ours: (settings, which) => {
+    if (which in PACES) return hop(settings, PACES[which]);
+    if (which in HISTORIES) return replay(settings, HISTORIES[which]);
+    return which === 'idle' ? idle(settings) : rounds(settings, which);
   },
   peer: async ({ directory, seconds }, which) => {
-    const system = which === 'memory' ? null : await startClickStreams(directory, which);
+    const system = which in TOPICS ? await startClickStreams(directory, which) : null;
     if (system === null) return null;
     const { events, warmUps } = sizeOf(which, seconds);
     const description = `Kafka Streams, commits every ${COMMIT_INTERVAL_MS} ms`;
