@@ -2,7 +2,6 @@ import { afterEach, expect, test } from '@jest/globals';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
 import { THIS_PROGRAM } from '#kernel';
 import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
@@ -10,6 +9,7 @@ import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
+import { ready, statusOf, upgrade } from './rolling-upgrade.js';
 
 /** A folder in which release 0.3.0 is built. */
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
@@ -28,11 +28,7 @@ const ask = (node: LaunchedProcess, path: string, method = 'GET', body?: unknown
     ...(body !== undefined && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
   });
 const jsonOf = async <T>(...request: Parameters<typeof ask>): Promise<T> => (await ask(...request)).json() as T;
-const statusOf = (node: LaunchedProcess) => jsonOf<Cluster>(node, '/v1/cluster');
 const tideline = (node: LaunchedProcess, ...args: string[]) => runTideline(['-a', node.nativeAddress, ...args]);
-const ready = async (...nodes: LaunchedProcess[]): Promise<void> => {
-  for (const node of nodes) await untilTrue(`${node.name} to be ready`, () => isReadyAt(node.url), 60_000);
-};
 const areReady = (nodes: readonly LaunchedProcess[]) => Promise.all(nodes.map(({ url }) => isReadyAt(url)));
 const problem = async (node: LaunchedProcess, code: string): Promise<string> => {
   const find = async () => (await statusOf(node)).problems.find((each) => each.code === code)?.detail;
@@ -211,24 +207,6 @@ test(
   },
   TEST_MS,
 );
-
-/** Upgrades three nodes as the manual says. `beforeStop` sees each node while it still runs the earlier release. */
-const upgrade = async (
-  nodes: LaunchedProcess[],
-  beforeStop?: (node: LaunchedProcess) => Promise<void>,
-): Promise<void> => {
-  for (const [i, node] of nodes.entries()) {
-    const asked = nodes[(i + 1) % 3];
-    expect(await tideline(asked, 'cluster', 'may-stop', String(i + 1), '--wait', '1m')).toMatchObject({ code: 0 });
-    await beforeStop?.(node);
-    await node.stop();
-    if (i === 0) expect(await tideline(asked, 'cluster', 'may-stop')).toMatchObject({ code: 1 });
-    node.dist = SERVERS;
-    node.start();
-    await ready(node);
-  }
-  await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === THIS_PROGRAM.level);
-};
 
 const testWithRelease = RELEASE === undefined ? test.skip : test;
 
