@@ -1,14 +1,12 @@
 import { z } from 'zod';
 import { avg, count, countDistinct, events, expiring, max, min, sum, table, top, topic } from '#views/package';
-import { auction, auctions, bid, bids, labels, persons, type Bid } from './topics.js';
+import { PARTITIONS, auction, auctions, bid, bids, labels, persons, type Bid } from './topics.js';
 
 /* The 23 queries of Nexmark. One whose results are final is a stream, and one whose results change is a derived view. */
 
 const PERIOD_MS = 10_000;
-/** How late a bid may come. */
-const GRACE_MS = 120_000;
 /** How long the result of a window can be read. */
-const KEEP_MS = 86_400_000;
+const KEEP_MS = 4 * 86_400_000;
 const EUROS_PER_DOLLAR = 0.908;
 
 const logOf = <Row>(name: string, row: z.ZodType<Row, Row>, partitions = 1) =>
@@ -19,7 +17,7 @@ const minuteOf = (at: number): string => new Date(at).toISOString().slice(11, 16
 const allBids = events(bids);
 const bidsByBidder = allBids
   .keyBy(({ bidder }) => bidder)
-  .to(logOf('bids-by-bidder', bid, 3), { name: 'bids-by-bidder', version: 1 });
+  .to(logOf('bids-by-bidder', bid, PARTITIONS), { name: 'bids-by-bidder', version: 1 });
 
 /** Every bid. */
 export const q0 = allBids.to(logOf('copied-bids', bid), { name: 'q0', version: 1 });
@@ -57,14 +55,14 @@ const offers = allBids
   .filter((each) => each !== null);
 export const q9 = offers
   .filter(({ at, lot }) => at >= lot.at && at <= lot.expires)
-  .to(logOf('valid-offers', offer, 2), { name: 'valid-offers', version: 1 })
+  .to(logOf('valid-offers', offer, PARTITIONS), { name: 'valid-offers', version: 1 })
   .fold<Offer | null>({
     initial: null,
     on: (best, next) =>
-      expiring(best !== null && best.price >= next.price ? best : next, next.lot.expires - next.at + GRACE_MS),
+      expiring(best !== null && best.price >= next.price ? best : next, next.lot.expires - next.at + 1),
     expired: (best, { emit }) => emit(best),
   })
-  .to(logOf('winning-offers', offer), { name: 'q9', version: 1 });
+  .to(logOf('winning-offers', offer, PARTITIONS), { name: 'q9', version: 1 });
 
 /** The mean winning price of each category. */
 export const q4 = q9
@@ -117,18 +115,21 @@ export const q8 = table(auctions)
 export const q10 = allBids
   .map((each) => ({ ...each, day: dayOf(each.at), minute: minuteOf(each.at) }))
   .keyBy(({ day, minute }) => `${day}/${minute}`)
-  .to(logOf('filed-bids', bid.extend({ day: z.string(), minute: z.string() }), 2), { name: 'q10', version: 1 });
+  .to(logOf('filed-bids', bid.extend({ day: z.string(), minute: z.string() }), PARTITIONS), {
+    name: 'q10',
+    version: 1,
+  });
 
 /** The number of bids in each session of a bidder. */
 const session = z.object({ key: z.string(), start: z.int(), end: z.int(), bids: z.int() });
 export const q11 = bidsByBidder
-  .sessions(PERIOD_MS, { bids: count() }, { graceMs: GRACE_MS })
+  .sessions(PERIOD_MS, { bids: count() })
   .to(logOf('bidder-sessions', session), { name: 'q11', version: 1 });
 
-/** The number of each bidder's bids in each period of processing time. */
+/** The number of each bidder's bids in each period of processing time, which for a stream is its own time. */
 const period = z.object({ key: z.string(), windowStart: z.string(), bids: z.int() });
 export const q12 = bidsByBidder
-  .finalWindows({ sizeMs: PERIOD_MS, at: (_, { logTime }) => logTime }, { bids: count() })
+  .finalWindows({ sizeMs: PERIOD_MS, at: (_, { streamTime }) => streamTime }, { bids: count() })
   .to(logOf('bidder-periods', period), { name: 'q12', version: 1 });
 
 /** The bids whose auction has a label in the side input. */

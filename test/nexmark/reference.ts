@@ -1,12 +1,10 @@
 import { SqliteDatabase } from '#sqlite';
 
-/** `arrivals` has the processing time of each bid. */
 const SCHEMA = `
   CREATE TABLE persons (id INTEGER PRIMARY KEY, at INTEGER, name, city, state);
   CREATE TABLE auctions (id INTEGER PRIMARY KEY, at INTEGER, expires INTEGER, seller INTEGER, category INTEGER, item);
   CREATE TABLE bids (at INTEGER, auction INTEGER, bidder INTEGER, price INTEGER, channel, url, extra);
   CREATE TABLE labels (id INTEGER PRIMARY KEY, label);
-  CREATE TABLE arrivals (bidder INTEGER, at INTEGER);
   CREATE VIEW offers AS SELECT bids.*,
       json_object('id', id, 'at', auctions.at, 'expires', expires, 'seller', seller, 'category', category, 'item', item) AS lot
     FROM bids JOIN auctions ON id = auction;
@@ -66,7 +64,7 @@ export const SQL = {
     SELECT CAST(bidder AS TEXT) AS key, min(at) AS start, max(at) AS "end", count(*) AS bids FROM numbered GROUP BY bidder, session`,
   q12: `
     SELECT CAST(bidder AS TEXT) AS key, ${iso('at / 10000 * 10000')} AS windowStart, count(*) AS bids
-    FROM arrivals GROUP BY 1, 2`,
+    FROM bids GROUP BY 1, 2`,
   q13: 'SELECT bids.*, label FROM labels JOIN bids ON auction % 10000 = id',
   q14: `
     SELECT *, length(extra) - length(replace(extra, 'c', '')) AS cs,

@@ -26,9 +26,11 @@ export type Person = z.infer<typeof person>;
 export type Auction = z.infer<typeof auction>;
 export type Bid = z.infer<typeof bid>;
 
-export const persons = topic('persons', { value: person });
-export const auctions = topic('auctions', { value: auction, partitions: 2 });
+export const PARTITIONS = 4;
+
+export const persons = topic('persons', { value: person, partitions: PARTITIONS });
+export const auctions = topic('auctions', { value: auction, partitions: PARTITIONS });
 /** The side input of q13. */
-export const labels = topic('labels', { value: z.string() });
+export const labels = topic('labels', { value: z.string(), partitions: PARTITIONS });
 /** A plain log. A record has its auction as its key, and `at` as its timestamp. */
-export const bids = topic('bids', { events: { bid }, partitions: 2, view: { kind: 'none' } });
+export const bids = topic('bids', { events: { bid }, partitions: PARTITIONS, view: { kind: 'none' } });

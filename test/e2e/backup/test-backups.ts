@@ -1,7 +1,7 @@
 import type { TestNode } from '../../../apps/package/src/testing.js';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { SourceConnection, takeBackup, type BackupResult, type BackupSource } from '#backup';
-import { systemClock, systemRng, systemScheduler, type Clock } from '#kernel';
+import { META_GROUP, systemClock, systemRng, systemScheduler, type Clock } from '#kernel';
 import { nodeFileSystem, unsyncedFileSystem } from '#storage';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest, keysOf } from '../repartition/split-node.js';
@@ -28,6 +28,19 @@ export const backUpNode = (
     patienceMs: 30_000,
   });
   return takeBackup({ ...time, fs, root, source: change(connection.source) }).finally(() => connection.close());
+};
+
+/** Lets a backup do the work after the end of the groups and the topics have been read, and before the other logs are cut. */
+export const beforeCut = (work: () => Promise<unknown>): ((source: BackupSource) => BackupSource) => {
+  let metadataEnds = 0;
+  return (source) => ({
+    ...source,
+    logEnd: async (request) => {
+      const end = await source.logEnd(request);
+      if (request.group === META_GROUP && ++metadataEnds === 2) await work();
+      return end;
+    },
+  });
 };
 
 /** The options of a restore or a salvage whose logs are whole, so that it needs no lasting catalog. */

@@ -9,7 +9,7 @@ import { events } from '#views';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { KafkajsProducers } from '../transactions/kafkajs-producers.js';
-import { backUpNode, offlineSite } from './test-backups.js';
+import { backUpNode, beforeCut, offlineSite } from './test-backups.js';
 import { copyFolder } from '../../support/copy-folder.js';
 
 jest.setTimeout(60_000);
@@ -91,19 +91,7 @@ const stateOf = async (of: TestNode) => {
 
 const stateWith = (keys: string, offset: number | null) => ({ invoices: keys, mails: keys, copies: keys, offset });
 
-/** Backs up, and does the work after the end of the groups and the topics have been read, and before the other logs are cut. */
-const backUpAround = (work: () => Promise<unknown>) => {
-  let metadataEnds = 0;
-  const change = (source: BackupSource): BackupSource => ({
-    ...source,
-    logEnd: async (request) => {
-      const end = await source.logEnd(request);
-      if (request.group === META_GROUP && ++metadataEnds === 2) await work();
-      return end;
-    },
-  });
-  return backUpNode(node, root, { change });
-};
+const backUpAround = (work: () => Promise<unknown>) => backUpNode(node, root, { change: beforeCut(work) });
 
 test('a transaction that commits during a backup is restored with none of its records, offsets and copies', async () => {
   await handle(1);

@@ -1,0 +1,14 @@
+import { expect } from '@jest/globals';
+import { transformSync } from 'esbuild';
+import * as zod from 'zod';
+import * as views from '#views/package';
+import { snippetsOf } from '../packages/page-steps.js';
+
+/** Runs the TypeScript of docs/streams.md as one module, and returns its exports. `test/packages` checks its types. */
+export const runPage = (): Record<string, views.Stream<unknown>> => {
+  const packages: Record<string, unknown> = { 'tideline/views': views, zod };
+  const { code } = transformSync(snippetsOf('docs/streams.md', 'ts').join('\n'), { loader: 'ts', format: 'cjs' });
+  const module = { exports: {} };
+  new Function('module', 'require', 'expect', code)(module, (name: string) => packages[name], expect);
+  return module.exports;
+};
