@@ -1,4 +1,13 @@
-import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream, revealed } from '#kernel';
+import {
+  CONTENT_TYPE_HEADER,
+  JSON_TYPE,
+  NO_OFFSET,
+  TidelineError,
+  asLogTime,
+  asOffset,
+  viewOfStream,
+  revealed,
+} from '#kernel';
 import { batchRecordCount, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
@@ -71,6 +80,15 @@ const changeOfState = (change: ViewChange): FeedChange => ({
   logTime: asLogTime(0),
 });
 
+const recordOfChange = (change: ViewChange): FoldedEvent =>
+  change.type === 'put'
+    ? {
+        key: Buffer.from(change.entry.key),
+        value: Buffer.from(change.entry.value),
+        headers: { [CONTENT_TYPE_HEADER]: JSON_TYPE },
+      }
+    : { key: Buffer.from(change.key) };
+
 /** The plans of `triedViews`, under the empty lists that stand for them. The public constructor takes no definitions. */
 const TRIED = new WeakMap<readonly ViewDeclaration[], PlannedViews>();
 
@@ -85,6 +103,9 @@ export class TestViews {
   /** The boundaries whose mistakes are printed. */
   private readonly boundaries: readonly ViewBoundary[];
   private readonly time: TestTime;
+  /** The changes that `publishTo` has yet to append, each with its topic. */
+  private readonly unpublished: [string, FoldedEvent][] = [];
+  private isPublishing = false;
   private offset = 0;
   private now: number;
 
@@ -99,10 +120,15 @@ export class TestViews {
     const streams = newest.filter((definition) => definition instanceof StreamDefinition);
     const options = { believesClocks: !now };
     this.streams = streams.map((stream) => new TestStream(stream, (view, key) => this.rowOf(view, key), options));
-    this.time = new TestTime(this.streams, (stream, batch) => {
-      const offset = asOffset((this.offset += batchRecordCount(batch)));
-      this.send((each) => (each === stream ? stream.applyBatch(batch, offset, this.now) : []));
-    });
+    this.time = new TestTime(
+      this.streams,
+      planned.writers,
+      (stream, batch) => {
+        const offset = asOffset((this.offset += batchRecordCount(batch)));
+        this.send((each) => (each === stream ? stream.applyBatch(batch, offset, this.now) : []));
+      },
+      (stream) => this.send((each) => (each === stream ? stream.lookUp() : [])),
+    );
     for (const { lookedUp, target } of streams) {
       for (const view of lookedUp) this.tables.set(view, new Map());
       this.written.set(target, []);
@@ -119,6 +145,11 @@ export class TestViews {
       const sources = plan.sources.map(() => ({ partitions: 1, isScattered: false }));
       return new Dataflow(plan, { partitions: 1, owned: [0], sources });
     });
+    for (const [newest] of planned.derived.values()) {
+      const { publishTo: topic } = newest;
+      const rows = this.dataflows.find(({ plan }) => plan === newest)!.result.partitions.get(0)!;
+      if (topic !== null) rows.onChange((change) => this.unpublished.push([topic, recordOfChange(change)]));
+    }
     this.publish(new Map());
   }
 
@@ -177,6 +208,7 @@ export class TestViews {
       this.now = Math.min(end, this.time.nextDue(this.now));
       if (this.streams.length > 0) this.offset++;
       this.publish(new Map());
+      this.appendPublished();
       this.time.pass(this.now);
     } while (this.now < end);
   }
@@ -186,6 +218,18 @@ export class TestViews {
     const all = this.streams.map((stream) => [stream.definition.target, recordsOf(stream)] as const);
     for (const { boundary } of this.boundaries) printMistakes(boundary);
     for (const [topic, records] of all) for (const record of records) this.write(topic, record, record.sendTime);
+    this.appendPublished();
+  }
+
+  /** Each record has all its effects before the next one is appended. */
+  private appendPublished(): void {
+    if (this.isPublishing) return;
+    this.isPublishing = true;
+    try {
+      while (this.unpublished.length > 0) this.write(...this.unpublished.shift()!, null);
+    } finally {
+      this.isPublishing = false;
+    }
   }
 
   private rowOf(view: string, key: Buffer): string | null {

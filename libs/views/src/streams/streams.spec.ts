@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { avg, count, countDistinct, events, expiring, max, sum, table, testViews, top, topic } from '../index.js';
-import type { Events, TestViews } from '../index.js';
+import type { Events, Table, TestViews, ViewDeclaration } from '../index.js';
 
 interface Click {
   readonly user: string;
@@ -267,6 +267,82 @@ describe('a lookup', () => {
       clickAt(5)(views);
     });
     expect([sent.map(([, value]) => value), dead.length]).toEqual([['ANN 3', 'ANN null'], 2]);
+  });
+
+  const stream = (name: string) => ({ name, version: 1 });
+  const rekeyed = clicks.keyBy(({ user }) => user).to('by-user', stream('by-user'));
+  const counted = rekeyed
+    .fold<number, number>({ initial: 0, on: (seen, _, { emit }) => (emit(seen + 1), seen + 1) })
+    .to('counts', stream('counted'));
+  const perUser = clicks.groupBy(({ user }) => ({ user })).aggregate({ n: count() });
+  const nOf = (rows: Table<{ n: number }>) => rows.map(({ n }) => n);
+
+  test.each<[string, Table<number>, ViewDeclaration[]]>([
+    ['a stream', nOf(table('by-user')), [rekeyed]],
+    ['a fold behind a stream', table('counts'), [counted]],
+    ["a fold's states", table('stream.counted'), [counted]],
+    ['a derived view behind a fold', table<number>('counts').view(stream('viewed')), [counted]],
+    ['publishTo', nOf(table('published')), [perUser.view({ ...stream('per-user'), publishTo: 'published' })]],
+    [
+      'another lookup',
+      table('copied'),
+      [
+        clicks
+          .keyBy(({ user }) => user)
+          .lookup(
+            table<number>('counts'),
+            ({ user }) => user,
+            (_, row) => row,
+          )
+          .to('copied', stream('copied')),
+        counted,
+      ],
+    ],
+  ])('has the row that its own event gives through %s, as on a node', (_, rows, writers) => {
+    const found = clicks
+      .lookup(
+        rows,
+        ({ user }) => user,
+        (_click, row) => ({ row }),
+      )
+      .to('found', stream('found'));
+    const later = found.deduplicate(1000, ({ row }) => String(row)).to('out', stream('later'));
+    const views = testViews([later, ...writers]);
+    clickAt(1, 2)(views);
+    views.advance(60_000);
+    clickAt(3)(views);
+    expect(views.records(later).map(({ value }) => value!.row)).toEqual([1, 2, 3]);
+  });
+
+  test('in the table that it writes has the rows of earlier events', () => {
+    const totals = clicks
+      .keyBy(({ user }) => user)
+      .lookup(
+        table<number>('totals'),
+        ({ user }) => user,
+        ({ n }, total) => n + (total ?? 0),
+      )
+      .to('totals', stream('totals'));
+    const views = testViews([totals]);
+    clickAt(1, 2, 3)(views);
+    expect(views.records(totals).map(({ value }) => value)).toEqual([1, 3, 6]);
+  });
+
+  test('behind publishTo misses a row that the view has lost', () => {
+    const shown = users.filter(({ isHidden }) => !isHidden).view({ ...stream('shown'), publishTo: 'shown-users' });
+    const found = clicks
+      .lookup(
+        table('shown-users'),
+        ({ user }) => user,
+        (_, row) => ({ row }),
+      )
+      .to('out', stream('found'));
+    const views = testViews([shown, found]);
+    for (const isHidden of [false, true]) {
+      views.put('users', 'ann', { name: 'Ann', isHidden });
+      clickAt(1)(views);
+    }
+    expect(views.records(found).map(({ value }) => value!.row)).toEqual([{ name: 'Ann', isHidden: false }, null]);
   });
 });
 

@@ -43,6 +43,8 @@ const asAppended = ({ key, value, type, timestamp, headers }: StreamRecord, send
 export class TestStream {
   readonly projection: StreamProjection;
   private readonly failedLookups: TestDeadLetter[] = [];
+  /** The rounds of the outbox that wait for `lookUp`. */
+  private readonly rounds: (readonly OutboxItem[])[] = [];
 
   constructor(
     readonly definition: StreamDefinition,
@@ -92,10 +94,19 @@ export class TestStream {
       const round = outbox.round(1);
       const items = round.byPartition.get(0)!;
       outbox.release(round);
-      const plain = (): SentRecord[] => items.map(({ record, sendTime }) => asAppended(record, sendTime));
-      for (const record of definition.chain.hasLookups ? this.lookedUp(items) : plain()) records.push(record);
+      if (definition.chain.hasLookups) this.rounds.push(items);
+      else for (const { record, sendTime } of items) records.push(asAppended(record, sendTime));
     }
     return records;
+  }
+
+  get awaitsRows(): boolean {
+    return this.rounds.length > 0;
+  }
+
+  /** Returns the records of a stream with lookups, which `apply` holds back until the writers of its tables have had their turn. */
+  lookUp(): SentRecord[] {
+    return this.rounds.splice(0).flatMap((items) => this.lookedUp(items));
   }
 
   private lookedUp(items: readonly OutboxItem[]): SentRecord[] {

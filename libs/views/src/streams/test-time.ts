@@ -4,6 +4,7 @@ import { SETTLING_MS, hasReachedPresent } from './history-end.js';
 import { OLD_MS } from './stream-clock.js';
 import { StreamGraph } from './stream-graph.js';
 import { TEST_BOOKMARK, type TestStream } from './test-stream.js';
+import type { TopicWriters } from './topic-writers.js';
 
 /** The events of one millisecond in a first topic. */
 interface Appended {
@@ -14,19 +15,21 @@ interface Appended {
 /** Gives the streams of `testViews` the time notes and marks that the hosts of a cluster would append. */
 export class TestTime {
   private readonly graph: StreamGraph;
-  /** Each stream comes after those that write its source. */
+  /** Each stream comes after those that write its source, or a table that it waits for. */
   private readonly streams: readonly TestStream[];
   /** The last appends to each topic, while some stream reads a history. */
   private readonly appended = new Map<string, Appended[]>();
 
-  /** `apply` gives a control batch to one stream, and appends the records that follow. */
+  /** `apply` gives a control batch to one stream, and `lookUp` runs its lookups. Both append the records that follow. */
   constructor(
     streams: readonly TestStream[],
+    private readonly writers: TopicWriters,
     private readonly apply: (stream: TestStream, batch: Buffer) => void,
+    private readonly lookUp: (stream: TestStream) => void,
   ) {
     const graph = (this.graph = new StreamGraph(streams.map(({ definition }) => definition)));
-    const depthOf = (topic: string): number => Math.max(0, ...graph.into(topic).map((each) => 1 + depthOf(each.topic)));
-    this.streams = streams.toSorted((a, b) => depthOf(a.definition.topic) - depthOf(b.definition.topic));
+    const depths = new Map(streams.map((stream) => [stream, writers.streamsBefore(stream.definition).length]));
+    this.streams = streams.toSorted((a, b) => depths.get(a)! - depths.get(b)!);
     for (const { definition, projection } of streams)
       if (graph.into(definition.topic).length > 0)
         projection.clock!.meetNote({ mode: 'marks', time: 0, followsFirstRule: false });
@@ -47,30 +50,38 @@ export class TestTime {
     return [...timers, ...ends].reduce((first, time) => (time > now ? Math.min(first, time) : first), Infinity);
   }
 
-  /** Applies the events and runs the timers whose time has come. */
-  pass(now: number): void {
+  /** Applies the events, and runs the timers and lookups, whose time has come. `streams` are the first ones in their order. */
+  pass(now: number, streams = this.streams): void {
     for (const stream of this.inHistory) if (this.isOver(stream, now)) this.note(stream, 'live');
-    for (const stream of this.streams) {
-      const { clock, map, waiting } = stream.projection;
-      const due = Math.min(map.nextExpiry() ?? Infinity, waiting.earliest);
-      if (clock!.mode === 'live' && due <= now) this.note(stream, 'live');
-      if (clock!.mode !== 'marks') continue;
-      const { topic } = stream.definition;
-      const before = this.before(topic, now);
-      if (due >= before) continue;
-      this.apply(stream, encodeMark({ before, delays: this.graph.delaysIn(topic) }, TEST_BOOKMARK.sequence));
+    for (const [i, stream] of streams.entries()) {
+      this.passOne(stream, now);
+      if (!stream.awaitsRows) continue;
+      const awaited = this.writers.streamsBeforeLookups(stream.definition);
+      this.release(now, streams.slice(0, i), (each) => awaited.includes(each.definition));
+      this.lookUp(stream);
     }
   }
 
-  /** Moves the time of a history past the events that wait, as a default read does. */
-  release(now: number): void {
-    for (const { definition, projection } of this.streams) {
+  private passOne(stream: TestStream, now: number): void {
+    const { clock, map, waiting } = stream.projection;
+    const due = Math.min(map.nextExpiry() ?? Infinity, waiting.earliest);
+    if (clock!.mode === 'live' && due <= now) this.note(stream, 'live');
+    if (clock!.mode !== 'marks') return;
+    const { topic } = stream.definition;
+    const before = this.before(topic, now);
+    if (due >= before) return;
+    this.apply(stream, encodeMark({ before, delays: this.graph.delaysIn(topic) }, TEST_BOOKMARK.sequence));
+  }
+
+  /** Moves the time of a history past the events that wait, as a default read or a lookup does. */
+  release(now: number, streams = this.streams, isAwaited: (stream: TestStream) => boolean = () => true): void {
+    for (const { definition, projection } of streams.filter(isAwaited)) {
       if (projection.waiting.events === 0) continue;
       const time = projection.waiting.latestUpTo(Infinity) + 1;
       const topics = this.graph.firstTopicsWith(definition.topic);
       for (const stream of this.inHistory)
         if (topics.includes(stream.definition.topic)) this.note(stream, 'history', time);
-      this.pass(now);
+      this.pass(now, streams);
     }
   }
 

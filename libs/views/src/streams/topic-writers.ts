@@ -104,6 +104,23 @@ export class TopicWriters {
     });
   }
 
+  /** Returns the streams whose records a stream reads, or waits for in its lookups, directly or through other writers. */
+  streamsBefore(stream: StreamDefinition): StreamDefinition[] {
+    const inputsOf = ({ view, needs }: Pick<Flow, 'view' | 'needs'>): string[] => [
+      ...needs,
+      ...this.streams.flatMap((each) => (each.name === view ? this.awaitedByLookups(each) : [])),
+    ];
+    const upstream = this.upstreamOf(this.flows.filter(({ view }) => view === stream.name).flatMap(inputsOf), inputsOf);
+    return this.streams.filter(({ target }) => upstream.has(target));
+  }
+
+  /** Returns the streams that must have sent their records before the lookups of this one. */
+  streamsBeforeLookups(stream: StreamDefinition): StreamDefinition[] {
+    const topics = [...stream.lookedUp.flatMap((view) => this.awaitedBy(view)), ...this.awaitedByLookups(stream)];
+    const upstream = this.upstreamOf(topics, ({ needs }) => needs);
+    return this.streams.filter(({ target }) => upstream.has(target));
+  }
+
   /** Returns these topics, and all from which a way leads to them. */
   private upstreamOf(topics: readonly string[], inputsOf: (flow: Flow) => readonly string[]): Set<string> {
     const upstream = new Set(topics);
