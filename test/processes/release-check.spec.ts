@@ -15,7 +15,7 @@ const ADMIN = { TIDELINE_USER: 'admin', TIDELINE_PASSWORD: 'of all evil' };
 const declare = (...views: string[]): void =>
   writeFileSync(
     file,
-    `import { Apply, View, count, events } from 'tideline/views';
+    `import { Apply, View, count, events, sum } from 'tideline/views';
 const projection = (name, options, topic = 'sales') => {
   @View({ topic, name, ...options })
   class Counts { @Apply() add(n) { return (n ?? 0) + 1; } }
@@ -24,6 +24,8 @@ const projection = (name, options, topic = 'sales') => {
 const aggregate = (name, options) => events('sales').groupBy(() => ({ all: 1 })).aggregate({ n: count() }).view({ name, ...options });
 const stream = (name, options) =>
   events('sales').fold({ initial: 0, on: (n, _event, { emit }) => (emit(n), n + 1) }).to(name, { name, ...options });
+const visits = (name, version, columns) => events('sales').sessions(86_400_000, columns).to(name, { name, version });
+const [one, two] = [sum(() => 1), sum(() => 2)];
 const state = (old) => old;
 ${views.map((view, i) => `export const view${i} = ${view};`).join('\n')}`,
   );
@@ -33,6 +35,7 @@ const FIRST = [
   "projection('whole', { version: 2 }, 'visits')",
   ...['steady', 'sums'].map((name) => `aggregate('${name}', { version: 2 })`),
   ...['odd', 'fits'].map((name) => `stream('${name}', { version: 2 })`),
+  ...['grown', 'swapped'].map((name) => `visits('${name}', 2, { one, two })`),
 ];
 const SECOND = [
   "projection('same', { version: 2 })",
@@ -46,6 +49,8 @@ const SECOND = [
   "aggregate('sums', { version: 3 })",
   "stream('odd', { version: 3, migrate: { from: 1, state } })",
   "stream('fits', { version: 3, migrate: { from: 2, state } })",
+  "visits('grown', 3, { one, two, three: count() })",
+  "visits('swapped', 3, { two, one })",
 ];
 
 let cluster: RealCluster;
@@ -68,7 +73,7 @@ beforeAll(async () => {
   declare(...FIRST);
   writeFileSync(join(folder, 'password'), ADMIN.TIDELINE_PASSWORD);
   const given = { views: file, 'snapshot-interval-ms': '1000', 'admin-password-file': join(folder, 'password') };
-  cluster = await startRealCluster({ nodes: 1, topics: 'sales,visits,odd,fits', given });
+  cluster = await startRealCluster({ nodes: 1, topics: 'sales,visits,odd,fits,grown,swapped', given });
   for (const topic of ['sales', 'visits']) await rest(`topics/${topic}/records`, { records: [{ key: 'a', value: 1 }] });
   await untilTrue('the states', async () => (await views()).every(({ entries = 0 }) => entries > 0));
   const client = await TidelineClient.connect({
@@ -157,9 +162,14 @@ test('apply --dry-run fails for just those versions that the node then rejects',
     { view: 'fresh', action: 'new view', from: null, to: 1 },
     rejected('stream.odd', 'give it from: 2'),
     { view: 'stream.fits', action: 'new version', note: null },
+    rejected('stream.grown', 'its column three is new'),
+    { view: 'stream.swapped', action: 'new version', note: null },
     rejected('sums', "for projections only, give it from: 'retained'"),
   ]);
-  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('forgets, back, stream.odd, sums') });
+  expect({ code, stderr }).toEqual({
+    code: 1,
+    stderr: expect.stringContaining('forgets, back, stream.odd, stream.grown, sums'),
+  });
   expect(await run('apply', file)).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^view forgets, version 2 to 3: will be rejected: topic sales is trimmed/m),
@@ -170,10 +180,13 @@ test('apply --dry-run fails for just those versions that the node then rejects',
   node.start();
   const namesIn = async (wanted: string): Promise<string> =>
     String((await views().catch(() => [])).flatMap(({ view, state }) => (state === wanted ? view : [])).toSorted());
-  await untilTrue('the rejections', async () => (await namesIn('rejected')) === 'back,forgets,stream.odd,sums');
+  await untilTrue(
+    'the rejections',
+    async () => (await namesIn('rejected')) === 'back,forgets,stream.grown,stream.odd,sums',
+  );
   await untilTrue(
     'the others',
-    async () => (await namesIn('live')) === 'fresh,migrates,retained,same,steady,stream.fits,whole',
+    async () => (await namesIn('live')) === 'fresh,migrates,retained,same,steady,stream.fits,stream.swapped,whole',
   );
 }, 60_000);
 

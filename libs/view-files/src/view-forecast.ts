@@ -64,13 +64,15 @@ const hasEntries = ({ stats }: ViewDescription): boolean => (stats?.entries ?? 0
 const isServing = ({ version, rejection }: ProjectionDescription): boolean =>
   Number(/^version (\d+) /.exec(rejection)?.[1]) !== version;
 
-/** Only the nodes know the form of a stream's states, unless the file also has the served version. */
+/** Nodes of 0.4.0 do not describe the form of a stream's states. It is then known only if the file also has the served version. */
 const streamFinding = (stream: StreamDefinition, served: ViewDescription, planned: PlannedViews): Finding | null => {
   const { version } = served.projection!;
   if (stream.version < version)
     return rejected(true, `a stream never goes back. Release this code as version ${version + 1}`);
   const old = planned.projections.find((each) => each.name === stream.name && each.version === version);
-  const problem = stream.takeOver(version, old instanceof StreamDefinition ? old : stream);
+  const { form } = served.projection!.stream ?? {};
+  const before = form?.version === version ? form : old instanceof StreamDefinition ? old : stream;
+  const problem = stream.takeOver(version, before);
   return typeof problem === 'string' ? rejected(hasEntries(served), `it ${problem}`) : null;
 };
 

@@ -223,6 +223,13 @@ export const components = {
           waitsFor: Type.Optional(
             object({ stream: orNull(string), ...integers('partition', 'seconds'), reason: string }),
           ),
+          form: Type.Optional(
+            object({
+              version: integer,
+              shape: string,
+              columns: orNull(array(object(all(string, 'name', 'kind', 'code')))),
+            }),
+          ),
         }),
         description:
           "Present for a stream: its topic, the views that it looks up, and the source's committed records whose results have not arrived there",

@@ -36,7 +36,7 @@ export const streamStatsOf = (hosted: HostedPartition, monotonicMs: number): Str
 
 /** `partitions` are those of all open versions, the older version first. Each partition counts once, by its newest. */
 export const streamFiguresOf = (
-  { target, chain }: StreamDefinition,
+  { target, chain, version, shape, columns, isStateless }: StreamDefinition,
   partitions: readonly HostedPartition[],
   { isRejected, monotonicMs }: { readonly isRejected: boolean; readonly monotonicMs: number },
 ): StreamFigures => {
@@ -57,5 +57,8 @@ export const streamFiguresOf = (
       ...(waitsFor && { waitsFor }),
     };
   });
-  return all.reduce((sum, each) => mergeStreamFigures(sum, each), none);
+  return all.reduce((sum, each) => mergeStreamFigures(sum, each), {
+    ...none,
+    ...(!isStateless && { form: { version, shape, columns } }),
+  });
 };

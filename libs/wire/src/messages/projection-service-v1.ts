@@ -151,9 +151,16 @@ const streamWait = message({
 });
 export type StreamWait = Decoded<typeof streamWait>;
 
+/** The form of one version's states, by which a client can tell whether another version will take them over. */
+const statesForm = message({
+  version: varint,
+  shape: text,
+  columns: optional(list(message({ name: text, kind: text, code: text }))),
+});
+
 /**
  * `handover` is present while the host's version has given way to a later one, which runs on another host or is about to. `clock` is present
- * if the stream keeps its own time, and `waitsFor` once it has waited for two seconds.
+ * if the stream keeps its own time, and `waitsFor` once it has waited for two seconds. `form` is present if it has a fold.
  */
 const stream = joined(
   joined(streamFigures, optionalField(LEVEL_OF.streamReports, 'handover', message({ from: varint, to: varint }))),
@@ -161,7 +168,10 @@ const stream = joined(
     optionalField(LEVEL_OF.streamReports, 'lastLate', lateEvent),
     joined(
       optionalField(LEVEL_OF.streamReports, 'clock', streamClock),
-      optionalField(LEVEL_OF.streamReports, 'waitsFor', streamWait),
+      joined(
+        optionalField(LEVEL_OF.streamReports, 'waitsFor', streamWait),
+        optionalField(LEVEL_OF.streamReports, 'form', statesForm),
+      ),
     ),
   ),
 );
