@@ -103,6 +103,8 @@ export type { StreamGraph } from './streams/stream-graph.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';
 export { columnMover } from './streams/stream-columns.js';
 export { StreamDefinition } from './streams/stream-definition.js';
+export { batchOfFailure } from './streams/stream-failures.js';
+export { formOfStatesIn, streamNoteOf, type StreamNote } from './streams/stream-note.js';
 export * from './streams/stream-outbox.js';
 export { bytesOfRecord, type StreamRecord } from './streams/stream-output.js';
 export * from './streams/stream-projection.js';

@@ -3,7 +3,8 @@ import { events, sum } from '../index.js';
 import { MapView } from '../map/map-view.js';
 import { projectionMapOptions } from '../projection/projection.js';
 import { StreamDefinition } from './stream-definition.js';
-import { StreamProjection, formOfStatesIn } from './stream-projection.js';
+import { formOfStatesIn } from './stream-note.js';
+import { StreamProjection } from './stream-projection.js';
 
 const [cents, items] = [sum((n: number) => 100 * n), sum((n: number) => n)];
 const versionOf = (version: number, columns: Record<string, typeof cents>): StreamDefinition =>

@@ -1,6 +1,6 @@
 import { NO_OFFSET, asLogTime, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
-import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength, encodeBatch } from '#wire';
-import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor, type RecordHeader } from '#wire';
+import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength } from '#wire';
+import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
@@ -13,55 +13,18 @@ import type { Entry, Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
 import { SentSessions } from './sent-sessions.js';
 import { failedWith, type Outcome } from './stream-chain.js';
-import { NO_DELAYS, StreamClock, clockNoteOf } from './stream-clock.js';
+import { NO_DELAYS, StreamClock } from './stream-clock.js';
 import { columnsNoteOf, haveMoved, noteColumns } from './stream-columns.js';
-import { StreamDefinition, type StatesForm } from './stream-definition.js';
-import { FAILED_IN, JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
-import { StreamOutbox, lastPlaceOf, type OutboxItem } from './stream-outbox.js';
+import { StreamDefinition } from './stream-definition.js';
+import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
+import { batchOfTimer, retried } from './stream-failures.js';
+import { noteStream, streamNoteOf, type StreamNote } from './stream-note.js';
+import { StreamOutbox, lastPlaceOf } from './stream-outbox.js';
 import type { Extent, FoldTime } from './stream-steps.js';
 import { WaitingEvents } from './waiting-events.js';
 
-/** A stream's map has the note `stream`, in JSON. The next version reads it without this version's code. */
-export interface StreamNote {
-  readonly target: string;
-  readonly shape: string;
-  /** The partition that has counted `lateEvents`. The children of a split get their parent's note. */
-  readonly partition: number;
-  readonly lateEvents: number;
-  /** The last of those events. It was counted no earlier than `logTime`, which is that of a record that the stream has applied. */
-  readonly lastLate?: { readonly key: string | null; readonly offset: Offset; readonly logTime: LogTime } | undefined;
-  /** An earlier version has sent the records of the offsets below this one. */
-  readonly sendsFrom: Offset;
-  /** Set once the stream has stopped for a later version. */
-  readonly endedFor?: number;
-}
-const NOTE = 'stream';
-
-export const streamNoteOf = ({ notes }: MapView): StreamNote | null =>
-  notes.has(NOTE) ? (JSON.parse(notes.get(NOTE)!.toString()) as StreamNote) : null;
-
-/** Describes the states in the map of a stream, without its code. */
-export const formOfStatesIn = (map: MapView): StatesForm => ({
-  shape: streamNoteOf(map)!.shape,
-  columns: columnsNoteOf(map),
-  // A stream has its own time only when no host of 0.4.0 is left, so every snapshot from there on has the columns.
-  isKnownToAll: clockNoteOf(map) !== null,
-});
-
-const failedIn = (part: 'timer' | 'lookup' | 'target'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
-
 const SKIPPED_TIMER = failedWith({ effect: 'error', ...SKIPPED });
 const KEY_CHARS_NOTED = 100;
-
-/** Returns the dead letter for the records of one event whose lookup has failed, or that the target does not take. */
-export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
-  encodeBatch(
-    items.map(({ record, waiting }) => ({
-      ...record,
-      headers: [...record.headers, failedIn(waiting ? 'lookup' : 'target')],
-    })),
-    { createTime: items[0].time },
-  );
 
 /**
  * One partition of a stream. Its states and its records are a pure function of its source's log. The timers that are due by a time run
@@ -197,7 +160,7 @@ export class StreamProjection extends Projection implements FoldTime {
 
   private changeNote(change: Partial<StreamNote>): void {
     this.note = { ...this.note, ...change };
-    this.map.notes.set(NOTE, Buffer.from(JSON.stringify(this.note)));
+    noteStream(this.map, this.note);
   }
 
   override applyWithin(batches: Buffer, overdue: () => boolean): boolean {
@@ -349,17 +312,15 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   /** The map's time stays before that of the timer, so that nothing else removes the states that are due. */
-  private runTimer({ key, value, offset, expiresAt }: Entry): void {
+  private runTimer(state: Entry): void {
+    const { key, value, offset, expiresAt } = state;
     const { map, partition, clock } = this;
     const time = (this.timerTime = expiresAt!);
     const outcome = this.skips.takes(this.at.offset, offset)
       ? SKIPPED_TIMER
       : this.definition.chain.expire({ key, text: value.toString(), logTime: time, partition, offset }, this);
     const { step } = outcome;
-    if (step.effect === 'error') {
-      const headers = [JSON_HEADER, failedIn('timer')];
-      this.park(encodeBatch([{ key, value, headers }], { createTime: time }), { ...step, key }, offset);
-    }
+    if (step.effect === 'error') this.park(batchOfTimer(state), { ...step, key }, offset);
     if (this.halt === null) {
       const ttlMs = step.effect === 'put' && step.ttlMs !== null ? step.ttlMs + time - map.logTime : null;
       this.store(step.effect === 'put' ? { ...step, ttlMs } : { effect: 'delete', key }, offset, map.logTime);
@@ -386,10 +347,9 @@ export class StreamProjection extends Projection implements FoldTime {
     const firstRulePlace = this.clock === null ? this.nextPlace() : null;
     const event = streamEventOf(cursor, this.partition, logTime);
     if (typeof event === 'string') return { message: event };
-    const part = cursor.offset === offset ? undefined : event.headers[FAILED_IN];
-    if (part === undefined && event.bytes === null) return null;
-    const outcome =
-      part === undefined ? this.definition.chain.apply(event, this.stateOf, this) : this.retry(part, event, cursor);
+    const isEvent = cursor.offset === offset || event.headers[FAILED_IN] === undefined;
+    if (isEvent && event.bytes === null) return null;
+    const outcome = isEvent ? this.definition.chain.apply(event, this.stateOf, this) : retried(event, cursor, this);
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
     const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };
@@ -398,7 +358,7 @@ export class StreamProjection extends Projection implements FoldTime {
     return null;
   }
 
-  private readonly stateOf = (key: Buffer): string | null => this.map.read(key, asLogTime(this.now))?.valueText ?? null;
+  readonly stateOf = (key: Buffer): string | null => this.map.read(key, asLogTime(this.now))?.valueText ?? null;
 
   private sendTimeOf(cursor: RecordCursor): number {
     const { clock, releasedTime, sendTimes } = this;
@@ -426,24 +386,6 @@ export class StreamProjection extends Projection implements FoldTime {
   override shareEvents(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
     super.shareEvents(shares, partitionOfKey);
     this.waiting.share(shares, partitionOfKey);
-  }
-
-  /** Replays a dead letter of a timer or of the sender. The cursor is at its first record. */
-  private retry(part: string, first: StreamEvent, cursor: RecordCursor): Outcome {
-    const { chain } = this.definition;
-    if (part === 'timer') {
-      const { keyBytes, bytes, partition, offset } = first;
-      const outcome = chain.expire({ key: keyBytes!, text: String(bytes), logTime: this.now, partition, offset }, this);
-      // The key may have a new state by now, which its old timer must not replace.
-      const isTaken = outcome.step.effect !== 'error' && this.stateOf(keyBytes!) !== null;
-      return isTaken ? { ...outcome, step: { effect: 'none' } } : outcome;
-    }
-    const events = [first];
-    while (cursor.next()) events.push(streamEventOf(cursor, this.partition, first.logTime) as StreamEvent);
-    const outcomes = events.map((event) =>
-      chain.resume(part === 'lookup', { ...event, recordHeaders: event.recordHeaders.slice(0, -1) }),
-    );
-    return { ...outcomes[0], outputs: outcomes.flatMap(({ outputs }) => outputs) };
   }
 
   private send({ outputs, sessions }: Outcome, place: RemovalPlace, { key, offset, sendTime }: Cause): void {
