@@ -39,12 +39,16 @@ test(
       'the handover',
       ({ handovers, problems }) => handovers?.[0].nodes.length === 2 && !problems.length,
     );
+    // A node may also restart with the old release.
+    await release(old, 1);
+    await pause(2000);
     await add(2);
     expect(await call(old, '/v1/views/stream.sums/entries/k')).toBe(3);
     expect(await call(old, '/v1/views/copy/entries/k')).toBe(3);
     expect(await call<View>(old, '/v1/views/stream.sums')).toMatchObject({
       state: 'live',
       halted: [],
+      restoring: [],
       lag: 0,
       stream: { lag: null, handover: { from: 1, to: 2 } },
     });

@@ -339,7 +339,8 @@ export class PartitionStart {
 
   /** Null if the view is served, with no build and no problem. */
   get health(): PartitionHealth | null {
-    const restoring = this.build?.progress ?? null;
+    // A stream that has given way never reaches the end of its log.
+    const restoring = this.build?.partition?.stream?.hasGivenWay ? null : (this.build?.progress ?? null);
     const { view, partition } = this.source;
     const memoryError = (this.build?.partition ?? this.served)?.memoryError ?? null;
     const loaded = restoring === null ? '' : ` (${restoring.percent} % loaded)`;

@@ -92,7 +92,8 @@ export class ProjectedView extends LogView {
     const rejection = this.rejection || this.refusal;
     // From this log time on, all partitions have every event. It is 0 if they have their whole history.
     const since = served.reduce((latest, { projection }) => Math.max(latest, projection!.start.since ?? 0), 0);
-    const running = this.isNewestLive || this.older !== null ? 'live' : 'building';
+    const isBuilt = this.isNewestLive || newest.some(({ stream }) => stream?.hasGivenWay);
+    const running = isBuilt || this.older !== null ? 'live' : 'building';
     const description: ProjectionDescription = {
       view,
       topic: definition.topic,
@@ -101,7 +102,7 @@ export class ProjectedView extends LogView {
       indexes: definition.lookupNames,
       ...(definition.sortedNames.length > 0 && { sorted: definition.sortedNames }),
       archive: definition.archive,
-      building: this.isNewestLive || this.newest === null || rejection !== '' ? null : this.progressOf(newest),
+      building: isBuilt || this.newest === null || rejection !== '' ? null : this.progressOf(newest),
       halted,
       deadLetters: served.reduce((sum, { projection }) => sum + projection!.parkedCount, 0),
       rejection,
