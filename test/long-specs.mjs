@@ -6,6 +6,7 @@ export const LONG_SPECS = [
   'test/e2e/backup/unsaved-partitions.',
   'test/e2e/console/',
   'test/e2e/grpc/clients.',
+  'test/e2e/import/history.',
   'test/e2e/kafka/clients.',
   'test/e2e/kafka/exactly-once.',
   'test/e2e/kafka/leader-failures.',

@@ -4,9 +4,10 @@ import * as zod from 'zod';
 import * as views from '#views/package';
 import { snippetsOf } from '../packages/page-steps.js';
 
-/** Runs the TypeScript of docs/streams.md as one module, and returns its exports. `test/packages` checks its types. */
-export const runPage = (): Record<string, views.Stream<unknown>> => {
-  const packages: Record<string, unknown> = { 'tideline/views': views, zod };
+/** Runs the TypeScript of docs/streams.md as one module, and returns its exports. Its topics get these settings. `test/packages` checks its types. */
+export const runPage = (settings: { readonly partitions?: number } = {}): Record<string, views.Stream<unknown>> => {
+  const topic = (name: string, options: object): unknown => views.topic(name, { ...settings, ...options } as never);
+  const packages: Record<string, unknown> = { 'tideline/views': { ...views, topic }, zod };
   const { code } = transformSync(snippetsOf('docs/streams.md', 'ts').join('\n'), { loader: 'ts', format: 'cjs' });
   const module = { exports: {} };
   new Function('module', 'require', 'expect', code)(module, (name: string) => packages[name], expect);
