@@ -1,10 +1,15 @@
 import { pause, viewVersionOf } from '#kernel';
-import type { HeldVersions } from '../projections/held-versions.js';
+import type { HeldVersion, ViewPart } from '#wire';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
 const POLL_MS = 2_000;
 /** A handover has failed once no host has run a later version for this long. A node restarts in less. */
 const SUCCESSOR_ABSENT_MS_MAX = 30_000;
+
+/** Finds out which versions of a view the hosts of a partition have. */
+export interface HostsVersions {
+  anywhere(part: ViewPart): Promise<HeldVersion[]>;
+}
 
 /**
  * Tells a handover from a halt, in one partition. A stream that has given way to a later version applies nothing more on this host. That
@@ -26,7 +31,7 @@ export class VersionHandover {
   }
 
   /** Looks for a later version until the partition is closed. The stream must have given way. Never rejects. */
-  async follow(held: Pick<HeldVersions, 'anywhere'>): Promise<void> {
+  async follow(held: HostsVersions): Promise<void> {
     const { hosted } = this;
     const { clock, scheduler, events } = this.host;
     const { name: view, version } = hosted.stream!.definition;
