@@ -1,15 +1,16 @@
 import { birthOf, viewOfStream } from '#kernel';
-import { timeNoteIn } from '#wire';
+import { ControlKind, batchControlKind, batchIsControl, batchLogTime, timeNoteIn } from '#wire';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { World } from '../world.js';
 import type { StreamRoute } from './stream-operator.js';
 import { recordsOf, type Logged } from './topic-records.js';
 
-/* The times at which the events of a first topic count. Only the notes that end its history or move its time are taken from the hosts. */
+/* The times at which the events of a first topic count, by the rules in docs/internals.md. Only the time notes are taken from the hosts. */
 
 const PUNCTUAL_MS = 1000;
 const OLD_MS = 10_000;
 const AHEAD_MS_MAX = 300_000;
+const RETRIES_MS_MAX = 3000;
 
 export interface Timed<Value> extends Logged<Value> {
   readonly time: number;
@@ -18,23 +19,36 @@ export interface Timed<Value> extends Logged<Value> {
 /** What a partition has met up to an offset. */
 interface Past {
   readonly offset: number;
-  readonly isLive: boolean;
-  /** The time that the history has reached, and whether its last event was old. */
+  readonly logTime: number;
+  /** Events go by their timestamps before this log time: throughout the history, and for a while after each election. */
+  readonly liveFrom: number;
+  /** The stream time. */
   readonly reached: number;
-  readonly isOld: boolean;
-  /** The time of the last event. */
-  readonly time: number;
+  readonly wasOld: boolean;
+  /** The send time of the last event. */
+  readonly sent: number;
 }
 
-const NO_PAST: Past = { offset: 0, isLive: false, reached: 0, isOld: false, time: 0 };
+const NO_PAST: Past = { offset: 0, logTime: 0, liveFrom: Infinity, reached: 0, wasOld: false, sent: 0 };
 
-const afterEvent = (past: Past, { offset, timestamp, logTime }: Logged<unknown>): Past => {
+const atBatch = (past: Past, batch: Buffer, offset: number, stream: string): Past => {
+  const logTime = Math.max(past.logTime, batchLogTime(batch));
+  const note = timeNoteIn(batch, viewOfStream(stream));
+  const isElection = batchIsControl(batch) && batchControlKind(batch) === ControlKind.Noop;
+  const retriesUntil = isElection ? logTime + Math.min(2 * (logTime - past.logTime), RETRIES_MS_MAX) : 0;
+  const liveFrom = note?.mode === 'live' ? 0 : Math.max(past.liveFrom, retriesUntil);
+  const reached = Math.max(past.reached, logTime >= liveFrom ? logTime : (note?.time ?? 0));
+  return { ...past, offset, logTime, liveFrom, reached };
+};
+
+const atEvent = (past: Past, { offset, timestamp }: Logged<unknown>): Past => {
+  const { logTime } = past;
   const lagMs = logTime - timestamp;
-  if (past.isLive)
-    return { ...past, offset, time: Math.max(past.time, lagMs >= 0 && lagMs <= PUNCTUAL_MS ? timestamp : logTime) };
+  if (logTime >= past.liveFrom)
+    return { ...past, offset, sent: Math.max(past.sent, lagMs >= 0 && lagMs <= PUNCTUAL_MS ? timestamp : logTime) };
   const isWrong = lagMs < -AHEAD_MS_MAX;
-  const reached = isWrong && past.isOld ? past.reached : Math.max(past.reached, Math.min(timestamp, logTime));
-  return { ...past, offset, reached, isOld: isWrong ? past.isOld : lagMs > OLD_MS, time: reached };
+  const reached = isWrong && past.wasOld ? past.reached : Math.max(past.reached, Math.min(timestamp, logTime));
+  return { ...past, offset, reached, wasOld: isWrong ? past.wasOld : lagMs > OLD_MS, sent: reached };
 };
 
 /** Returns the records of a stream's source, which producers write, by their offsets. It needs a leader of the metadata. */
@@ -48,14 +62,11 @@ export const timedRecordsOf = <Value>(world: World, { name, source }: StreamRout
     let past = (birth && pasts[birth.parent].findLast(({ offset }) => offset <= birth.fence)) ?? NO_PAST;
     const own = (pasts[partition] = [past]);
     for (const batch of world.record(group).committed) {
-      const note = timeNoteIn(Buffer.from(batch.bytes!), viewOfStream(name));
-      if (note !== null) {
-        const [isLive, reached] = [past.isLive || note.mode === 'live', Math.max(past.reached, note.time)];
-        own.push((past = { ...past, offset: batch.firstOffset, isLive, reached }));
-      }
+      if (batch.lastOffset <= (birth?.fence ?? 0)) continue;
+      own.push((past = atBatch(past, Buffer.from(batch.bytes!), batch.firstOffset, name)));
       for (const record of records.filter((each) => each.batch === batch)) {
-        own.push((past = afterEvent(past, record)));
-        times.set(record, past.time);
+        own.push((past = atEvent(past, record)));
+        times.set(record, past.sent);
       }
     }
   }
