@@ -362,6 +362,19 @@ describe('a new version', () => {
     expect(await world.sent()).toEqual(BY_BOTH);
   });
 
+  test('that has begun as the first one takes over if the old one gets the first turn', async () => {
+    const world = new Streams();
+    const heal = world.refuse(() => true, 'events');
+    world.host([tagged(2)]);
+    await world.time.advance(4500);
+    heal();
+    // The new version still pauses after its last failure.
+    world.host([tagged(1)]);
+    await world.time.advance(5000);
+    await world.write(3, 4);
+    expect(await world.sent()).toEqual(['3 by 2', '4 by 2']);
+  });
+
   test('that is rejected in one partition may still begin in another', async () => {
     const world = new Streams();
     const copy = (version: number) => toOut(events<number>('rows'), version);

@@ -81,8 +81,15 @@ export class VersionTurn {
       if (!isOwnEnd || last.firstOffset <= stream.lastOffsetMax) stream.giveWayTo(last.version);
       return true;
     }
-    if (last !== null && (last.version < version || last.stage === 'asked'))
-      throw new TidelineError('not-ready', `version ${last.from || last.version} has not finished this partition`);
+    if (last !== null && (last.version < version || last.stage === 'asked')) {
+      const reason = `version ${last.from || last.version} has not finished this partition`;
+      // Two versions have begun as the first one, and the earlier has got the turn. This one must begin again, and ask for it.
+      if (stream.offset < stream.start.firstOffset && !stream.start.migrates) {
+        stream.overruled = { cause: 'turn', reason, goodThrough: NO_OFFSET };
+        hosted.applied.next(hosted.view.offset);
+      }
+      throw new TidelineError('not-ready', reason);
+    }
     if (last !== null) stream.sendFrom(last.firstOffset);
     if (last?.stage === 'taken') return true;
     // A version that has never had a topic to send to can be replaced by any other.

@@ -71,7 +71,7 @@ export const isEventAt = (cursor: RecordCursor): boolean =>
 
 /** Why a view differs from those of other hosts, and the last offset at which it did not. */
 export interface Overruling {
-  readonly cause: 'start' | 'rule' | 'skip';
+  readonly cause: 'start' | 'rule' | 'skip' | 'turn';
   readonly reason: string;
   readonly goodThrough: Offset;
 }
