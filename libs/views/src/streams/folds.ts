@@ -119,6 +119,7 @@ interface ClosingOptions {
   readonly gapMs: number;
   readonly graceMs: number;
   readonly keepMs: number;
+  readonly hasAt: boolean;
   readonly resultOf: (span: Span, context: FoldContext) => object;
 }
 
@@ -126,17 +127,20 @@ interface ClosingOptions {
  * Returns the parts that sessions and windows share. A span closes when its key's clock is the gap and the grace beyond its end. A later
  * event of the key moves the clock, and so does a timer once the key has been silent for the time that was missing.
  */
-const closing = ({ gapMs, graceMs, keepMs, resultOf }: ClosingOptions) => {
+const closing = ({ gapMs, graceMs, keepMs, hasAt, resultOf }: ClosingOptions) => {
   const afterMsOf = (delays: Delays): number => gapMs + graceOf(graceMs, delays);
   // The grace grows when a release adds a join before the fold, and must not open again what has been sent.
   const closedOf = ({ clock, closed }: Omit<Spans, 'open'>): number => closed ?? clock - gapMs - graceMs;
-  const closeUntil = (clock: number, spans: Spans, { key, emit }: FoldTimer, context: FoldContext): unknown => {
+  const closeUntil = (clock: number, spans: Spans, cause: FoldTimer, context: FoldContext): unknown => {
+    const { key, emit, logTime } = cause;
     const afterMs = afterMsOf(context.delays);
     const sorted = spans.open.toSorted((a, b) => a.end - b.end);
     const open = sorted.filter(({ end }) => end + afterMs > clock);
     for (const span of sorted.slice(0, sorted.length - open.length))
       emit({ key, ...resultOf(span, context) }, { timestamp: span.end });
-    const ttlMs = open.length > 0 ? open[0].end + afterMs - clock : keepMs;
+    // A clock that goes by log time is ahead of a history, and no silence in that history moves it.
+    const leadMs = hasAt ? Math.max(0, Math.min(clock, logTime) - context.now) : 0;
+    const ttlMs = open.length > 0 ? open[0].end + afterMs - clock + leadMs : keepMs;
     if (ttlMs === 0) return null;
     const closed = Math.max(closedOf(spans), clock - afterMs);
     return expiring(
@@ -165,7 +169,13 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     context.noteSent([span.start, span.end]);
     return { start: span.start, end: span.end, ...summaries.resultOf(span) };
   };
-  const { afterMsOf, closeUntil, parts } = closing({ gapMs, graceMs, keepMs: 0, resultOf });
+  const { afterMsOf, closeUntil, parts } = closing({
+    gapMs,
+    graceMs,
+    keepMs: 0,
+    hasAt: options.at !== undefined,
+    resultOf,
+  });
   const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
     const at = timeOf(options, value, event, context);
     const [clock, nextClock] = clocksOf(options, stored.clock, at, context);
@@ -209,7 +219,7 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
   const { graceMs = GRACE_MS, keepMs = KEEP_MS, sizeMs, everyMs, at: atOf } = { ...options };
   const shape = shapeOf({ sizeMs, everyMs: everyMs ?? sizeMs });
   const resultOf = (span: Span): object => ({ windowStart: startText(span.start), ...summaries.resultOf(span) });
-  const { closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, resultOf });
+  const { closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, hasAt: atOf !== undefined, resultOf });
   const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
     const at = timeOf(options, value, event, context);
     const [clock, nextClock] = clocksOf(options, stored.clock, at, context);

@@ -58,6 +58,11 @@ describe.each([
     expect([values.map((window) => window.n), note.lateEvents]).toEqual([counts, 0]);
   });
 
+  test('windows by log time count every old event', () => {
+    const chain = source.finalWindows({ sizeMs: 10 * SECOND, at: (_value, { logTime }) => logTime }, n);
+    expect(run(chain, ...old, after(MINUTE))).toMatchObject({ values: [{ n: 4 }], note: { lateEvents: 0 } });
+  });
+
   test('a timestamp of next year does not end a history', () => {
     const { values } = run(source.sessions(HOUR, n), old[1], NOW + 365 * DAY, old[2], old[3], after(MINUTE));
     expect(values.map(({ start, n: events }) => [start, events])).toEqual([
