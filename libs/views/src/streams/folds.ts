@@ -183,11 +183,11 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     const afterMs = afterMsOf(context.delays);
     const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
     const near = open.filter(({ start, end }) => isNear(start, end));
-    // Only an event that is older than the grace can belong to a session that has been sent.
-    if (at + graceMs < Math.max(clock, context.now)) {
+    if (near.length === 0 && at + afterMs <= (clock || context.now - context.delays.maxMs)) event.late();
+    // Only an event that is older than the grace and than the open sessions can belong to a session that has been sent.
+    if (at + graceMs < Math.max(clock, context.now) && at < (open[0]?.start ?? Infinity)) {
       const sent = context.sentSessions().filter(([start, end]) => isNear(start, end));
-      const isOver = near.length === 0 && at + afterMs <= Math.max(clock, context.now - context.delays.maxMs);
-      if (isOver || sent.length > 0) event.late();
+      if (sent.length > 0) event.late();
       if (sent.some(([start, end]) => at >= start && at <= end)) return undefined;
     }
     // An event between two sessions makes them one.
