@@ -7,7 +7,11 @@ const PROJECTION = 'libs/views/src/streams/stream-projection.js';
 export const STREAM_MUTANTS = {
   /** The records that an event has given before it throws are sent. */
   'emit-after-throw': [
-    { file: 'libs/views/src/streams/stream-chain.js', find: 'outputs: [],', replace: 'outputs: this.outputs,' },
+    {
+      file: 'libs/views/src/streams/stream-chain.js',
+      find: 'return failedWith(failure);',
+      replace: 'return { ...failedWith(failure), outputs: this.outputs };',
+    },
   ],
   'batch-ends-within-event': [
     {
