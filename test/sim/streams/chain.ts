@@ -10,7 +10,7 @@ import type { ShadowEntry } from '../shadow-log.js';
 import { between, oneOf } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { ChainProducer, OWNER, PATIENCE_MS } from './chain-producer.js';
+import { ChainProducer, askerIn } from './chain-producer.js';
 import {
   BY_USER,
   PAID,
@@ -113,7 +113,8 @@ export class Chain {
   }
 
   untilLoaded(): void {
-    this.hosts.within(ARRIVAL_MS, 27, () => (this.loading > 0 ? 'the history is not written' : ''));
+    const problem = (): string => `the history is not written: ${this.taps.problem || this.pays.problem}`;
+    this.hosts.within(ARRIVAL_MS, 27, () => (this.loading > 0 ? problem() : ''));
   }
 
   /** Waits until the last version serves everywhere, and then until the last tap is read behind the first state. */
@@ -159,7 +160,7 @@ export class Chain {
     const { world, rng } = this;
     const id = this.taps.acknowledged;
     ask(
-      { world, owner: OWNER, rng, patienceMs: PATIENCE_MS },
+      askerIn(world, rng),
       ({ gateway }) => gateway && gateway.reads.get(SYSTEM_USER, TALLIED, Buffer.from(String(id)), { kind: 'default' }),
       (answer) => {
         if (answer instanceof TidelineError) return void (this.problem = answer.message);

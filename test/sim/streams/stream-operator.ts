@@ -115,9 +115,13 @@ export class StreamOperator {
     const { world, rng } = this;
     world.queue.after(OPERATE_EVERY_MS, 0, () => this.operate());
     this.alterTopics();
+    // Without the old code, a new version needs the answers of all hosts, which a lost one without a successor never gives.
+    const hasLostHost = world.machines.some(({ isLost }) => isLost);
+    const needsOld = (detail: string): boolean =>
+      detail.includes(`Register version ${this.version - 1} beside`) ||
+      (hasLostHost && detail.includes('waits to learn'));
     const asksForOld = ({ views }: Machine): boolean =>
-      views?.hosted.problems.some(({ detail }) => detail.includes(`Register version ${this.version - 1} beside`)) ??
-      false;
+      views?.hosted.problems.some(({ detail }) => needsOld(detail)) ?? false;
     if (this.version > 1 && this.versions.length === 1 && world.up.some(asksForOld))
       this.register([this.version - 1, this.version]);
     const { outdated } = this;
