@@ -352,6 +352,8 @@ export class Machine {
     log.beats.views = views;
     if (!swarm.isUpgraded)
       commandLog.changes.subscribe((description) => world.foundingLevel.described(id, description));
+    // A default read behind four writers in three regions takes over three seconds, so it gets the timeout of production.
+    const readTimeoutMs = swarm.hasStreams && swarm.regions > 1 ? 5000 : 3000;
     this.gateway = new GatewayServices({
       ...log.ports,
       views: new RoutingViewQuery({
@@ -362,7 +364,7 @@ export class Machine {
         changes: commandLog.changes,
         local: { node: id, views: views.reader },
       }),
-      limits: { writeTimeoutMs: 4000, readTimeoutMs: 3000, batchBytesMax: swarm.batchBytesMax },
+      limits: { writeTimeoutMs: 4000, readTimeoutMs, batchBytesMax: swarm.batchBytesMax },
       time: { clock, scheduler },
       rng,
     });
