@@ -36,7 +36,7 @@ export const CHAIN_LAGS: Script = {
     chain.hosts.settle();
     const catchUp = lag(world, BY_USER);
     chain.load(12_000);
-    chain.untilLoaded();
+    chain.untilWritten();
     world.run(2000);
     const waiting = chain.hosts.of(TALLY)!.reduce((sum, [first]) => sum + first.waitingEvents, 0);
     must(waiting > 0 && waiting <= WAITING_MAX, 87, `${waiting} events wait for a partition that lags`);
@@ -55,7 +55,7 @@ export const CHAIN_CHANGES: Script = {
     const { operator, hosts } = chain;
     Object.assign(STREAM_SIZES, REAL_SIZES);
     chain.load(5000);
-    chain.untilLoaded();
+    chain.untilWritten();
     operator.release({ keepsOld: false });
     hosts.settle();
     const changes = [
@@ -64,7 +64,7 @@ export const CHAIN_CHANGES: Script = {
     ];
     while (changes.length > 0) {
       chain.load(2000);
-      chain.untilLoaded();
+      chain.untilWritten();
       const waits = (route: StreamRoute): boolean => hosts.of(route)!.some(([first]) => first.waitingEvents > 0);
       must(
         world.runUntil(() => waits(TALLY) && waits(SETTLE), 5000),

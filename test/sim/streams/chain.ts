@@ -35,8 +35,6 @@ import { recordsOf } from './topic-records.js';
 const HISTORIES_MS = [1000, 4000, 15_000];
 /** The most steps between two old taps, and between two old payments. */
 const STEPS_MAX = { taps: 3, pays: 8 };
-/** A read makes all streams hurry, so most writes have none. */
-const READ_CHANCE = 0.15;
 /** A chain whose history is followed by nothing needs ten seconds more to become live. */
 const CHAIN_ARRIVAL_MS = 2 * ARRIVAL_MS;
 /** The last timers, which give no records, have run after this time. */
@@ -103,18 +101,24 @@ export class Chain {
     this.pays.writeHistory([from, from + spanMs], STEPS_MAX.pays, ended);
   }
 
-  /** Writes events of the present until the faults are over. */
+  /**
+   * Writes events of the present until the faults are over. Nothing reads meanwhile: a default read passes a leader whose clock is behind,
+   * and the next events there count a little later than their log times.
+   */
   goLive(): void {
     this.pays.writeLive(() => this.isWriting);
     this.taps.writeLive(() => {
-      if (randomChance(this.rng, READ_CHANCE)) this.read();
+      // A first version reads only the retained log, so every partition of every stream must have begun.
+      this.operator.trims ||= this.isTrimmed && this.hosts.areServed;
       return this.isWriting;
     });
   }
 
-  untilLoaded(): void {
-    const problem = (): string => `the history is not written: ${this.taps.problem || this.pays.problem}`;
-    this.hosts.within(ARRIVAL_MS, 27, () => (this.loading > 0 ? problem() : ''));
+  untilWritten(): void {
+    const problem = (): string => `the events are not written: ${this.taps.problem || this.pays.problem}`;
+    this.hosts.within(ARRIVAL_MS, 27, () =>
+      this.loading > 0 || this.taps.isBusy || this.pays.isBusy ? problem() : '',
+    );
   }
 
   /** Waits until the last version serves everywhere, and then until the last tap is read behind the first state. */
@@ -132,7 +136,7 @@ export class Chain {
   stop(): void {
     this.isWriting = false;
     sizesAfterFaults(this.world.swarm);
-    this.untilLoaded();
+    this.untilWritten();
     this.settle();
   }
 
@@ -166,8 +170,6 @@ export class Chain {
         if (answer instanceof TidelineError) return void (this.problem = answer.message);
         must(answer.entry !== null, 74, `a read of ${TALLIED} lacks tap ${id}`);
         this.reads++;
-        // A first version reads only the retained log, so every partition of every stream must have begun.
-        this.operator.trims ||= this.isTrimmed && this.hosts.areServed;
       },
     );
   }
@@ -175,7 +177,6 @@ export class Chain {
   private difference(): string {
     const { world } = this;
     if (world.leader(META_GROUP) === null) return 'the metadata have no leader';
-    if (this.taps.isBusy || this.pays.isBusy) return 'the last events are not written';
     const [taps, pays] = [timedRecordsOf<Tap>(world, BY_USER), timedRecordsOf<Tap>(world, PAID)];
     const chainOldEvents = this.history.check([...taps, ...pays]);
     // Live events may share a millisecond. Their order is then not defined, so that of their arrival is taken.
