@@ -49,7 +49,7 @@ export {
 export { fold, type Fold, type FoldHandlers, type FoldOptions, type StateOf } from './projection/fold.js';
 export type { IndexName, IndexNames } from './projection/index-names.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
-export { migrateStates } from './projection/migration.js';
+export { migrateStates, type Reshape } from './projection/migration.js';
 export type { StepRule } from './projection/step-rule.js';
 export { hasRemedyInLog, isHaltForRoom, type Halt } from './projection/halt.js';
 export { stoppedCallOf, type SkippedCall } from './projection/skips.js';

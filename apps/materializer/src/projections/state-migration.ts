@@ -11,6 +11,7 @@ import {
   versionRejection,
   type MapViewOptions,
   type ProjectionDefinition,
+  type Reshape,
   type VersionStart,
 } from '#views';
 import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
@@ -95,7 +96,7 @@ export interface CarriedOver extends Pick<StateMigrationOptions, 'host' | 'view'
   readonly old: MapView;
   readonly start: Omit<VersionStart, 'since'>;
   /** See `migrateStates`. */
-  readonly reshape?: ((key: Buffer, value: Buffer) => Buffer) | undefined;
+  readonly reshape?: Reshape | undefined;
 }
 
 /** Returns the new version's view with the states of `old`, or null if the request is cancelled. @throws (rejects) a `versionRejection` */

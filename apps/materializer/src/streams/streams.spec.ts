@@ -552,6 +552,27 @@ describe('the columns of a new version', () => {
     expect((await world.described(host)).rejection).toContain(`states of version 1, since ${reason}: give it migrate`);
   });
 
+  test.each<[string, (old: any) => unknown, unknown]>([
+    ['begin empty with a migrate that keeps the state', (old) => old, [{ cents: 500, euros: 3, items: 5, n: 2 }]],
+    [
+      'stay as a migrate has rewritten them',
+      (old) => ({ ...old, open: old.open.map((span: any) => ({ ...span, inputs: [[7], [7], [7], []] })) }),
+      [{ cents: 307, euros: 10, items: 10, n: 2 }],
+    ],
+    ['are rejected if a migrate leaves one out', (old) => ({ ...old, open: [{ ...old.open[0], inputs: [[7]] }] }), []],
+  ])('that are added %s', async (_, state, expected) => {
+    const world = new Streams();
+    const first = world.host([toOut(FOLDS.sessions({ cents, items }))]);
+    await world.write(2);
+    await world.stop(first);
+    const columns = { cents, euros: sum((n: number) => n), items, n: count() };
+    const host = world.host([toOut(FOLDS.sessions(columns), 2, { migrate: { from: 1, state: state as never } })]);
+    await world.write(3);
+    await world.time.advance(70_000);
+    expect(await world.sent()).toMatchObject(expected as object[]);
+    expect((await world.described(host)).rejection.includes('4 columns')).toBe((expected as []).length === 0);
+  });
+
   test('halt the stream if they were reordered under the same version, until that is raised', async () => {
     const { world, host } = await restarted('sessions', { items, cents, largest }, 1);
     expect(host.hosted.partition('stream.copy', 0).haltedError?.message).toContain('raise the version');

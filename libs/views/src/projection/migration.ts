@@ -1,5 +1,5 @@
 import { JSON_TYPE } from '#kernel';
-import { textOfFailure } from '../boundary/boundary.js';
+import { textOfFailure, type Failure } from '../boundary/boundary.js';
 import type { MapView } from '../map/map-view.js';
 import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 
@@ -7,15 +7,18 @@ import { isReservedKey, type ProjectionDefinition, type Step } from './definitio
 const STEP_KEYS = 100;
 const KEY_CHARS_SHOWN = 100;
 
+/** Returns the last form of an entry, or why it has none. `converted` is the result of the user's `migrate`, or else `stored`. */
+export type Reshape = (key: Buffer, stored: Buffer, converted: Buffer) => Buffer | string;
+
 interface MigrationOptions {
   readonly isLenient?: boolean;
-  readonly reshape?: ((key: Buffer, value: Buffer) => Buffer) | undefined;
+  readonly reshape?: Reshape | undefined;
 }
 
 /**
  * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the view's own
  * entries and notes. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
- * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too. `reshape` changes each entry before anything else reads it.
+ * `isLenient` is for a cluster in which hosts of 0.4.0 migrate too.
  */
 export function* migrateStates(
   definition: ProjectionDefinition,
@@ -34,22 +37,20 @@ export function* migrateStates(
     const page = old.scanHashes({ from, limit: STEP_KEYS, time: logTime });
     for (const { key } of page.keys) {
       const { value: stored, offset, expiresAt } = old.get(key, logTime)!;
-      const value = reshape?.(key, stored) ?? stored;
-      if (isReservedKey(key)) {
-        map.set(key, { value, isComputed: false }, { offset, logTime });
-        continue;
-      }
-      const step = migrated({ key, value, offset }, expiresAt === null ? null : expiresAt - logTime);
-      if (step.effect === 'error') {
-        const message = `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`;
-        return textOfFailure([definition.topic], null, { ...step, message });
-      }
-      if (step.effect === 'put')
-        map.set(
-          key,
-          { value: step.value, ttlMs: step.ttlMs, contentType: JSON_TYPE, isComputed: true },
-          { offset, logTime },
-        );
+      const problemOf = (failure: Failure): string => {
+        const message = `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${failure.message}`;
+        return textOfFailure([definition.topic], null, { ...failure, message });
+      };
+      const ttlMs = expiresAt === null ? null : expiresAt - logTime;
+      const step = isReservedKey(key) ? null : migrated({ key, value: stored, offset }, ttlMs);
+      if (step?.effect === 'error') return problemOf(step);
+      if (step !== null && step.effect !== 'put') continue;
+      const converted = step?.value ?? stored;
+      const value = reshape?.(key, stored, converted) ?? converted;
+      if (typeof value === 'string') return problemOf({ message: value });
+      const made =
+        step === null ? { isComputed: false } : { ttlMs: step.ttlMs, contentType: JSON_TYPE, isComputed: true };
+      map.set(key, { value, ...made }, { offset, logTime });
     }
     from = page.next;
     yield;

@@ -1,6 +1,7 @@
 import { RecordCursor } from '#wire';
 import type { MapView } from '../map/map-view.js';
 import { isReservedKey } from '../projection/definition.js';
+import type { Reshape } from '../projection/migration.js';
 import { cursorAt, isParkedKey, withValue } from '../projection/parked-event.js';
 import { FAILED_IN } from './stream-event.js';
 import type { Summary } from './summaries.js';
@@ -47,20 +48,38 @@ export const earlierPositionsOf = (columns: readonly Column[], before: readonly 
   return positions;
 };
 
+/** Returns the earlier position of each column for a version with `migrate`, or −1. A renamed column keeps its place, as it did in 0.4.0. */
+export const likelyPositionsOf = (columns: readonly Column[], before: readonly Column[]): number[] =>
+  columns.map(({ name, kind }, i) => {
+    const named = before.findIndex((old) => old.name === name);
+    const at = named < 0 && !columns.some((other) => other.name === before.at(i)?.name) ? i : named;
+    return before[at]?.kind === kind ? at : -1;
+  });
+
+const openIn = (text: Buffer): readonly Summary[] => (JSON.parse(text.toString()) as { open?: Summary[] }).open ?? [];
+
 /**
- * Returns the function that moves the columns in an entry of a stream's map from these positions. The dead letter of a timer has a state
- * too, which a replay gives to the new version.
+ * Returns the function that moves the columns in an entry of a stream's map from these positions. A column without one begins empty.
+ * Columns that the user's `migrate` has rewritten stay as they are. The dead letter of a timer has a state too, which a replay gives to
+ * the new version.
  */
 export const columnMover =
-  (positions: readonly number[]) =>
-  (key: Buffer, value: Buffer): Buffer => {
+  (positions: readonly number[]): Reshape =>
+  (key, stored, converted) => {
     const moved = (text: Buffer): Buffer => {
-      const state = JSON.parse(text.toString()) as { readonly open: readonly Summary[] };
-      const open = state.open.map((span) => ({ ...span, inputs: positions.map((at) => span.inputs[at]) }));
-      return Buffer.from(JSON.stringify({ ...state, open }));
+      const open = openIn(text).map((span) => ({ ...span, inputs: positions.map((at) => span.inputs[at] ?? []) }));
+      return Buffer.from(JSON.stringify({ ...(JSON.parse(text.toString()) as object), open }));
     };
-    if (!isReservedKey(key)) return moved(value);
-    const letter = isParkedKey(key) ? cursorAt(value, new RecordCursor()) : null;
-    const isOfTimer = letter?.headers.some(({ name, value: part }) => name === FAILED_IN && String(part) === 'timer');
-    return isOfTimer ? withValue(value, moved(letter!.value!)) : value;
+    if (isReservedKey(key)) {
+      const letter = isParkedKey(key) ? cursorAt(stored, new RecordCursor()) : null;
+      const isOfTimer = letter?.headers.some(({ name, value }) => name === FAILED_IN && String(value) === 'timer');
+      return isOfTimer ? withValue(stored, moved(letter!.value!)) : stored;
+    }
+    const before = new Set(openIn(stored).map(({ inputs }) => JSON.stringify(inputs)));
+    const open = openIn(converted);
+    if (open.every(({ inputs }) => before.has(JSON.stringify(inputs)))) return moved(converted);
+    const fits = open.every(({ inputs }) => inputs?.length === positions.length);
+    return fits
+      ? converted
+      : `migrate has changed \`inputs\`, which must then have a list for each of the ${positions.length} columns`;
   };

@@ -7,7 +7,7 @@ import { nameOfTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
 import { isClockNote } from './stream-clock.js';
-import { earlierPositionsOf, type Column } from './stream-columns.js';
+import { earlierPositionsOf, likelyPositionsOf, type Column } from './stream-columns.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
 
 import { WAITING_NOTE } from './waiting-events.js';
@@ -97,16 +97,16 @@ export class StreamDefinition extends ProjectionDefinition {
    */
   takeOver(version: number, { shape, columns, isKnownToAll = true }: StatesForm): string | readonly number[] | null {
     const { migrate } = this.stream.options;
+    const own = withoutColumns(shape) === withoutColumns(this.shape) ? this.columns : null;
+    if (migrate?.from === version) return own && columns && isKnownToAll ? likelyPositionsOf(own, columns) : null;
     if (migrate !== undefined)
-      return migrate.from === version
-        ? null
-        : `migrates from version ${migrate.from}, but the states are those of version ${version}: remove migrate, or give it from: ${version}`;
+      return `migrates from version ${migrate.from}, but the states are those of version ${version}: remove migrate, or give it from: ${version}`;
     const unreadable = (why: string): string =>
       `cannot read the states of version ${version}${why}: give it migrate: { from: ${version}, state }, where state converts a state or returns null to drop it`;
-    if (columns === null || this.columns === null || withoutColumns(shape) !== withoutColumns(this.shape))
-      return shape === this.shape ? null : unreadable('');
-    const positions = earlierPositionsOf(this.columns, columns);
-    if (typeof positions === 'string') return unreadable(`, since ${positions}`);
+    if (columns === null || own === null) return shape === this.shape ? null : unreadable('');
+    const positions = earlierPositionsOf(own, columns);
+    const remedy = isKnownToAll ? '. With state: (old) => old, that column begins empty in the open ones' : '';
+    if (typeof positions === 'string') return unreadable(`, since ${positions}`) + remedy;
     if (positions.length === columns.length && positions.every((at, i) => at === i)) return null;
     if (isKnownToAll) return positions;
     return `cannot reorder or remove columns of version ${version}, which has stopped before all nodes ran 0.5.0: release the earlier columns as a higher version, and change them after the upgrade`;

@@ -131,7 +131,7 @@ export interface StreamOptions {
    * Converts the states of the version before. By default, they are carried over as they are. The columns of sessions and final
    * windows go by name: they may be reordered or removed, and renamed if they keep their position and function. A column whose function
    * changes goes on from its old value. A version with another kind of fold, other windows, a new column or another aggregate in a column is
-   * rejected without it; `state: () => null` drops the open ones. Remove it with the next version.
+   * rejected without it. `state: () => null` drops the open ones, and with `(old) => old` a new column begins empty in them. Remove it with the next version.
    */
   readonly migrate?: StreamMigration;
 }
