@@ -8,7 +8,9 @@ const SHOWN_WAIT_MS_MIN = 2_000;
 
 /** Returns the committed records of the source whose results are not known to have arrived. */
 const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
-  handover.versions === null ? backlog.commitOffset - stream!.sentOffset : null;
+  handover.versions === null
+    ? backlog.commitOffset - stream!.offset + stream!.waitingEvents + stream!.outbox.causes
+    : null;
 
 /** A version that has given way has the time at which it stopped, which is not the stream's. */
 const clockOf = ({ stream }: HostedPartition): StreamClockFigures | null => {

@@ -195,6 +195,8 @@ describe('waiting events', () => {
     await world.load([0, 1, 2, 3, 4, 6, 7]);
     await world.time.advance(1000);
     expect([await world.sent(), orderOf(host).stream!.waitingEvents]).toEqual([[0], 6]);
+    const described = (await host.reader.projections()).find(({ view }) => view === 'stream.order');
+    expect(described!.stream!.lag).toBe(6);
     return { world, host };
   };
 

@@ -100,6 +100,11 @@ export class StreamOutbox {
     return this.items.reduce((least, { sendTime }) => Math.min(least, sendTime), Infinity);
   }
 
+  /** The number of events and timers that the records stem from. */
+  get causes(): number {
+    return byPlace(this.items).length;
+  }
+
   filter(keeps: (item: OutboxItem) => boolean): OutboxItem[] {
     return this.items.filter(keeps);
   }
