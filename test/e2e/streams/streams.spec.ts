@@ -193,6 +193,13 @@ test(
   TEST_MS,
 );
 
+test('deleting the source of a stream says that its open states go with it', async () => {
+  await write(0);
+  await node.drained();
+  const { stderr } = await runTideline(['-a', node.address, 'topic', 'delete', 'by-user']);
+  expect(stderr).toMatch(/stream\.visits reads this topic, and loses its \d+ open states/);
+});
+
 // This test comes last, because a cluster with users asks every client for credentials.
 test('a stream needs no rights, and its states and dead letters have those of its name', async () => {
   const password = 'a long enough password';
@@ -207,7 +214,7 @@ test('a stream needs no rights, and its states and dead letters have those of it
   const allow = ['write clicks', 'read totals', 'read stream.visits'];
   await call('root', 'POST', '/users', { name: 'site', password, allow });
   expect((await call('site', 'PUT', '/views/clicks/entries/last', { user: 'ann', n: 1 })).status).toBe(200);
-  expect(await (await call('site', 'GET', '/views/totals/entries/all')).json()).toEqual({ clicks: 2, n: 5 });
+  expect(await (await call('site', 'GET', '/views/totals/entries/all')).json()).toEqual({ clicks: 3, n: 5 });
   const paths = ['stream.visits/entries/ANN', 'stream.by-user/dead-letters', 'named/entries/ann'];
   const answers = await Promise.all(paths.map((path) => call('site', 'GET', `/views/${path}`)));
   expect(answers.map(({ status }) => status)).toEqual([200, 403, 403]);

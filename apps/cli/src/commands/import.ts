@@ -150,8 +150,13 @@ export const registerImportCommand = (program: Command): void => {
           const target = view ?? topic;
           const problems = await invalidLines({ client, topic: target, read }, declared).catch(refuse);
           for (const text of [...types.notes(), ...problems]) note(text);
-          if (problems.length > 0)
-            throw new UsageError(`${source.name}: it does not fit the declaration of ${target}; nothing was appended`);
+          if (problems.length > 0) {
+            const lacksType = options.type === undefined && typeof declaration?.schemas[0]?.type === 'string';
+            const hint = lacksType ? '. --type names the type of its events' : '';
+            throw new UsageError(
+              `${source.name}: it does not fit the declaration of ${target}; nothing was appended${hint}`,
+            );
+          }
           const batches = new AppendedBatches(client, target, batch, position);
           // Events, and the records of a topic without a view, do not replace each other.
           const hasEntries = client.cluster.topics.find(({ name }) => name === topic)?.view.kind !== 'none';

@@ -405,12 +405,17 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('delete')
-    .description('delete a topic with its records, its views and their archives')
+    .description(
+      'delete a topic with its records, its views and their archives, and the states of the streams that read it',
+    )
     .argument('<topic>')
     .option('-y, --yes', 'skip the confirmation prompt')
     .action(async (name: string, { yes = false }: { yes?: boolean }, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         await client.describeTopic(name);
+        for (const { view, topic, projection, stats } of await client.views().catch(() => []))
+          if (topic === name && projection?.stream && stats?.entries)
+            console.error(`${view} reads this topic, and loses its ${stats.entries} open states with it`);
         if (!yes) await confirm(name, 'delete');
         await asWrite(client.deleteTopic(name));
         if (format === 'json') printObject(format, { topic: name, deleted: true });
