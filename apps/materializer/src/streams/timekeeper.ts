@@ -18,6 +18,8 @@ const STUCK = { minMs: 2, maxMs: 500 };
 const STUCK_READ = { minMs: 1, maxMs: 100 };
 /** An input that has not been asked for this long no longer counts as awaited. */
 const INPUT_KNOWN_MS = 5_000;
+/** A read has waited for the election already, so it waits only for the first of the appends that producers repeat afterwards. */
+const RETRIES_PASSED_BY_READS_MS = 2_500;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
 
@@ -166,15 +168,15 @@ export class Timekeeper implements StreamTime {
     const isUntimed = this.eventsFrom > need.wanted;
     const barrier = await this.untilEnd({ isUntimed });
     if (barrier === null) return false;
-    const isRetrying = barrier.time < clock.retriesUntil;
-    if (isRetrying && !need.isForRead)
+    const isRetrying = barrier.time < clock.retriesUntil - (need.isForRead ? RETRIES_PASSED_BY_READS_MS : 0);
+    if (isRetrying)
       this.own = { ...NO_HOLDUP, reason: 'producers may still repeat their appends after an election' };
     else if (barrier.held === undefined) {
       this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
       // Timers run only when a batch comes.
       if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time)) await this.note('live');
     }
-    return true;
+    return !isRetrying;
   }
 
   private async advanceHistory({ wanted, isForRead }: TimeNeed): Promise<void> {
