@@ -47,9 +47,13 @@ export const partitionOfIdempotencyKey = (key: string, partitions: number): numb
 export const encodeIdempotentBatch = (records: readonly RecordInput[], key: string, nowMs: number): Buffer =>
   isPartlyTimed(records) ? encodeIdempotentAs(records, records, key, nowMs) : encodeUnderKey(records, key, nowMs);
 
-/** In such a batch the create time is the timestamp of one record, so it cannot stand for the present of the others. */
+/**
+ * In such a batch the create time is the timestamp of one record, so it cannot stand for the present of the others. A batch with commands
+ * gets no filler, since a gateway recognises its retry by encoding it again with other flags.
+ */
 const isPartlyTimed = (records: readonly RecordInput[]): boolean =>
-  records.some(({ timestamp }) => (timestamp === undefined) !== (records[0].timestamp === undefined));
+  records.some(({ timestamp }) => (timestamp === undefined) !== (records[0].timestamp === undefined)) &&
+  records.every(({ op }) => !op);
 
 const encodeUnderKey = (records: readonly RecordInput[], key: string, nowMs: number): Buffer => {
   if (key === '' || Buffer.byteLength(key) > IDEMPOTENCY_KEY_BYTES_MAX) {
