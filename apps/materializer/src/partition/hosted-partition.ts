@@ -29,7 +29,7 @@ import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-write
 import { RecentChanges } from './recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
-import { Backlog, applyLog, type LogReader } from './log-pipeline.js';
+import { Backlog, LOG_CREDIT_BYTES, STREAM_CREDIT_BYTES, applyLog, type LogReader } from './log-pipeline.js';
 import type { MemoryLimit } from './memory-limit.js';
 import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
@@ -97,6 +97,7 @@ export class HostedPartition implements LogReader {
   /** The projection, if it is that of a stream. */
   readonly stream: StreamProjection | null;
   readonly backlog: Backlog;
+  readonly creditBytes: number;
   readonly waiters: PositionWaiters;
   /** Emits the view's offset after each turn of applying. Completes when the partition is closed. */
   readonly applied = new Subject<Offset>();
@@ -170,6 +171,7 @@ export class HostedPartition implements LogReader {
     this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
     if (projection === null) this.followCompaction();
     this.backlog = new Backlog(this.content);
+    this.creditBytes = this.stream === null ? LOG_CREDIT_BYTES : STREAM_CREDIT_BYTES;
     this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
     this.handover = new VersionHandover(this, host);

@@ -14,6 +14,8 @@ import { after } from './scheduled.js';
 
 /** Bytes in flight from the log. A slow view slows only its own tail. */
 export const LOG_CREDIT_BYTES = 8 * 1024 * 1024;
+/** A stream applies a few MB a second, and in a replay all its partitions are behind at once. */
+export const STREAM_CREDIT_BYTES = 1024 * 1024;
 /** Bytes applied between two clock checks. The step is small, because code that V8 has not compiled yet is ten times slower. */
 const STEP_BYTES = 32 * 1024;
 /** A chunk up to this size is applied at once, which costs less than deferring it to the next turn of the event loop. */
@@ -132,6 +134,8 @@ export interface LogReader {
   readonly waiters: { readonly size: number };
   /** Notified when the log no longer has the next offset. The tail is retried regardless. */
   readonly trimmed: Observer<void>;
+  /** Default: `LOG_CREDIT_BYTES`. */
+  readonly creditBytes?: number;
   /** Stands between the log and a view that does not apply every record. */
   readonly input?: { filter(chunks: Observable<TailChunk>): Observable<TailChunk> } | null;
 }
@@ -143,7 +147,7 @@ export interface LogReader {
  * saves a linearizable read one turn of the event loop. Larger ones share the turn budget with the host's other work.
  */
 export const applyLog = (
-  { target, content, backlog, waiters, trimmed, input }: LogReader,
+  { target, content, backlog, waiters, trimmed, input, creditBytes = LOG_CREDIT_BYTES }: LogReader,
   {
     log,
     share,
@@ -155,7 +159,7 @@ export const applyLog = (
     backlog.clear();
     const transactions = new WholeTransactions();
     const whole = log
-      .tail(target, asOffset(content.offset + 1), { creditBytes: LOG_CREDIT_BYTES })
+      .tail(target, asOffset(content.offset + 1), { creditBytes })
       .pipe(map((chunk) => withBatches(chunk, transactions.take(chunk.batches))));
     return input?.filter(whole) ?? whole;
   }).pipe(
