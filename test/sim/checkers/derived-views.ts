@@ -4,6 +4,7 @@ import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import type { RunningView } from '../../../apps/materializer/src/derived/running-view.js';
 import type { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { THINGS } from '../place.js';
+import { TALLIED } from '../streams/chain-streams.js';
 import { MIRROR, TOTALS } from '../streams/pipeline.js';
 import { recordsIn } from '../streams/topic-records.js';
 import { must } from '../violation.js';
@@ -165,7 +166,9 @@ export class DerivedViewsChecker {
     }
     const stored = result.partitions.get(0)!;
     const state = `${stored.offset} ${stored.logTime} ${stored.map.digest}`;
-    if (!isReadable || plan.publishTo !== null || state === this.states.get(view)) return;
+    // The chain checks its own view, and the topic that it reads.
+    const isOwn = plan.publishTo === null && plan.definition.name !== TALLIED;
+    if (!isReadable || !isOwn || state === this.states.get(view)) return;
     this.states.set(view, state);
     const expected = plan.definition.name === MIRROR ? this.mirrored(view) : this.recomputed(view);
     if (expected === null) return;
