@@ -43,11 +43,11 @@ export interface Tap {
   readonly topic: string;
 }
 
-/** What a user's fold emits for a tap, or for the timer after the user's last tap. */
+/** The value that a user's fold emits for a tap, or for the timer after the user's last tap. */
 export interface Tally {
   readonly id: number;
   readonly isIdle: boolean;
-  /** It depends on the order of all taps since the state began. */
+  /** This value depends on the order of all taps since the state began. */
   readonly hash: number;
   readonly time: number;
 }

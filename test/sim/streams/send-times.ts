@@ -16,7 +16,7 @@ export interface Timed<Value> extends Logged<Value> {
   readonly time: number;
 }
 
-/** What a partition has met up to an offset. */
+/** The batches that a partition has met up to an offset. */
 interface Past {
   readonly offset: number;
   readonly logTime: number;

@@ -49,7 +49,7 @@ export class StreamOperator {
     world.queue.after(OPERATE_EVERY_MS, 0, () => this.operate());
   }
 
-  /** It is 0 before the first release. */
+  /** The version is 0 before the first release. */
   get version(): number {
     return this.versions.at(-1) ?? 0;
   }

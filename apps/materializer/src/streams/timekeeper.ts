@@ -169,8 +169,7 @@ export class Timekeeper implements StreamTime {
     const barrier = await this.untilEnd({ isUntimed });
     if (barrier === null) return false;
     const isRetrying = barrier.time < clock.retriesUntil - (need.isForRead ? RETRIES_PASSED_BY_READS_MS : 0);
-    if (isRetrying)
-      this.own = { ...NO_HOLDUP, reason: 'producers may still repeat their appends after an election' };
+    if (isRetrying) this.own = { ...NO_HOLDUP, reason: 'producers may still repeat their appends after an election' };
     else if (barrier.held === undefined) {
       this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
       // Timers run only when a batch comes.

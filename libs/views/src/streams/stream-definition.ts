@@ -15,7 +15,7 @@ import { WAITING_NOTE } from './waiting-events.js';
 /** The shape of a stream that has no fold. */
 const STATELESS = 'none';
 
-/** What a version must know of the states of the one before. */
+/** The form of an earlier version's states. */
 export interface StatesForm {
   readonly shape: string;
   /** Null for a fold without columns, and for states that only 0.4.0 has had. */
