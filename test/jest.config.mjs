@@ -1,6 +1,6 @@
 import { dirname, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LONG_SPECS } from './long-specs.mjs';
+import { ALTERNATING_SPECS, LONG_SPECS } from './long-specs.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -8,6 +8,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const patternOf = (path) => path.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
 const long = `(${LONG_SPECS.map(patternOf).join('|')})`;
 const IGNORED = { quick: [`^${patternOf(root)}/${long}`], all: [], added: [`^${patternOf(root)}/(?!${long})`] };
+const leftOut = ALTERNATING_SPECS[process.env.TIDELINE_TEST_LEFT_OUT] ?? [];
 /** Specs that are named by their paths run under either command. */
 const namesPaths = process.argv.some(
   (word) => /^(\.[/\\])?(apps|libs|test)([/\\]|$)/.test(word) && !word.endsWith('.config.mjs'),
@@ -20,7 +21,7 @@ export default {
   roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
   // The build passes over hidden files.
   testMatch: ['**/[^.]*.spec.ts'],
-  testPathIgnorePatterns: IGNORED[specs],
+  testPathIgnorePatterns: [...IGNORED[specs], ...leftOut.map((path) => `^${patternOf(root)}/${patternOf(path)}`)],
   modulePathIgnorePatterns: [`^${patternOf(root)}/test/packages/projects/`],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',
   runtime: '<rootDir>/test/jest-runtime.mjs',

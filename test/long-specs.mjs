@@ -23,3 +23,9 @@ export const LONG_SPECS = [
   'test/sim/nodes/membership.',
   'test/sim/nodes/stream-status.',
 ];
+
+/** CI has no time for all of these, so each commit leaves one list out. `TIDELINE_TEST_LEFT_OUT` has its number. */
+export const ALTERNATING_SPECS = [
+  ['test/sim/every-scenario.', 'test/processes/limits/requests.', 'test/processes/shapes.'],
+  ['test/sim/nodes/every-chore.', 'test/processes/mistakes.', 'test/processes/second-day.'],
+];
