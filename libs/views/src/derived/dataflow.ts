@@ -99,6 +99,11 @@ export class Dataflow {
     return parts.reduce((sum, { bytes }) => sum + bytes, this.result.indexBytes);
   }
 
+  /** The working state outside the heap. */
+  get bufferBytes(): number {
+    return this.operators.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
+  }
+
   /** The memory of the view's entries, which are outside the heap. */
   get entryBytes(): number {
     return [...this.result.partitions.values()].reduce((sum, { map }) => sum + map.bytes, 0);

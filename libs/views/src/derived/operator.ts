@@ -21,6 +21,11 @@ export class Operator {
   /** An estimate of the heap that the operator holds. */
   bytes = 0;
 
+  /** The bytes that it holds outside the heap. */
+  get bufferBytes(): number {
+    return 0;
+  }
+
   /** The entries of its largest map. */
   get rows(): number {
     return 0;

@@ -2,7 +2,7 @@ import { asLogTime, asOffset, assert, isHiddenKey, slotOf, type LogTime, type Of
 import type { RecordCursor } from '#wire';
 import { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
-import { EntryDraft } from '../memory/stored-entry.js';
+import { EntryDraft, type StoredEntry } from '../memory/stored-entry.js';
 import { Removals } from '../removal/removals.js';
 import type { ViewState } from '../state/view-state.js';
 import { ChangeListeners } from './change-listeners.js';
@@ -23,11 +23,18 @@ export interface EntryWriterOptions {
   readonly maxBytes?: number | null;
 }
 
+/**
+ * Sees an entry just before it is replaced, given another expiry or removed, also one that has expired or is hidden. The entry is valid only
+ * until the view is read again. The listener must not throw or change the view.
+ */
+export type LeavingListener = (entry: StoredEntry) => void;
+
 /** Changes the entries of a view, and updates the listeners, the key order, the archive queue and the size limit to match. */
 export class EntryWriter {
   /** The entry that `put` stores. Its log time is that of the batch being applied. */
   readonly draft = new EntryDraft();
   readonly changes = new ChangeListeners();
+  leavingListeners: readonly LeavingListener[] = [];
   readonly removals: Removals;
   readonly compacted: CompactedLog;
   /** A DataView of the buffer that holds the keys given to `put`, for copying by words; null if there is none. */
@@ -79,6 +86,7 @@ export class EntryWriter {
   /** Stores the draft under the record's key. The draft's value, expiry and data type must be set. `bucket` is from `Slot.find`. */
   put(slot: Slot, bucket: number, hash: number, cursor: RecordPlace, contentType = -1): void {
     const { draft } = this;
+    if (bucket >= 0) this.showLeaving(slot, bucket);
     draft.hash = hash;
     draft.bytes = cursor.bytes;
     draft.words = this.words;
@@ -103,6 +111,11 @@ export class EntryWriter {
     if (this.limit !== null && this.limit.exceeded) this.makeRoom(this.limit);
   }
 
+  private showLeaving(slot: Slot, bucket: number): void {
+    const { leavingListeners } = this;
+    for (let i = 0; i < leavingListeners.length; i++) leavingListeners[i](slot.load(bucket));
+  }
+
   /** Adds the entry that was just stored in the bucket to the size limit, and notifies the listeners. */
   private afterStoring(slot: Slot, bucket: number, hash: number): void {
     if (this.limit === null && !this.changes.any) return;
@@ -114,6 +127,7 @@ export class EntryWriter {
   /** Marks a live entry as used now, without changing its value. If `expiresAt` is undefined, the entry keeps its TTL. */
   renew(slot: Slot, bucket: number, hash: number, touchedAt: Offset, expiresAt: LogTime | null | undefined): void {
     const { draft } = this;
+    this.showLeaving(slot, bucket);
     const old = slot.load(bucket);
     draft.copy(hash, old, old.isInBlocks ? this.state.blocked.valueOf(old) : null);
     draft.touchedAt = touchedAt;
@@ -126,6 +140,7 @@ export class EntryWriter {
   setExpiry(slot: Slot, bucket: number, hash: number, expiresAt: number): void {
     const { draft } = this;
     const { logTime } = draft;
+    this.showLeaving(slot, bucket);
     const old = slot.load(bucket);
     draft.copy(hash, old, old.isInBlocks ? this.state.blocked.valueOf(old) : null);
     draft.logTime = old.logTime;
@@ -137,6 +152,7 @@ export class EntryWriter {
 
   /** Removes a live entry whose record is deleted, so that it leaves no tombstone. */
   erase(slot: Slot, bucket: number, offset: Offset): void {
+    this.showLeaving(slot, bucket);
     const old = slot.load(bucket);
     this.scans.remove(old);
     this.limit?.leave(old);
@@ -145,6 +161,7 @@ export class EntryWriter {
   }
 
   remove(slot: Slot, bucket: number, offset: Offset): void {
+    this.showLeaving(slot, bucket);
     const old = slot.load(bucket);
     const alive = old.expiresAt > this.draft.logTime;
     // Whether an expired entry is still in memory differs between hosts.
@@ -168,6 +185,7 @@ export class EntryWriter {
   }
 
   private removeDue(slot: Slot, bucket: number): void {
+    this.showLeaving(slot, bucket);
     const due = slot.load(bucket);
     if (!due.isHidden) this.expiredCount++;
     if (this.compacted.isFollowing) this.compacted.expiring(due);
@@ -195,6 +213,7 @@ export class EntryWriter {
   }
 
   private evict(slot: Slot, bucket: number): void {
+    this.showLeaving(slot, bucket);
     const old = slot.load(bucket);
     this.scans.remove(old);
     if (this.removals.keeps)

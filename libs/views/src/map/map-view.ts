@@ -46,7 +46,7 @@ import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 import type { CommandState } from '../types/data-type.js';
 import type { ViewChangeListener } from './change-listeners.js';
 import type { CompactedLog } from './compacted-log.js';
-import { EntryWriter, type EntryWriterOptions } from './entry-writer.js';
+import { EntryWriter, type EntryWriterOptions, type LeavingListener } from './entry-writer.js';
 import { redisTypeOf } from '../types/any-entry.js';
 import { scanHashes, type HashScanItems, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
@@ -567,6 +567,13 @@ export class MapView {
   /** Adds a listener for keys with this prefix, which is called within `applyBatches` and `expire`. See `ChangeListeners.add`. */
   onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
     return this.writer.changes.add(listener, prefix);
+  }
+
+  /** Shows each entry before it changes, and so before the listeners of `onChange` hear of that. Returns a function that ends this. */
+  onLeaving(listener: LeavingListener): () => void {
+    const { writer } = this;
+    writer.leavingListeners = [...writer.leavingListeners, listener];
+    return () => void (writer.leavingListeners = writer.leavingListeners.filter((other) => other !== listener));
   }
 
   /* ---- digests ---- */
