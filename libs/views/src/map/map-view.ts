@@ -117,6 +117,8 @@ export class MapView {
   readonly erasures = new Set<Erasure>();
   /** True for the map of a stream whose `logTime` is its stream time. Only `moveTime` then changes that. */
   hasOwnTime = false;
+  /** The memory of the indexes that a table keeps of the entries. It counts as the view's. */
+  indexMemory: { readonly bytes: number; readonly heapBytes: number } = { bytes: 0, heapBytes: 0 };
   private readonly topic: string;
 
   /** `state` is empty, or comes from a SnapshotReader. */
@@ -173,8 +175,18 @@ export class MapView {
   get bytes(): number {
     const { totals, idleBytes, blocked, outcomes } = this.state;
     return (
-      totals.sizes.bytes + idleBytes + blocked.bytes + outcomes.rejected.bytes + this.scans.bytes + this.writer.bytes
+      totals.sizes.bytes + idleBytes + blocked.bytes + outcomes.rejected.bytes + this.indexBytes + this.writer.bytes
     );
+  }
+
+  /** The part of `bytes` that declared indexes and the order of keys take. */
+  get indexBytes(): number {
+    return this.indexMemory.bytes + this.scans.bytes;
+  }
+
+  /** An estimate of the part of `bytes` that is on the heap. */
+  get heapBytes(): number {
+    return this.indexMemory.heapBytes;
   }
 
   /** Time to live of entries that are written without one; null: none. */
