@@ -43,6 +43,8 @@ export interface BenchmarkSettings {
   /** How long each run measures. Benchmarks of a fixed amount of work do less of it when this is below FULL_SIZE_SECONDS. */
   readonly seconds: number;
   readonly directory: string;
+  /** The rows of `growth`, in place of those of its case. */
+  readonly rows?: number | undefined;
   /** A built checkout whose servers run instead of this one's. A benchmark that honours it lists the release among its peers. */
   readonly release?: string;
 }
@@ -67,6 +69,8 @@ export interface Benchmark {
   /** Settings of the same benchmark, each measured on its own, e.g. 1 or 64 in flight. */
   readonly cases: readonly string[];
   readonly peers: readonly PeerName[];
+  /** The cases that run only when `--case` names them. */
+  readonly onRequest?: readonly string[];
   /** The cases that are never run beside a peer. */
   readonly alone?: readonly string[];
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;

@@ -24,7 +24,7 @@ const KINDS: Readonly<Record<number, string>> = {
 };
 
 /** A file of the kernel's counters, which is kept open. `open` returns null if there is no such file. */
-class CounterFile {
+export class CounterFile {
   private readonly bytes = Buffer.alloc(256);
   private length = 0;
 

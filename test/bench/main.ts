@@ -8,7 +8,7 @@ import { runCase, stopCase } from './run-case.js';
 
 /**
  * `npm run bench` lists the benchmarks; `npm run bench -- NAME [--vs PEER] [--case C | --first] [--seconds S] [--runs R] [--json]
- * [--profile DIR]` runs one, or several, or `all`. `npm run bench -- guard` compares this build with the last release.
+ * [--rows N] [--profile DIR]` runs one, or several, or `all`. `npm run bench -- guard` compares this build with the last release.
  */
 
 /** V8 compiles what is hot in the first 15 to 20 s, in the servers and in the load. The first run would measure that. */
@@ -22,7 +22,7 @@ const interrupted = (): void => {
 
 const list = (): void => {
   console.log(
-    'npm run bench -- NAME|all [--vs PEER] [--case CASE | --first] [--seconds 5] [--runs 3] [--json] [--profile DIR]\n',
+    'npm run bench -- NAME|all [--vs PEER] [--case CASE | --first] [--seconds 5] [--runs 3] [--rows N] [--json] [--profile DIR]\n',
   );
   console.log(`  ${'guard'.padEnd(16)} ${GUARD_SUMMARY}`);
   for (const benchmark of benchmarks) {
@@ -45,6 +45,7 @@ const main = async (): Promise<number> => {
       case: { type: 'string' },
       seconds: { type: 'string', default: '5' },
       runs: { type: 'string', default: '3' },
+      rows: { type: 'string' },
       json: { type: 'boolean', default: false },
       first: { type: 'boolean', default: false },
       profile: { type: 'string' },
@@ -63,6 +64,11 @@ const main = async (): Promise<number> => {
   const runs = Number(values.runs);
   if (!(seconds > 0 && seconds <= 600) || !(Number.isInteger(runs) && runs >= 1 && runs <= 100)) {
     console.error('--seconds takes 0 … 600, --runs 1 … 100');
+    return 2;
+  }
+  const rows = values.rows === undefined ? undefined : Number(values.rows);
+  if (rows !== undefined && !(Number.isInteger(rows) && rows >= 1000 && rows <= 1e8)) {
+    console.error('--rows takes 1000 … 100000000');
     return 2;
   }
   if (values.vs !== undefined && !PEER_NAMES.some((peer) => peer === values.vs)) {
@@ -84,7 +90,9 @@ const main = async (): Promise<number> => {
   const results: CaseResult[] = [];
   for (const benchmark of chosen) {
     const cases = benchmark.cases.filter((which, i) =>
-      values.case === undefined ? i === 0 || !values.first : which === values.case,
+      values.case === undefined
+        ? (i === 0 || !values.first) && !benchmark.onRequest?.includes(which)
+        : which === values.case,
     );
     if (cases.length === 0) {
       console.error(`${benchmark.name} has no case ${String(values.case)}; there are ${benchmark.cases.join(', ')}`);
@@ -101,6 +109,7 @@ const main = async (): Promise<number> => {
         warmUpSeconds: seconds < FULL_SIZE_SECONDS ? seconds : WARM_UP_SECONDS,
         seconds,
         runs,
+        rows,
         profileTo: values.profile ?? null,
       });
       results.push(result);

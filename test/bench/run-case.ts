@@ -10,6 +10,7 @@ export interface CaseOptions {
   readonly warmUpSeconds: number;
   readonly seconds: number;
   readonly runs: number;
+  readonly rows?: number | undefined;
   readonly profileTo: string | null;
 }
 
@@ -56,10 +57,10 @@ export const stopCase = (): Promise<void> => stopRunning();
 export const runCase = async (
   benchmark: Benchmark,
   which: string,
-  { vs, warmUpSeconds, seconds, runs, profileTo }: CaseOptions,
+  { vs, warmUpSeconds, seconds, runs, rows, profileTo }: CaseOptions,
 ): Promise<CaseResult> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-bench-'));
-  const settings = { seconds, directory };
+  const settings = { seconds, directory, rows };
   const started: Contender[] = [];
   stopRunning = async () => {
     await Promise.all(started.splice(0).map((contender) => contender.stop()));

@@ -1,72 +1,105 @@
-import { TidelineClient } from '#client';
-import { FULL_SIZE_SECONDS, type Benchmark } from '../bench.js';
-import { looping } from '../looping.js';
-import { residentBytes } from '../processes.js';
-import { untilTrue } from '../../support/until-true.js';
-import { describeTideline, startTideline } from '../tideline-cluster.js';
-import { VALUE, fillEntries } from '../workload.js';
+import { FULL_SIZE_SECONDS, type Benchmark, type Sample } from '../bench.js';
+import type { Reading } from '../gauge.js';
+import type { ViewName } from '../growth-orders.js';
+import { GrowthRun, type GrowthFigures, type GrowthLoad } from '../growth-run.js';
+import { RELEASE } from '../release.js';
 
-const WRITES = '64 in flight';
-const ENTRIES: Readonly<Record<string, number>> = {
-  '10 k entries': 1e4,
-  '100 k entries': 1e5,
-  '1 M entries': 1e6,
-  '10 M entries': 1e7,
+const MIB = 2 ** 20;
+const ROWS_OF_A_SHORT_RUN = 5000;
+const SIZES: Readonly<Record<string, number>> = { '100 k': 1e5, '1 M': 1e6 };
+const KINDS: Readonly<Record<string, ViewName>> = {
+  plain: 'orders',
+  count: 'counted',
+  max: 'largest',
+  'grouped join': 'countries',
+  join: 'joined',
+  projection: 'states',
 };
-const ENTRIES_OF_A_SHORT_RUN = 20_000;
-const ENTRIES_OTHERWISE = 1e4;
-const APPLIED_WITHIN_MS = 300_000;
+const LARGE = 'four views 10 M';
 
-const keyAmong = (n: number): string => `grow-key-${String(n).padStart(11, '0')}`;
+const LOADS = new Map<string, Omit<GrowthLoad, 'profiling'>>([
+  ...Object.entries(SIZES).flatMap(([size, rows]) =>
+    Object.entries(KINDS).map(([kind, view]) => [`${kind} ${size}`, { rows, views: [view] }] as const),
+  ),
+  [LARGE, { rows: 1e7, views: ['orders', 'counted', 'largest', 'daily', 'countries'] }],
+]);
 
-/** Returns 8 for the case `8 partitions` and the unit `partition`, and the default for cases of other units. */
-const numberOf = (which: string, unit: string, otherwise: number): number =>
-  which.includes(unit) ? Number(which.split(' ')[0]) : otherwise;
+/** The plain topic's figures by build, rows and number of the run. The cases of one invocation share them. */
+const plainFigures = new Map<string, GrowthFigures>();
+
+const bytesOf = ({ heapBytes, bufferBytes }: Reading): number => heapBytes + bufferBytes;
+
+const timesOf = (own: GrowthFigures): Record<string, number> => ({
+  'first answer s': own.startSeconds,
+  'start CPU s': own.startCpuSeconds,
+  'change CPU µs': own.changeCpuUs,
+  'longest turn of the start ms': own.afterStart.longestTurnMs,
+  'longest turn of the changes ms': own.afterChanges.longestTurnMs,
+});
+
+/** The figures of the whole process. */
+const wholeOf = (own: GrowthFigures, rows: number): Sample => ({
+  value: bytesOf(own.afterStart) / rows,
+  also: {
+    'heap MiB': own.afterStart.heapBytes / MIB,
+    'buffers MiB': own.afterStart.bufferBytes / MIB,
+    'counted MiB': own.countedBytes / MIB,
+    'peak MiB': own.peakBytes / MIB,
+    'load s': own.loadSeconds,
+    ...timesOf(own),
+  },
+});
+
+/** The figures of a view beyond those of the plain topic. */
+const addedOf = (own: GrowthFigures, plain: GrowthFigures, rows: number): Sample => ({
+  value: (bytesOf(own.afterStart) - bytesOf(plain.afterStart)) / rows,
+  also: {
+    'heap B/row': (own.afterStart.heapBytes - plain.afterStart.heapBytes) / rows,
+    'counted B/row': own.countedBytes / rows,
+    'after the changes B/row': (bytesOf(own.afterChanges) - bytesOf(plain.afterChanges)) / rows,
+    'growth of the peak MiB': (own.peakBytes - plain.peakBytes) / MIB,
+    'start × plain': own.startCpuSeconds / plain.startCpuSeconds,
+    'change × plain': own.changeCpuUs / plain.changeCpuUs,
+    ...timesOf(own),
+  },
+});
 
 export const growth: Benchmark = {
   name: 'growth',
-  unit: 'puts/s',
-  higherIsBetter: true,
-  summary: `puts by one native client, ${WRITES}, with more entries (one partition, three nodes), partitions, nodes`,
-  cases: [...Object.keys(ENTRIES), '1 partition', '8 partitions', '64 partitions', '1 node', '3 nodes', '5 nodes'],
-  peers: [],
-  ours: async ({ directory, seconds }, which) => {
-    const nodes = numberOf(which, 'node', 3);
-    const partitions = numberOf(which, 'partition', 1);
-    const wanted = ENTRIES[which] ?? ENTRIES_OTHERWISE;
-    const entries = seconds >= FULL_SIZE_SECONDS ? wanted : Math.min(wanted, ENTRIES_OF_A_SHORT_RUN);
-    const topic = 'grow';
-    const cluster = await startTideline(directory, { nodes, topics: `${topic}:${partitions}` });
-    const [first] = cluster.launcher.processes;
-    const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
-    const before = residentBytes(first.pid);
-    const began = performance.now();
-    await fillEntries(client, entries, { topic, key: keyAmong });
-    const fillSeconds = (performance.now() - began) / 1000;
-    // Views that are still applying the entries would take processor time from the first runs.
-    for (const { httpAddress } of cluster.launcher.gateways) {
-      const applied = async (): Promise<boolean> => {
-        const answer = await fetch(`http://${httpAddress}/v1/views/${topic}`).catch(() => null);
-        return answer?.ok === true && ((await answer.json()) as { entries: number }).entries >= entries;
-      };
-      await untilTrue(`the view at ${httpAddress} to apply ${entries} entries`, applied, APPLIED_WITHIN_MS);
-    }
-    const resident = (residentBytes(first.pid) - before) / entries;
-    // The step is coprime to every count, so all entries are written, and consecutive writes lie far apart in the index.
-    const spread = (n: number): string => keyAmong((n * 7_368_787) % entries);
-    return looping({
-      description: describeTideline(nodes),
-      which: WRITES,
-      operation: (n) => client.set(topic, spread(n), VALUE),
-      measured: async (work) => {
-        const sample = await cluster.measured(work, topic);
-        const also = { 'fill entries/s': entries / fillSeconds, 'resident bytes an entry after the fill': resident };
-        return { ...sample, also };
-      },
-      stop: async () => {
-        await client.close();
-        await cluster.stop();
-      },
+  unit: 'B/row',
+  higherIsBetter: false,
+  summary: 'memory that a view adds for each row of its source, with its start, a change and the longest turn',
+  cases: [...LOADS.keys()],
+  onRequest: [LARGE],
+  peers: [RELEASE.version],
+  ours: (settings, which) => {
+    const { views, rows: wanted } = LOADS.get(which)!;
+    const rows = settings.rows ?? (settings.seconds >= FULL_SIZE_SECONDS ? wanted : ROWS_OF_A_SHORT_RUN);
+    // The variables of `--profile` are set only during this call, and each run starts its own servers.
+    const { NODE_OPTIONS, BENCH_PROFILE_DIR } = process.env;
+    const profiling = BENCH_PROFILE_DIR === undefined ? null : { NODE_OPTIONS, BENCH_PROFILE_DIR };
+    const isWhole = views.includes('orders');
+    let running: GrowthRun | null = null;
+    let runs = 0;
+    const measure = (load: GrowthLoad): Promise<GrowthFigures> => {
+      const run = new GrowthRun(settings, load);
+      running = run;
+      return run.measure().finally(() => run.stop());
+    };
+    const run = async (): Promise<Sample> => {
+      const key = [settings.release, rows, runs++].join();
+      const own = await measure({ rows, views, profiling });
+      if (isWhole && which !== LARGE) plainFigures.set(key, own);
+      if (isWhole) return wholeOf(own, rows);
+      if (!plainFigures.has(key)) plainFigures.set(key, await measure({ rows, views: ['orders'], profiling: null }));
+      return addedOf(own, plainFigures.get(key)!, rows);
+    };
+    return Promise.resolve({
+      description: `Tideline ×1, ${rows.toLocaleString('en-US')} rows`,
+      ...(isWhole && { unit: 'B/row of the whole node' }),
+      warmUp: () => Promise.resolve(),
+      run,
+      stop: async () => running?.stop(),
     });
   },
 };

@@ -19,6 +19,7 @@ import { latency } from './latency.js';
 import { leaderKill } from './leader-kill.js';
 import { memory } from './memory.js';
 import { kafkaCreate, start } from './partitions.js';
+import { putGrowth } from './put-growth.js';
 import { putGrpc } from './put-grpc.js';
 import { putDeclared } from './put-declared.js';
 import { putNative } from './put-native.js';
@@ -73,6 +74,7 @@ export const benchmarks: readonly Benchmark[] = [
   leaderKill,
   regions,
   farCopy,
+  putGrowth,
   growth,
   split,
   idle,
