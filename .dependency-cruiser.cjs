@@ -48,7 +48,7 @@ const layers = {
     'cluster-views',
     'access',
   ],
-  'apps/materializer': ['streams', 'derived', 'projections', 'split', 'maintenance', 'reads', 'partition'],
+  'apps/materializer': ['streams', 'derived', 'projections', 'split', 'maintenance', 'reads', 'partition', 'memory'],
   'libs/backup': ['taking', 'founding', 'format'],
   'libs/client': ['transactions', 'rounds', 'producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],

@@ -73,8 +73,8 @@ export type HostEvent =
       readonly reason: string;
       readonly missingTopic: string | null;
     }
-  /** A derived view was stopped, and its memory freed. */
-  | { readonly type: 'derived-halted'; readonly view: string; readonly reason: string }
+  /** A derived view, or a projection at a limit of memory, was stopped, and its memory freed. */
+  | { readonly type: 'derived-halted' | 'memory-halted'; readonly view: string; readonly reason: string }
   | Defect
   | DigestMismatch;
 

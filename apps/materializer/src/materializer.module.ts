@@ -94,6 +94,7 @@ const makeViewHost = (
     memoryBytes: options.memory,
     memoryMax: { bytes: options.memoryMax, say: (line) => new Logger('Views').warn(line) },
     heapBytes: machine.memory.heapBytesMax(),
+    ...(machine.heap && { heap: machine.heap }),
     network: { transport, rng },
   });
   if (beats) {
@@ -168,8 +169,8 @@ export class MaterializerModule {
         {
           provide: ViewHealth,
           inject: [ViewHost, CATALOG, COMMAND_LOG],
-          useFactory: ({ hosted, derived: derivedViews, streams }: ViewHost, catalog: Catalog, ports: LogPorts) =>
-            new ViewHealth(hosted, derivedViews, streams, catalog, ports, machine),
+          useFactory: (host: ViewHost, catalog: Catalog, ports: LogPorts) =>
+            new ViewHealth(host.hosted, host.derived, host.streams, host.memory, catalog, ports, machine),
         },
         { provide: DeclaredTopics, useValue: declared },
         {

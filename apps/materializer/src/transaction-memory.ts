@@ -1,6 +1,7 @@
 import type { LocalNode, PlacedTransaction, TransactionLog } from '#command-log';
 import type { Clock } from '#kernel';
 import type { FullHost } from '#wire';
+import type { Account, Tally } from './memory/accounts.js';
 
 /** A host without logs exceeds its limit by what open transactions write in this time. */
 const LIST_EVERY_MS = 500;
@@ -11,8 +12,12 @@ export interface TransactionSources {
   readonly clock: Clock;
 }
 
-/** The share of transactions in `--memory-max`. Open records count before they reach the views, since their commit cannot be refused. */
-export class TransactionMemory {
+/** The account of transactions. Open records count before they reach the views, since their commit cannot be refused. */
+export class TransactionMemory implements Account {
+  readonly view = '';
+  readonly accounts = [this];
+  /** The share in the budget's last sum. */
+  countedBytes = 0;
   private listed: readonly PlacedTransaction[] = [];
   private listedAtMs = -Infinity;
 
@@ -21,7 +26,11 @@ export class TransactionMemory {
     private readonly host: { hostedTopics(): FullHost['topics'] },
   ) {}
 
-  get bytes(): number {
+  count(tally: Tally): void {
+    tally.add('workingState', (this.countedBytes = this.bytes));
+  }
+
+  private get bytes(): number {
     const local = this.sources.localNode?.transactions;
     if (local === undefined && this.listed.length === 0) return 0;
     let hosted: ReadonlySet<string> | undefined;

@@ -10,6 +10,7 @@ import type { ArchiveCopy } from './archive/archive-copy.js';
 import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
+import type { MemoryBudget } from './memory/memory-budget.js';
 import { misplacedKeyProblems } from './misplaced-keys.js';
 import { StreamProblemLog, streamProblems } from './stream-problems.js';
 import type { HostedStreams } from './streams/hosted-streams.js';
@@ -48,6 +49,7 @@ export class ViewHealth {
     private readonly views: HostedViews,
     private readonly derived: DerivedViews,
     private readonly streams: Pick<HostedStreams, 'writers'>,
+    private readonly memory: MemoryBudget,
     private readonly catalog: Catalog,
     private readonly ports: LogPorts,
     private readonly machine: Machine,
@@ -112,6 +114,7 @@ export class ViewHealth {
   private get problems(): NodeProblem[] {
     const { catalogError, views } = this;
     const of = (code: string, detail: string): NodeProblem[] => [{ code, view: '', detail }];
+    const { heapProblem } = this.memory;
     const [archiveFault] = this.archiveFaults;
     const isLagging = (views.lagRecords ?? 0) > LAG_RECORDS_MAX;
     return [
@@ -121,6 +124,7 @@ export class ViewHealth {
           ? of('archive-failing', archiveFault)
           : []),
       ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
+      ...(heapProblem === null ? [] : of('memory-full', heapProblem)),
       ...views.problems,
       ...leftOutOf(views).map(leftOutProblem),
       ...this.streamProblems,

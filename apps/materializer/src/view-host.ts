@@ -17,7 +17,6 @@ import {
   assert,
   unknownTopic,
   ownerOfPartials,
-  type Clock,
   type Layout,
 } from '#kernel';
 import {
@@ -35,7 +34,7 @@ import type { SplitObstacle, ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
-import { DerivedViews, type DerivedViewsOptions } from './derived/derived-views.js';
+import { DerivedViews } from './derived/derived-views.js';
 import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
@@ -49,7 +48,8 @@ import { DigestCheck } from './maintenance/digest-check.js';
 import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
 import { closePartition, type HostedView } from './partition/hosted-view.js';
 import { forgetDeletions } from './partition/key-places.js';
-import { MemoryLimit } from './partition/memory-limit.js';
+import { MemoryBudget, type MemoryBudgetOptions } from './memory/memory-budget.js';
+import { LogAccounts } from './partition/log-accounts.js';
 import { PartitionStart } from './partition/partition-start.js';
 import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
@@ -77,7 +77,7 @@ import { Leftovers } from './snapshots/leftovers.js';
  */
 const TURN_BUDGET_MS = 4;
 
-export interface ViewHostOptions extends SourceHostsOptions, Pick<DerivedViewsOptions, 'heapBytes'> {
+export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions {
   readonly log: CommandLog;
   /** Describes the other hosts and their partitions, if the log is a Tideline cluster. */
   readonly cluster?: Pick<ClusterAdmin, 'changes'> & NonNullable<PartitionHost['cluster']>;
@@ -86,13 +86,8 @@ export interface ViewHostOptions extends SourceHostsOptions, Pick<DerivedViewsOp
   /** The log node of this process, if it has one. */
   readonly localNode?: Pick<LocalNode, 'opening' | 'transactions'> | undefined;
   readonly transactions?: TransactionLog | undefined;
-  readonly clock: Clock;
   /** Results of commands kept per partition. */
   readonly resultsMax?: number;
-  /** Bytes of all views above which views of shared topics stop applying. Default: no limit. */
-  readonly memoryBytes?: number;
-  /** The bytes of all views at which gateways refuse writes, and the log for that. Default: no limit. */
-  readonly memoryMax?: { readonly bytes: number; readonly say: (line: string) => void };
   /** Receives expired entries. It is required if any view has an archive. */
   readonly archive?: Archive;
   /** Without snapshots, every start reads the log from its beginning. */
@@ -124,6 +119,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   readonly derived: DerivedViews;
   readonly streams: HostedStreams;
   readonly upkeep: HostUpkeep;
+  readonly memory: MemoryBudget;
   readonly memoryMax: ViewMemoryMax;
   readonly viewBytesMax: number | undefined;
   readonly held: HeldVersions;
@@ -146,7 +142,9 @@ export class ViewHost implements VersionHost, ViewCopies {
     const share = new TurnBudget(options, TURN_BUDGET_MS);
     const views = (this.hosted = new HostedViews(log, clock));
     const placement = (this.placement = new HostPlacement(options.node, options));
-    const memoryMax = (this.memoryMax = new ViewMemoryMax(views, options, options.memoryMax));
+    const memory = (this.memory = new MemoryBudget(options));
+    memory.holders.add(new LogAccounts(views, events));
+    const memoryMax = (this.memoryMax = new ViewMemoryMax(views, memory, options, options.memoryMax));
     this.viewBytesMax = options.memoryMax?.bytes;
     this.rounds = snapshots
       ? new SnapshotRounds({
@@ -177,7 +175,6 @@ export class ViewHost implements VersionHost, ViewCopies {
       memoryMax,
     }));
     const served = new Subject<HostedPartition>();
-    const memory = new MemoryLimit(clock, options.memoryBytes ?? Infinity, views);
     this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps };
     const { parts } = this;
     const hosts = new SourceHosts(options, this);
@@ -186,7 +183,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
     this.changeProjections((options.projections ?? []).map((view) => viewDefinitionOf(view)));
     this.sources = new SourceFactory({ views, store, peers, held: this.held, streams: this.streams });
-    this.conversions = new ConversionQueue({ scheduler, events, views, bytesMax: this.viewBytesMax ?? Infinity });
+    this.conversions = new ConversionQueue({ scheduler, events, memory });
     const expiry = new Expiry(parts);
     const outcomes = new OutcomeUpkeep(parts);
     served.subscribe((partition) => {
@@ -392,7 +389,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   }
 
   get viewBytes(): number {
-    return Math.ceil(this.memoryMax.bytes);
+    return Math.ceil(this.memory.bytes);
   }
 
   get viewNames(): string[] {
@@ -410,6 +407,7 @@ export class ViewHost implements VersionHost, ViewCopies {
 
   close(): void {
     if (this.subscription.closed) return;
+    this.memory.close();
     this.leftovers.close();
     this.rounds?.close();
     this.digestCheck?.close();

@@ -1,10 +1,10 @@
 import { MEMORY_REMEDY, roughByteSize, transactionShareText } from '#kernel';
 import type { FullHost, MemoryUse } from '#wire';
+import type { Tally } from './memory/accounts.js';
+import type { MemoryBudget } from './memory/memory-budget.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { TransactionMemory, type TransactionSources } from './transaction-memory.js';
 
-/** Minimum time between two sums of all views' bytes. */
-const MEASURE_EVERY_MS = 50;
 /** The weight that earlier measurements keep in the recent growth. */
 const FADING = 0.8;
 /** A few large records say little about a long backlog, so the estimate is at most this multiple of the recent growth. */
@@ -13,11 +13,11 @@ const BACKLOG_FACTOR_MAX = 100;
 const RELIEVED_SHARE = 0.95;
 
 /**
- * Tells gateways whether this host's views have reached `--memory-max`. The gateways refuse writes before the log has them. The host
- * itself applies everything that is committed, so all hosts reach the same state whatever their limits.
+ * Tells gateways whether this host's views have reached `--memory-max`, or its heap is full. The gateways refuse writes before the log has
+ * them. The host itself applies everything that is committed, so all hosts reach the same state whatever their limits.
  */
 export class ViewMemoryMax {
-  private measuredAtMs = -Infinity;
+  private judged: Tally | null = null;
   private full: FullHost | null = null;
   private isReported = false;
   private last = { bytes: 0, offsets: 0 };
@@ -27,32 +27,32 @@ export class ViewMemoryMax {
 
   constructor(
     private readonly views: HostedViews,
-    private readonly sources: TransactionSources,
+    private readonly memory: MemoryBudget,
+    sources: TransactionSources,
     private readonly limit: { readonly bytes: number; readonly say: (line: string) => void } | undefined,
   ) {
     this.transactions = new TransactionMemory(sources, this);
-  }
-
-  /** The bytes that count towards the limit. */
-  get bytes(): number {
-    return this.views.bytes + this.transactions.bytes;
+    memory.holders.add(this.transactions);
   }
 
   /** Returns null if there is no limit. */
   use(): MemoryUse | null {
-    return this.limit === undefined ? null : { bytes: this.bytes, bytesMax: this.limit.bytes };
+    return this.limit === undefined ? null : { bytes: this.memory.bytes, bytesMax: this.limit.bytes };
   }
 
   /** Returns null while the views have room. */
   fullness(): FullHost | null {
-    const nowMs = this.sources.clock.monotonicMs();
-    if (this.limit === undefined || nowMs - this.measuredAtMs < MEASURE_EVERY_MS) return this.full;
-    this.measuredAtMs = nowMs;
+    const { memory } = this;
+    if (memory.fullHeapBytes !== null) {
+      const bytesMax = Math.floor(memory.bytesAt('liveHeap'));
+      return { bytes: memory.fullHeapBytes, bytesMax, pendingBytes: 0, topics: this.hostedTopics(), isHeap: true };
+    }
+    if (this.limit === undefined || this.judged === memory.recent) return this.full;
     this.transactions.refresh();
-    const [viewBytes, transactionBytes] = [this.views.bytes, this.transactions.bytes];
-    const bytes = viewBytes + transactionBytes;
-    const { bytes: bytesMax, say } = this.limit;
-    const pendingBytes = this.pendingBytes(viewBytes);
+    const { bytes } = (this.judged = memory.recent);
+    const transactionBytes = this.transactions.countedBytes;
+    const [bytesMax, { say }] = [memory.bytesAt('writes'), this.limit];
+    const pendingBytes = this.pendingBytes(bytes - transactionBytes);
     this.full =
       bytes + pendingBytes < bytesMax
         ? null

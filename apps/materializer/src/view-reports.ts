@@ -52,6 +52,7 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
         changed.add(event.view);
         break;
       case 'derived-halted':
+      case 'memory-halted':
       case 'handover-failed':
         views.error(`${where} has halted: ${event.reason}`);
         break;

@@ -15,7 +15,7 @@ import type { Place, TopicEntry } from './records.js';
 const MIB = 1024 ** 2;
 const DISK_USED_MAX = 0.8;
 const DISK_FREE_BYTES = 20 * 1024 ** 3;
-const MEMORY_USED_MAX = 0.9;
+export const MEMORY_USED_MAX = 0.9;
 
 /** A node whose disk is nearly full takes no more copies: it is used to 80 %, and less than 20 GiB are free. */
 export const isDiskNearlyFull = ({ free, size }: Room): boolean =>

@@ -166,9 +166,13 @@ export const isRegionUnreachable = ({ code, details }: TidelineError): boolean =
 export const MEMORY_REMEDY =
   'Delete entries or topics, let entries expire, start another node with --join, or raise --memory-max';
 
+/** The advice that goes with every message about a full heap. */
+export const HEAP_REMEDY =
+  'Delete rows of derived views, look for code in the process that keeps data, or raise --max-old-space-size in NODE_OPTIONS';
+
 /** Whether a write is refused for a host's memory and not for disks. Both have one code, at which released clients stop retrying. */
 export const isMemoryFull = ({ code, details }: Pick<TidelineError, 'code' | 'details'>): boolean =>
-  code === 'storage-full' && details['option'] === 'memory-max';
+  code === 'storage-full' && (details['option'] === 'memory-max' || details['option'] === 'max-old-space-size');
 
 /** Converts any thrown value to a TidelineError. Other errors become `internal`, with the original as `cause`. */
 export const toTidelineError = (error: unknown): TidelineError =>

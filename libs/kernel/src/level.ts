@@ -121,6 +121,8 @@ export const LEVEL_OF = {
   streamReports: 7,
   /** 0.5.0: streams keep their own time: time notes, marks, send times, and the call that asks for a stream's time. */
   streamTime: 7,
+  /** 0.5.0: the figures of a view divide its bytes by purpose, and hosts tell gateways of a full heap. */
+  memoryBudget: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

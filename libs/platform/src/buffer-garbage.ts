@@ -1,5 +1,5 @@
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
+import { systemHeap } from './heap.js';
 import { machineMemory, residentBytes } from './machine-room.js';
 
 const MIB = 1024 ** 2;
@@ -20,15 +20,13 @@ const MACHINE_BYTES_MAX = 4096 * MIB;
 export const limitBufferGarbage = (): void => {
   const limit = machineMemory();
   if (limit > MACHINE_BYTES_MAX) return;
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
   let leastBytes = Infinity;
   setInterval(() => {
     if ((residentBytes() ?? 0) < TIGHT_SHARE * limit) return;
     const { external_memory: external, used_heap_size: heapUsed } = getHeapStatistics();
     leastBytes = Math.min(leastBytes, external);
     if (external - leastBytes < GROWTH_BYTES || heapUsed > HEAP_BYTES_MAX) return;
-    collect();
+    systemHeap.collect();
     leastBytes = external;
   }, CHECK_EVERY_MS).unref();
 };

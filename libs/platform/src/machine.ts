@@ -1,10 +1,10 @@
 import { pbkdf2 } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
-import { getHeapStatistics } from 'node:v8';
 import type { Catalog } from '#catalog';
 import { systemClock, systemIds, systemRng, systemScheduler, type Clock, type Rng, type Scheduler } from '#kernel';
 import { tcpTransportWith, type Transport, type TransportTls } from '#net';
 import { nodeFileSystem, type FileSystem } from '#storage';
+import { oldSpaceBytesMax, systemHeap, type Heap } from './heap.js';
 import { joinKeyOf, joinSecretOf } from './join-secret.js';
 import { machineMemory, residentBytes } from './machine-room.js';
 import { systemOpenFiles, type OpenFiles } from './open-files.js';
@@ -20,6 +20,8 @@ export interface Machine {
   readonly fs: FileSystem;
   readonly files: OpenFiles;
   readonly memory: { bytesMax(): number; heapBytesMax(): number; residentBytes(): number | null };
+  /** Without it, the real heap is not watched. */
+  readonly heap?: Heap;
   /** Without sockets, only the ports that use a `Transport` are opened. */
   readonly hasSockets: boolean;
   /** Without threads, no watchdog stops users' functions. */
@@ -44,7 +46,8 @@ export const systemMachine: Machine = {
   ids: systemIds,
   fs: nodeFileSystem,
   files: systemOpenFiles,
-  memory: { bytesMax: machineMemory, heapBytesMax: () => getHeapStatistics().heap_size_limit, residentBytes },
+  memory: { bytesMax: machineMemory, heapBytesMax: oldSpaceBytesMax, residentBytes },
+  heap: systemHeap,
   hasSockets: true,
   hasThreads: true,
   transportWith: tcpTransportWith,

@@ -130,3 +130,4 @@ export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection
 export { sourcesOf } from './state/view-sources.js';
 export { mergeStreamFigures } from './state/stream-figures.js';
 export { encodeErasure, isErasureIn, type Erasure } from './removal/erasure.js';
+export { totalsOf } from './state/view-totals.js';

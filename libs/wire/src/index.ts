@@ -76,6 +76,7 @@ export {
   type Effect,
   type RemovedEntry,
   type KeyCommand,
+  type MemoryParts,
   type ViewPartitionStats,
   type ViewStatsMessage,
 } from './messages/view-service-v1.js';

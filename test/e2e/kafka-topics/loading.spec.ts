@@ -103,7 +103,7 @@ test('a view that has stopped at the memory limit goes on when there is room, wh
 test('a view that must be loaded again, and does not fit twice, makes room for its successor', async () => {
   const host = open(MEMORY_BYTES, fastClock, fastScheduler);
   await untilServed(host, `k${RECORDS - 1}`);
-  expect(host.hosted.bytes).toBeGreaterThan(MEMORY_BYTES / 2);
+  expect(host.memory.bytes).toBeGreaterThan(MEMORY_BYTES / 2);
   // The log reports this when tombstones may have left a compacted topic unread, as they do while a view is stopped for a day.
   const old = host.hosted.partition('orders', 0);
   old.trimmed.next();

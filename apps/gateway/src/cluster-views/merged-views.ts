@@ -1,5 +1,5 @@
 import { asLogTime, encodeCursor, keyDigest } from '#kernel';
-import { mergeStreamFigures } from '#views';
+import { mergeStreamFigures, totalsOf } from '#views';
 import type { ArchivedEntry, ArchivePage, ProjectionBuilding, ProjectionDescription, ViewStats } from '#views';
 
 /** Each host reports on its own partitions, and each partition is in one answer. The functions of this file merge the answers. */
@@ -9,12 +9,8 @@ export const mergeStats = (answers: readonly (readonly ViewStats[])[]): ViewStat
   for (const stats of answers.flat()) {
     const before = merged.get(stats.view);
     const partitions = [...(before?.partitions ?? []), ...stats.partitions].sort((a, b) => a.partition - b.partition);
-    merged.set(stats.view, {
-      ...stats,
-      partitions,
-      entries: partitions.reduce((sum, { entries }) => sum + entries, 0),
-      bytes: partitions.reduce((sum, { bytes }) => sum + bytes, 0),
-    });
+    const { memory: _ofOneHost, ...rest } = stats;
+    merged.set(stats.view, { ...rest, ...totalsOf(partitions) });
   }
   return [...merged.values()];
 };

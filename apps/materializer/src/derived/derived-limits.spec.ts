@@ -3,6 +3,7 @@ import { NO_OFFSET, toTidelineError } from '#kernel';
 import { count, sum, table, type ViewDeclaration } from '#views';
 import { encodeBatch } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
+import { tallyOf } from '../memory/accounts.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
 
 const MIB = 1024 * 1024;
@@ -68,7 +69,7 @@ test('a full node halts no small derived view', async () => {
   const { host, halts, put, fillCache, get } = open([total]);
   await fillCache(1);
   await put('a', 7);
-  expect(host.hosted.bytes).toBeGreaterThan(MEMORY_BYTES);
+  expect(host.memory.bytes).toBeGreaterThan(MEMORY_BYTES);
   expect([await get('total', 'all'), halts]).toEqual(['{"total":7}', []]);
 });
 
@@ -102,8 +103,8 @@ test('small views that together take a real share halt until they no longer do, 
   await put('a', ROWS / 6);
   await fillCache(1);
   await time.advance(5000);
-  expect(host.derived.bytes / MEMORY_BYTES).toBeGreaterThan(0.15);
-  expect(host.derived.bytes / MEMORY_BYTES).toBeLessThan(0.25);
+  expect(tallyOf(host.derived.accounts).bytes / MEMORY_BYTES).toBeGreaterThan(0.15);
+  expect(tallyOf(host.derived.accounts).bytes / MEMORY_BYTES).toBeLessThan(0.25);
   const halted = [...halts];
   await fillCache(0);
   await time.advance(60_000);

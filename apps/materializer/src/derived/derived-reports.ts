@@ -1,6 +1,7 @@
 import { asOffset } from '#kernel';
 import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
 import type { DerivedDigest } from '#wire';
+import { Tally } from '../memory/accounts.js';
 import type { DerivedVersions } from './derived-versions.js';
 import type { FeedReader } from './feed-reader.js';
 import type { RunningView } from './running-view.js';
@@ -11,19 +12,19 @@ export const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number
 const lagOf = (feeds: readonly FeedReader[]): number =>
   sumOf(feeds, ({ commitOffset, input }) => Math.max(0, commitOffset - input.offset));
 
-/** The figures of each partition that the host serves. The heap of the operators is divided among them. */
+export const workingStateOf = ({ heapBytes, dataflow }: RunningView): number => heapBytes + dataflow.bufferBytes;
+
+/** The figures of each partition that the host serves. The working state is divided among them. */
 export const partitionsOf = (view: RunningView | null): ViewStats['partitions'] => {
   if (view === null) return [];
-  const { result } = view.dataflow;
-  return [...result.partitions].map(([partition, { map }]) => ({
-    partition,
-    offset: map.offset,
-    logTime: map.logTime,
-    commitOffset: asOffset(map.offset + lagOf(view.feeds)),
-    digest: map.digest,
-    entries: map.entries,
-    bytes: map.bytes + Math.round(view.heapBytes / result.partitions.size),
-  }));
+  const { partitions } = view.dataflow.result;
+  const workingState = Math.round(workingStateOf(view) / partitions.size);
+  return [...partitions].map(([partition, { map }]) => {
+    const { bytes, parts: memory } = new Tally().addMap(map).add('workingState', workingState);
+    const { offset, logTime, digest, entries } = map;
+    const commitOffset = asOffset(offset + lagOf(view.feeds));
+    return { partition, offset, logTime, commitOffset, digest, entries, bytes, memory };
+  });
 };
 
 export const lateEventsOf = ({ dataflow: { plan, inputs } }: RunningView): number | null =>

@@ -2,7 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
 import { NO_OFFSET, SLOTS, TidelineError, repartitioned, type Clock } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
-import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type ViewStats, type ReadPoint } from '#views';
+import {
+  lastingRefusal,
+  firstTopicOf,
+  topicOfSource,
+  totalsOf,
+  type DerivedPlan,
+  type ViewStats,
+  type ReadPoint,
+} from '#views';
 import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { ServedVersions } from '../partition/served-versions.js';
@@ -18,7 +26,7 @@ import type {
   ViewStatus,
 } from '../partition/served-view.js';
 import { rejectionProblem } from '../projections/projected-view.js';
-import { derivedDescriptionOf, lateEventsOf, partitionsOf, sumOf } from './derived-reports.js';
+import { derivedDescriptionOf, lateEventsOf, partitionsOf } from './derived-reports.js';
 
 export const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
 const STALE: ReadPoint = { offset: NO_OFFSET, time: null };
@@ -265,15 +273,12 @@ export class DerivedVersions implements ServedView {
   }
 
   stats(): ViewStats {
-    const partitions = partitionsOf(this.serving());
     return {
       view: this.name,
       topic: firstTopicOf(this.plans[0]),
       kind: 'projection',
       slots: SLOTS,
-      partitions,
-      entries: sumOf(partitions, ({ entries }) => entries),
-      bytes: sumOf(partitions, ({ bytes }) => bytes),
+      ...totalsOf(partitionsOf(this.serving())),
     };
   }
 

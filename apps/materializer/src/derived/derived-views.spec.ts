@@ -3,6 +3,7 @@ import { NO_OFFSET, asLogTime, partitionOf, type Clock } from '#kernel';
 import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
 import { encodeBatch, encodeOp } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
+import { tallyOf } from '../memory/accounts.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
 
 const totalOf = (version: number, factor = 1, more = {}) =>
@@ -127,7 +128,7 @@ test.each([
   await wait(2000);
   await expect(get('large')).rejects.toMatchObject({ code: 'view-halted', message: expect.stringContaining(advice) });
   expect([await get(), host.hosted.declaredProblems.length]).toEqual([{ total: 4000 }, 1]);
-  expect(host.derived.bytes).toBeLessThan(200_000);
+  expect(tallyOf(host.derived.accounts).bytes).toBeLessThan(200_000);
 });
 
 test('a view with onError halt refuses reads only while a bad row exists', async () => {

@@ -3,10 +3,11 @@ import { LEVEL_OF } from '#kernel';
 import { firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest, DrainRequest, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
+import type { Account } from '../memory/accounts.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { assertCount } from '../reads/readable.js';
-import { DerivedLimits, bytesOf, type DerivedLimitsOptions } from './derived-limits.js';
+import { DerivedAccount } from './derived-accounts.js';
 import { derivedDigestsOf } from './derived-reports.js';
 import { DerivedVersions, NOT_UPGRADED } from './derived-versions.js';
 import { feedPartition, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
@@ -16,10 +17,8 @@ import { ViewPublisher } from './view-publisher.js';
 import type { Leftovers } from '../snapshots/leftovers.js';
 
 const MAINTENANCE_MS = 1_000;
-/** The part of the heap that the changes which wait in feeds may fill. */
-const FEEDS_HEAP_SHARE = 1 / 8;
 
-export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'>, DerivedLimitsOptions {
+export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'> {
   /** Without it, digests are not compared. */
   readonly digestIntervalMs?: number | undefined;
 }
@@ -29,7 +28,6 @@ export class DerivedViews {
   private readonly byName = new Map<string, DerivedVersions>();
   readonly parts: RunningViewHost;
   private readonly feedMemory: FeedMemory;
-  private readonly limits: DerivedLimits;
   private readonly subscription = new Subscription();
   private timers: Subscription | null = null;
   /** The views that have been reported as served. */
@@ -40,13 +38,12 @@ export class DerivedViews {
 
   constructor(
     private readonly options: DerivedViewsOptions,
-    private readonly hosted: HostedViews,
+    readonly hosted: HostedViews,
     private readonly leftovers: Leftovers,
   ) {
     this.parts = { ...options, worked: new Subject() };
-    hosted.holders.add(this);
-    this.feedMemory = { bytes: 0, bytesMax: (options.heapBytes ?? Infinity) * FEEDS_HEAP_SHARE };
-    this.limits = new DerivedLimits(options, hosted);
+    options.memory.holders.add(this);
+    this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
   }
 
@@ -74,8 +71,7 @@ export class DerivedViews {
       .pipe(repeat())
       .subscribe(() => {
         for (const view of this.running) view.maintain();
-        this.keepLimits();
-        this.limits.fitting([...this.byName.values()])?.resume();
+        this.parts.memory.check();
       });
     if (digestIntervalMs === undefined) return timers;
     const comparisons = after(scheduler, digestIntervalMs).pipe(concatMap(() => this.compareDigests()));
@@ -120,9 +116,12 @@ export class DerivedViews {
     return [...this.byName.values()].flatMap(({ running }) => running);
   }
 
-  /** Bytes of the entries, and an estimate of the heap. */
-  get bytes(): number {
-    return this.running.reduce((sum, view) => sum + bytesOf(view), this.feedMemory.bytes);
+  get accounts(): Account[] {
+    const { bytes } = this.feedMemory;
+    const views = [...this.byName.values()].flatMap((all) =>
+      all.running.map((it) => new DerivedAccount(it, all, this)),
+    );
+    return [...views, { view: '', count: (tally) => void tally.add('workingState', bytes, bytes) }];
   }
 
   /** Returns undefined if no derived view has the name. */
@@ -169,18 +168,10 @@ export class DerivedViews {
       void this.leftovers.discardPartials(name);
       this.parts.events.next({ type: 'version-served', view: name, version });
     }
-    this.keepLimits();
+    this.parts.memory.check();
   }
 
-  private keepLimits(): void {
-    const excess = this.limits.excess(this.running);
-    if (excess === null) return;
-    const versions = this.byName.get(excess.view.placement.plan.definition.name)!;
-    if (excess.view === versions.newest) this.limits.noteHalt(versions, excess);
-    this.drop(excess.view, excess.reason);
-  }
-
-  private drop(view: RunningView, reason: string): void {
+  drop(view: RunningView, reason: string): void {
     const { name } = view.placement.plan.definition;
     this.byName.get(name)?.drop(view, reason);
     this.parts.events.next({ type: 'derived-halted', view: name, reason });

@@ -1,6 +1,7 @@
 import { CONVERSION_BYTES_PER_VIEW_BYTE, MEMORY_REMEDY, roughByteSize, type Scheduler } from '#kernel';
 import type { Subject } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
+import type { MemoryBudget } from '../memory/memory-budget.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 
 /** The interval at which waiting partitions look for room. */
@@ -9,9 +10,7 @@ const RETRY_MS = 1_000;
 export interface ConversionQueueOptions {
   readonly scheduler: Scheduler;
   readonly events: Subject<HostEvent>;
-  readonly views: { readonly bytes: number };
-  /** `--memory-max`; Infinity: no limit. */
-  readonly bytesMax: number;
+  readonly memory: MemoryBudget;
 }
 
 /**
@@ -37,7 +36,7 @@ export class ConversionQueue {
   private admit(): void {
     const { running, waiting, options } = this;
     // The finished part of a running rebuild counts twice, which only delays the others until they end.
-    let freeBytes = options.bytesMax - options.views.bytes;
+    let freeBytes = options.memory.bytesAt('conversions') - options.memory.bytes;
     for (const served of running) {
       if (needsRebuild(served)) freeBytes -= neededBytesOf(served);
       else running.delete(served);

@@ -30,7 +30,8 @@ import { RecentChanges } from './recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
 import { Backlog, LOG_CREDIT_BYTES, STREAM_CREDIT_BYTES, applyLog, type LogReader } from './log-pipeline.js';
-import type { MemoryLimit } from './memory-limit.js';
+import type { Tally } from '../memory/accounts.js';
+import type { MemoryBudget } from '../memory/memory-budget.js';
 import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
@@ -61,7 +62,7 @@ export interface PartitionHost {
   /** Present if any view has an archive. */
   readonly archive?: Archive;
   readonly events: Subject<HostEvent>;
-  readonly memory: MemoryLimit;
+  readonly memory: MemoryBudget;
   readonly maps: MapViews;
   /** Emits each partition when it begins to serve reads. Snapshots and expiry start for it then. */
   readonly served: Subject<HostedPartition>;
@@ -200,6 +201,7 @@ export class HostedPartition implements LogReader {
       this.waiters.reached(offset);
       if (this.haltedError !== null) this.waiters.failAll(this.haltedError);
       this.reportEvicted();
+      host.memory.check();
     });
   }
 
@@ -239,6 +241,14 @@ export class HostedPartition implements LogReader {
       this.follow();
     };
     subscriptions.add(remedies.subscribe(resume));
+  }
+
+  count(tally: Tally): void {
+    const { view, split, stream } = this;
+    tally.addMap(view).add('workingState', split.bytes);
+    if (stream === null) return;
+    const { outbox, waiting } = stream;
+    tally.add('workingState', outbox.bytes + waiting.bytes, outbox.bytes + waiting.heapBytes);
   }
 
   /** Bytes of the removed entries, and of a stream's records, that wait to be archived or sent. They are in no snapshot. */

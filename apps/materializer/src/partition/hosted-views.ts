@@ -26,8 +26,6 @@ export interface Versions {
 export class HostedViews extends Map<string, HostedView> {
   /** The views that code declares. Each kind enters and removes its own. */
   readonly declared = new Map<string, ServedView & { readonly versions?: Versions }>();
-  /** Whatever holds memory outside the partitions that apply a log. */
-  readonly holders = new Set<{ readonly bytes: number }>();
   readonly differences = new HostDifferences();
   private readonly loaded = new WeakSet<HostedView>();
 
@@ -95,6 +93,7 @@ export class HostedViews extends Map<string, HostedView> {
     if (start === undefined) {
       throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
     }
+    if (start.memoryHalt !== null) throw start.memoryHalt.error;
     if (start.heldBy !== null) throw start.heldBy;
     const problem = start.health?.problem;
     if (start.lacksSource) throw lastingRefusal(problem!);
@@ -130,8 +129,8 @@ export class HostedViews extends Map<string, HostedView> {
     let lag = 0;
     for (const view of this.values()) {
       if (this.isBuilding(view)) continue;
-      for (const { served: hosted, isMovingHere, heldBy } of view.starts.values()) {
-        if (isMovingHere || heldBy !== null) continue;
+      for (const { served: hosted, isMovingHere, heldBy, memoryHalt } of view.starts.values()) {
+        if (isMovingHere || heldBy !== null || memoryHalt !== null) continue;
         if (hosted === null || mayBeReplaced(view, hosted.partition)) return null;
         const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
         if (hosted.haltedError === null && !isPaused)
@@ -165,11 +164,6 @@ export class HostedViews extends Map<string, HostedView> {
     const all = [...this.declaredProblems, ...differing, ...ofStarts];
     const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
     return [...firsts.values()].toReversed();
-  }
-
-  /** Bytes of all views, including those that are being built. */
-  get bytes(): number {
-    return [...this.starts, ...this.holders].reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Health of every partition that is not simply served. A rejected version is reported as a whole, among the `problems`. */

@@ -13,6 +13,7 @@ import type { SharedTopic } from '#command-log';
 import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { codeChangeText } from '../host-events.js';
+import type { Tally } from '../memory/accounts.js';
 import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -54,6 +55,12 @@ export interface Rebuild {
   readonly fault?: { readonly partition: HostedPartition; readonly reason: string; readonly goodThrough?: Offset };
 }
 
+/** The reason why a projection has given up its memory, and the error for its readers. */
+export interface MemoryHalt {
+  readonly reason: string;
+  readonly error: TidelineError;
+}
+
 /**
  * Builds and rebuilds the view of a partition. A usable view keeps serving until the new one has applied as much. Only one build runs at a
  * time; a new one cancels it. The reasons for a rebuild are elsewhere: see the README of this app.
@@ -64,6 +71,8 @@ export class PartitionStart {
   private closed = false;
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isMovingHere = false;
+  /** Set until the next build begins. */
+  memoryHalt: MemoryHalt | null = null;
   /** Emits each view that is about to apply its first batch. */
   readonly opened = new Subject<HostedPartition>();
   /** Emits when a build has ended or was given up, for those who must not cancel another one. */
@@ -181,8 +190,20 @@ export class PartitionStart {
     return !partition.isClosed && (this.build === null || this.build.partition === partition);
   }
 
+  /** Drops the view and its build. The log and the snapshots stay, so a later build loses nothing. */
+  haltForMemory(halt: MemoryHalt): void {
+    const { served } = this;
+    const built = this.build?.partition;
+    this.memoryHalt = halt;
+    this.served = this.problem = null;
+    if (built !== served) built?.close(halt.error);
+    served?.close(halt.error);
+    this.abandon();
+  }
+
   private begin(): Build {
     this.abandon();
+    this.memoryHalt = null;
     this.build = new Build(this.options.host.clock);
     this.build.cancelled = this.closed;
     return this.build;
@@ -212,6 +233,7 @@ export class PartitionStart {
     const projection = hosted.definition && projectionOf(hosted.definition, view, source.partition);
     for (const _ of projection?.buildIndexes() ?? []) {
       build.steps++;
+      this.options.host.memory.check();
       await new Promise<void>((resolve) => {
         this.scheduler.defer(resolve);
       });
@@ -325,16 +347,18 @@ export class PartitionStart {
     return served !== null && (build?.partition !== served || build.isNearEnd);
   }
 
-  /** Bytes of the served view and of the one being built. */
-  get bytes(): number {
-    const { served } = this;
-    const built = this.build?.partition ?? null;
-    return (
-      (served?.view.bytes ?? 0) +
-      (served?.split.bytes ?? 0) +
-      (served?.stream?.outbox.bytes ?? 0) +
-      (built === null || built === served ? 0 : built.view.bytes)
-    );
+  /** Counts the served view and the one that is being built. */
+  count(tally: Tally): void {
+    const { served, build } = this;
+    served?.count(tally);
+    if (build?.partition === null && build.start !== null) tally.addMap(build.start.view);
+    else if (build?.partition !== served) build?.partition?.count(tally);
+  }
+
+  /** Whether the view is being prepared, or has committed records to apply. */
+  get isBehind(): boolean {
+    if (this.build?.partition === null) return this.problem === null && this.build.heldBy === null;
+    return this.partitions.some(({ backlog, view }) => backlog.commitOffset > view.offset && !backlog.isPaused.value);
   }
 
   /** Null if the view is served, with no build and no problem. */

@@ -78,7 +78,7 @@ export class ProjectedView extends LogView {
   report(places?: readonly PartitionPlace[]): ViewStatus {
     const { name: view, serving } = this;
     const [definition] = this.definitions;
-    const isAsked = ({ partition }: HostedPartition): boolean =>
+    const isAsked = ({ partition }: { readonly partition: number }): boolean =>
       places?.some((place) => place.topic === definition.topic && place.partition === partition) !== false;
     const [served, older, newest] = [serving, this.older, this.newest].map(
       (each) => each?.partitions.filter(isOpen).filter(isAsked) ?? [],
@@ -89,6 +89,10 @@ export class ProjectedView extends LogView {
       const { offset, reason } = projection.halt;
       return { partition, offset, reason: `version ${projection.definition.version}: ${reason}` };
     });
+    for (const { definition: version, starts } of [this.older, this.newest].filter((each) => each !== null))
+      for (const [partition, { memoryHalt }] of starts)
+        if (memoryHalt !== null && isAsked({ partition }))
+          halted.push({ partition, offset: NO_OFFSET, reason: `version ${version!.version}: ${memoryHalt.reason}` });
     const rejection = this.rejection || this.refusal;
     // From this log time on, all partitions have every event. It is 0 if they have their whole history.
     const since = served.reduce((latest, { projection }) => Math.max(latest, projection!.start.since ?? 0), 0);

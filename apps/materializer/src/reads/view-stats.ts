@@ -1,7 +1,8 @@
 import type { PartitionDescription } from '#command-log';
 import { NO_OFFSET, SLOTS, type Clock, type Offset } from '#kernel';
-import type { ViewStats } from '#views';
+import { totalsOf, type ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
+import { tallyOf } from '../memory/accounts.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
@@ -25,7 +26,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock)
       commitOffset,
       lagSeconds: behind ? Math.max(0, clock.wallMs() - hosted.logTime) / 1000 : 0,
       entries: content.entries,
-      bytes: view.bytes,
+      bytes: tallyOf([hosted]).bytes,
       parked: projection?.parkedCount ?? null,
       lateEvents: stream?.note.lateEvents ?? null,
       ...(stream && { stream: streamStatsOf(hosted, clock.monotonicMs()) }),
@@ -37,6 +38,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock)
 export const statsOf = (name: string, { topic, definition, partitions }: HostedView): ViewStats => {
   const stats = partitions.filter(isOpen).map((hosted) => {
     const { partition, view, liveEntries } = hosted;
+    const { bytes, parts: memory } = tallyOf([hosted]);
     return {
       partition,
       offset: view.offset,
@@ -44,22 +46,19 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
       commitOffset: commitOffsetOf(hosted),
       digest: view.digest,
       entries: liveEntries,
-      bytes: view.bytes,
+      bytes,
+      memory,
       ...(definition === null && {
         expiryCounts: { ...view.expiryCounts, expiring: view.expiryCounts.expiring - (view.entries - liveEntries) },
       }),
     };
   });
-  const sum = (pick: (partition: (typeof stats)[number]) => number): number =>
-    stats.reduce((total, partition) => total + pick(partition), 0);
   return {
     view: name,
     topic,
     kind: definition === null ? 'map' : 'projection',
     slots: SLOTS,
-    partitions: stats,
-    entries: sum((p) => p.entries),
-    bytes: sum((p) => p.bytes),
+    ...totalsOf(stats),
   };
 };
 

@@ -1,4 +1,5 @@
 import {
+  HEAP_REMEDY,
   MEMORY_REMEDY,
   TidelineError,
   roughByteSize,
@@ -22,7 +23,7 @@ export interface AskedHosts {
   fullnessOf(node: NodeId, timeoutMs: number): Promise<FullHost | null>;
 }
 
-/** Knows which hosts have reached `--memory-max`. It asks other nodes only while this process writes, or while they are full. */
+/** Knows which hosts have reached `--memory-max`, or have a full heap. It asks other nodes only while this process writes, or while they are full. */
 export class FullHosts {
   private readonly full = new Map<NodeId, FullHost>();
   private readonly asking = new Set<NodeId>();
@@ -39,8 +40,14 @@ export class FullHosts {
     if (this.time.clock.monotonicMs() - this.askedAtMs >= ASK_EVERY_MS) this.askAll();
     const { local } = this.hosts;
     if (local !== null) this.note(local.node, local.fullness());
-    for (const [node, { bytes, bytesMax, pendingBytes, topics, transactionBytes }] of this.full) {
+    for (const [node, { bytes, bytesMax, pendingBytes, topics, transactionBytes, isHeap }] of this.full) {
       if (!topics.some((each) => each.topic === topic && each.partitions.includes(partition))) continue;
+      if (isHeap === true) {
+        const used = `Node's heap on node ${node} has ${roughByteSize(bytes)} in use, and takes no more above ${roughByteSize(bytesMax)}`;
+        return new TidelineError('storage-full', `${used}: this write would grow the views. ${HEAP_REMEDY}`, {
+          details: { option: 'max-old-space-size', limit: bytesMax, node },
+        });
+      }
       const size =
         bytes < bytesMax ? `will soon take ${roughByteSize(bytes + pendingBytes)}` : `take ${roughByteSize(bytes)}`;
       const taken = `the views of node ${node} ${size}${transactionShareText(transactionBytes)}, and --memory-max is ${roughByteSize(bytesMax)}`;

@@ -121,6 +121,8 @@ const comesFirst = (a: WaitingBatch, b: WaitingBatch): boolean => (a.time - b.ti
 /** The events of one partition of a stream that have arrived and are not applied yet, in the order of their send times. */
 export class WaitingEvents {
   events = 0;
+  /** The memory of the batches, beside their entries in the map. */
+  bytes = 0;
   /** The memory of the batches whose send times are estimates. */
   private estimatedBytes = 0;
   /** The batches in the order of the log. */
@@ -143,6 +145,10 @@ export class WaitingEvents {
   /** The entries that the events take in the map. */
   get entries(): number {
     return this.batches.size;
+  }
+
+  get heapBytes(): number {
+    return this.batches.size * BATCH_OVERHEAD_BYTES;
   }
 
   get isOverfull(): boolean {
@@ -256,6 +262,7 @@ export class WaitingEvents {
     if ((batch.done = done) > 0) this.begun.add(batch);
     this.batches.set(batch.number, batch);
     this.events += batch.left;
+    this.bytes += batch.value.length + BATCH_OVERHEAD_BYTES;
     if (batch.isEstimated) this.estimatedBytes += batch.value.length + BATCH_OVERHEAD_BYTES;
     for (let at = heap.push(batch) - 1; at > 0 && comesFirst(batch, heap[(at - 1) >> 1]); at = (at - 1) >> 1)
       [heap[at], heap[(at - 1) >> 1]] = [heap[(at - 1) >> 1], batch];
@@ -264,6 +271,7 @@ export class WaitingEvents {
   private forget(batch: WaitingBatch, offset: Offset): void {
     this.batches.delete(batch.number);
     this.begun.delete(batch);
+    this.bytes -= batch.value.length + BATCH_OVERHEAD_BYTES;
     if (batch.isEstimated) this.estimatedBytes -= batch.value.length + BATCH_OVERHEAD_BYTES;
     this.map.set(keyOf(batch.number), null, { offset, logTime: this.map.logTime });
   }

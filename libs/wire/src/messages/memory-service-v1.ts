@@ -1,5 +1,6 @@
 import { LEVEL_OF } from '#kernel';
 import {
+  bool,
   joined,
   optionalField,
   list,
@@ -25,8 +26,11 @@ const fullness = message({
   /** The partitions from which the host builds views. */
   topics: list(message({ topic: text, partitions: list(varint) })),
 });
-/** `transactionBytes` is the part of `bytes` that open records and aborted ranges take. */
-const fullHost = joined(fullness, optionalField(LEVEL_OF.transactions, 'transactionBytes', u64));
+/** `transactionBytes` is the part of `bytes` that open records and aborted ranges take. With `isHeap`, both sizes are those of V8's heap. */
+const fullHost = joined(
+  joined(fullness, optionalField(LEVEL_OF.transactions, 'transactionBytes', u64)),
+  optionalField(LEVEL_OF.memoryBudget, 'isHeap', bool),
+);
 export type FullHost = Decoded<typeof fullHost>;
 
 export const memoryServiceV1 = {

@@ -55,6 +55,11 @@ export const foundTogether = message({ position, found: rest });
 /** The live entries that have an expiry, and the entries that have expired or were evicted since the host loaded the view. */
 const expiryCounts = message({ expiring: varint, expired: varint, evicted: varint });
 
+/** The parts whose sum is a view's `bytes`. A host before 0.5.0 does not tell them. */
+const memoryParts = message({ entries: varint, indexes: varint, workingState: varint });
+export type MemoryParts = Decoded<typeof memoryParts>;
+const memory = optionalField(LEVEL_OF.memoryBudget, 'memory', memoryParts);
+
 const viewPartitionStats = joined(
   message({
     partition: varint,
@@ -66,19 +71,22 @@ const viewPartitionStats = joined(
     entries: varint,
     bytes: varint,
   }),
-  optionalField(LEVEL_OF.expiryCounts, 'expiryCounts', expiryCounts),
+  joined(optionalField(LEVEL_OF.expiryCounts, 'expiryCounts', expiryCounts), memory),
 );
 export type ViewPartitionStats = Decoded<typeof viewPartitionStats>;
 
-const viewStats = message({
-  view: text,
-  topic: text,
-  kind: choice('map', 'projection'),
-  slots: varint,
-  entries: varint,
-  bytes: varint,
-  partitions: list(viewPartitionStats),
-});
+const viewStats = joined(
+  message({
+    view: text,
+    topic: text,
+    kind: choice('map', 'projection'),
+    slots: varint,
+    entries: varint,
+    bytes: varint,
+    partitions: list(viewPartitionStats),
+  }),
+  memory,
+);
 export type ViewStatsMessage = Decoded<typeof viewStats>;
 
 const archivedEntry = removedEntryWith(u64);

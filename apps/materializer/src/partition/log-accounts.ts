@@ -1,0 +1,58 @@
+import { TidelineError, viewNameOf } from '#kernel';
+import type { Subject } from 'rxjs';
+import type { HostEvent } from '../host-events.js';
+import type { Account, HaltableAccount, HaltedView, Tally } from '../memory/accounts.js';
+import type { HostedView } from './hosted-view.js';
+import type { HostedViews } from './hosted-views.js';
+import type { PartitionStart } from './partition-start.js';
+
+const startsOf = ({ starts }: HostedView): PartitionStart[] => [...starts.values()];
+
+const isBeingBuilt = (view: HostedView): boolean => startsOf(view).some(({ isBuilding }) => isBuilding);
+
+/** The accounts of the views that apply a log. A map view cannot halt, since it decides the outcomes of its topic's writes. */
+export class LogAccounts {
+  /** The projections whose builds overlap with those of map views. Their indexes still give way if the maps turn out to need the room. */
+  private readonly starting = new Set<HostedView>();
+
+  constructor(
+    private readonly views: HostedViews,
+    private readonly events: Subject<HostEvent>,
+  ) {}
+
+  get accounts(): Account[] {
+    const all = [...this.views.values()];
+    const areMapsLoading = all.some((view) => view.definition === null && isBeingBuilt(view));
+    if (!areMapsLoading) this.starting.clear();
+    return all.map((view): Account | HaltableAccount => {
+      const count = (tally: Tally): void => view.starts.forEach((start) => start.count(tally));
+      if (view.definition === null) return { view: view.name, count };
+      if (isBeingBuilt(view)) this.starting.add(view);
+      return {
+        view: view.name,
+        count,
+        isDerived: false,
+        isBuilding: this.starting.has(view),
+        isBehind: startsOf(view).some(({ isBehind }) => isBehind),
+        canBeDivided: false,
+        rows: 0,
+        halt: (reason) => this.halt(view, reason),
+      };
+    });
+  }
+
+  private halt(view: HostedView, reason: string): HaltedView {
+    const name = viewNameOf(view.name);
+    const error = new TidelineError('view-halted', `view ${name} has halted: ${reason}`, { details: { view: name } });
+    for (const start of startsOf(view)) start.haltForMemory({ reason, error });
+    this.events.next({ type: 'memory-halted', view: name, reason });
+    const halted = (): PartitionStart[] => startsOf(view).filter(({ memoryHalt }) => memoryHalt !== null);
+    return {
+      get isHalted() {
+        return halted().length > 0;
+      },
+      sourceEntries: 0,
+      resume: () => halted().forEach((start) => void start.rebuild()),
+    };
+  }
+}
