@@ -33,8 +33,8 @@ export const systemHeap: Heap = {
     return this.usedBytes();
   },
   onCollected(listener) {
-    const isFull = ({ detail }: { readonly detail?: unknown }): boolean =>
-      (detail as NodeGCPerformanceDetail).kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+    const isFull = (entry: object): boolean =>
+      (entry as { readonly detail: NodeGCPerformanceDetail }).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
     const observer = new PerformanceObserver((list) => list.getEntries().some(isFull) && listener(oldBytes()));
     observer.observe({ entryTypes: ['gc'] });
     return () => observer.disconnect();
