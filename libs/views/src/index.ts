@@ -20,7 +20,8 @@ export {
   validateCommand,
 } from './types/built-in-types.js';
 export { EntryCopies, type CopiesSize, MissingCopy, copiedState } from './types/steps/entry-copies.js';
-export { type ViewChange, type ViewChangeListener } from './map/change-listeners.js';
+export { type KeyChangeListener, type ViewChange, type ViewChangeListener } from './map/change-listeners.js';
+export { PrefixTree } from './map/prefix-tree.js';
 export { READER_HOLD_MS } from './map/compacted-log.js';
 export * from './map/map-view.js';
 export { blocksOf, ViewState } from './state/view-state.js';

@@ -1,5 +1,5 @@
 import { NO_OFFSET, asOffset, type LogTime, type Offset, type Scheduler } from '#kernel';
-import type { Entry, ScanPage, ViewChange, ViewChangeListener } from '#views';
+import type { Entry, KeyChangeListener, ScanPage, ViewChange, ViewChangeListener } from '#views';
 
 /** A partition of a map view or of a projection that is watched. */
 export interface WatchedPartition {
@@ -28,7 +28,8 @@ export const KEPT_AFTER_LAST_READER_MS = 5 * 60_000;
 
 export interface RecentChange {
   readonly type: ViewChange['type'];
-  readonly key: Buffer;
+  /** The key in latin1. */
+  readonly key: string;
   readonly offset: Offset;
   /** The view's offset when the change happened. A reader at a later position has received it. */
   readonly after: Offset;
@@ -50,7 +51,7 @@ export class RecentChanges {
   private cancelEnd: () => void = () => undefined;
 
   constructor(
-    private readonly view: WatchedPartition,
+    private readonly view: { readonly offset: Offset; onKeyChange(listener: KeyChangeListener): () => void },
     private readonly scheduler: Scheduler,
   ) {}
 
@@ -60,7 +61,7 @@ export class RecentChanges {
     this.cancelEnd();
     if (this.stopListening === null) {
       this.from = this.view.offset;
-      this.stopListening = this.view.onChange((change) => this.keep(change), Buffer.alloc(0));
+      this.stopListening = this.view.onKeyChange((type, key, offset) => this.keep(type, key, offset));
     }
     return () => {
       if (--this.readers > 0 || this.stopListening === null) return;
@@ -75,9 +76,8 @@ export class RecentChanges {
     for (let i = this.head; i < this.changes.length; i++) {
       const change = this.changes[i];
       if (change.after < offset) continue;
-      const key = change.key.toString('latin1');
-      last.delete(key);
-      last.set(key, change);
+      last.delete(change.key);
+      last.set(change.key, change);
     }
     return [...last.values()];
   }
@@ -90,10 +90,8 @@ export class RecentChanges {
     this.head = this.bytes = 0;
   }
 
-  private keep(change: ViewChange): void {
-    const { key, offset } = change.type === 'put' ? change.entry : change;
-    // The key is copied, because it may share its memory with a large value.
-    this.changes.push({ type: change.type, key: Buffer.from(key), offset, after: this.view.offset });
+  private keep(type: ViewChange['type'], key: string, offset: Offset): void {
+    this.changes.push({ type, key, offset, after: this.view.offset });
     this.bytes += key.length + CHANGE_OVERHEAD_BYTES;
     while (this.changes.length - this.head > RECENT_CHANGES_MAX || this.bytes > RECENT_BYTES_MAX) {
       const oldest = this.changes[this.head++];

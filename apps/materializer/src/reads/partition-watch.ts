@@ -218,8 +218,10 @@ const missedSince = (
   if (changes === null) return null;
   const events: WatchEvent[] = [];
   let bytes = 0;
-  for (const { type, key, offset } of changes) {
-    if (!key.subarray(0, prefix.length).equals(prefix)) continue;
+  const prefixText = prefix.toString('latin1');
+  for (const { type, key: keyText, offset } of changes) {
+    if (!keyText.startsWith(prefixText)) continue;
+    const key = Buffer.from(keyText, 'latin1');
     if (type !== 'put') events.push({ type, partition, key, offset });
     else {
       const entry = current ? null : view.get(key, view.logTime);

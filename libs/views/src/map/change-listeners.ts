@@ -1,6 +1,7 @@
-import { isHiddenKey, type Offset } from '#kernel';
+import { asOffset, type Offset } from '#kernel';
+import type { StoredEntry } from '../memory/stored-entry.js';
 import type { Entry } from '../state/view-query.js';
-import { startsWith } from './key-order.js';
+import { PrefixTree } from './prefix-tree.js';
 
 export type ViewChange =
   | { readonly type: 'put'; readonly entry: Entry }
@@ -10,40 +11,56 @@ export type ViewChange =
 
 export type ViewChangeListener = (change: ViewChange) => void;
 
-interface Listener {
+/** Learns of a change without its entry. The key is in latin1. The listener must not throw, or read or change the view. */
+export type KeyChangeListener = (type: ViewChange['type'], key: string, offset: Offset) => void;
+
+interface Listening {
   readonly listener: ViewChangeListener;
-  readonly prefix: Buffer;
+  drop: () => void;
 }
 
 const NO_PREFIX = Buffer.alloc(0);
+const NOBODY: readonly Listening[] = [];
 
+/** The listeners of a view. A change is built only if its key has the prefix of a listener, and then once for all of them. */
 export class ChangeListeners {
-  private listeners: readonly Listener[] = [];
+  private readonly listeners = new PrefixTree<Listening>();
+  private keyListeners: readonly KeyChangeListener[] = [];
   private firstError: unknown = undefined;
 
+  constructor(private readonly entries: { entryOf(stored: StoredEntry): Entry }) {}
+
   get any(): boolean {
-    return this.listeners.length > 0;
+    return !this.listeners.isEmpty || this.keyListeners.length > 0;
   }
 
   /** Returns a function that removes the listener. A listener that throws is dropped. */
   add(listener: ViewChangeListener, prefix: Uint8Array = NO_PREFIX): () => void {
-    const item: Listener = { listener, prefix: Buffer.from(prefix) };
-    this.listeners = [...this.listeners, item];
-    return () => this.drop(item);
+    const listening: Listening = { listener, drop: () => undefined };
+    listening.drop = this.listeners.add(prefix, listening);
+    return listening.drop;
   }
 
-  put(entry: Entry): void {
-    this.notify(entry.key, { type: 'put', entry });
+  /** Adds a listener for all keys. Returns a function that removes it. */
+  addForKeys(listener: KeyChangeListener): () => void {
+    this.keyListeners = [...this.keyListeners, listener];
+    return () => void (this.keyListeners = this.keyListeners.filter((other) => other !== listener));
   }
 
-  deleted(key: Buffer, offset: Offset): void {
-    const own = Buffer.from(key);
-    this.notify(own, { type: 'delete', key: own, offset });
+  put(stored: StoredEntry): void {
+    const concerned = this.announceKey('put', stored, asOffset(stored.offset));
+    if (concerned.length > 0) this.notify(concerned, { type: 'put', entry: this.entries.entryOf(stored) });
   }
 
-  expired(key: Buffer, offset: Offset, evicted = false): void {
-    const own = Buffer.from(key);
-    this.notify(own, { type: 'expire', key: own, offset, evicted });
+  deleted(stored: StoredEntry, offset: Offset): void {
+    const concerned = this.announceKey('delete', stored, offset);
+    if (concerned.length > 0) this.notify(concerned, { type: 'delete', key: Buffer.from(stored.key), offset });
+  }
+
+  expired(stored: StoredEntry, evicted = false): void {
+    const offset = asOffset(stored.offset);
+    const concerned = this.announceKey('expire', stored, offset);
+    if (concerned.length > 0) this.notify(concerned, { type: 'expire', key: Buffer.from(stored.key), offset, evicted });
   }
 
   /** Throws the first error that a listener has thrown since the last call. It is called after all notifications. */
@@ -54,18 +71,20 @@ export class ChangeListeners {
     throw error as Error;
   }
 
-  private drop(item: Listener): void {
-    this.listeners = this.listeners.filter((other) => other !== item);
+  /** Tells the listeners for keys, and returns the listeners that need the whole change. */
+  private announceKey(type: ViewChange['type'], stored: StoredEntry, offset: Offset): readonly Listening[] {
+    if (stored.isHidden) return NOBODY;
+    const { chunk, keyStart, keyEnd } = stored;
+    for (const listener of this.keyListeners) listener(type, chunk.toString('latin1', keyStart, keyEnd), offset);
+    return this.listeners.itemsOf(chunk, keyStart, keyEnd);
   }
 
-  private notify(key: Buffer, change: ViewChange): void {
-    if (isHiddenKey(key)) return;
-    for (const item of this.listeners) {
-      if (!startsWith(key, item.prefix)) continue;
+  private notify(concerned: readonly Listening[], change: ViewChange): void {
+    for (const { listener, drop } of concerned) {
       try {
-        item.listener(change);
+        listener(change);
       } catch (error) {
-        this.drop(item);
+        drop();
         this.firstError ??= error;
       }
     }

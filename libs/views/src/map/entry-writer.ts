@@ -1,4 +1,4 @@
-import { asLogTime, asOffset, assert, isHiddenKey, slotOf, type LogTime, type Offset } from '#kernel';
+import { asLogTime, assert, isHiddenKey, slotOf, type LogTime, type Offset } from '#kernel';
 import type { RecordCursor } from '#wire';
 import { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
@@ -33,7 +33,7 @@ export type LeavingListener = (entry: StoredEntry) => void;
 export class EntryWriter {
   /** The entry that `put` stores. Its log time is that of the batch being applied. */
   readonly draft = new EntryDraft();
-  readonly changes = new ChangeListeners();
+  readonly changes: ChangeListeners;
   leavingListeners: readonly LeavingListener[] = [];
   readonly removals: Removals;
   readonly compacted: CompactedLog;
@@ -57,6 +57,7 @@ export class EntryWriter {
     record: RecordCursor,
     { archive = false, defaultTtlMs, maxEntries = null, maxBytes = null }: EntryWriterOptions,
   ) {
+    this.changes = new ChangeListeners(state);
     this.removals = new Removals(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
     this.defaultTtlMs = state.changedTtl?.ttlMs ?? defaultTtlMs ?? -1;
     this.compacted = new CompactedLog(state, record, this);
@@ -121,7 +122,7 @@ export class EntryWriter {
     if (this.limit === null && !this.changes.any) return;
     const stored = slot.load(bucket);
     this.limit?.enter(hash, stored);
-    if (this.changes.any) this.changes.put(this.state.entryOf(stored));
+    if (this.changes.any) this.changes.put(stored);
   }
 
   /** Marks a live entry as used now, without changing its value. If `expiresAt` is undefined, the entry keeps its TTL. */
@@ -147,7 +148,7 @@ export class EntryWriter {
     draft.expiresAt = expiresAt;
     const now = slot.put(bucket, draft);
     draft.logTime = logTime;
-    if (this.changes.any) this.changes.put(this.state.entryOf(slot.load(now)));
+    if (this.changes.any) this.changes.put(slot.load(now));
   }
 
   /** Removes a live entry whose record is deleted, so that it leaves no tombstone. */
@@ -156,7 +157,7 @@ export class EntryWriter {
     const old = slot.load(bucket);
     this.scans.remove(old);
     this.limit?.leave(old);
-    if (this.changes.any) this.changes.deleted(old.key, offset);
+    if (this.changes.any) this.changes.deleted(old, offset);
     slot.remove(bucket, true);
   }
 
@@ -170,8 +171,8 @@ export class EntryWriter {
     if (!alive && this.removals.keeps) this.removals.push(this.state.viewOf(old));
     this.limit?.leave(old);
     if (this.changes.any) {
-      if (alive) this.changes.deleted(old.key, offset);
-      else this.changes.expired(old.key, asOffset(old.offset));
+      if (alive) this.changes.deleted(old, offset);
+      else this.changes.expired(old);
     }
     slot.remove(bucket, alive);
   }
@@ -191,7 +192,7 @@ export class EntryWriter {
     if (this.compacted.isFollowing) this.compacted.expiring(due);
     this.scans.remove(due);
     this.limit?.leave(due);
-    if (this.changes.any) this.changes.expired(due.key, asOffset(due.offset));
+    if (this.changes.any) this.changes.expired(due);
     slot.remove(bucket, false);
   }
 
@@ -219,7 +220,7 @@ export class EntryWriter {
     if (this.removals.keeps)
       this.removals.push(this.state.viewOf(old), { at: asLogTime(this.draft.logTime), usedAt: old.usedAt });
     this.limit!.leave(old);
-    if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset), true);
+    if (this.changes.any) this.changes.expired(old, true);
     slot.remove(bucket, true);
     this.evictedCount++;
   }
@@ -229,7 +230,7 @@ export class EntryWriter {
     const old = slot.load(bucket);
     if (old.expiresAt > this.draft.logTime) return;
     if (this.removals.keeps) this.removals.push(this.state.viewOf(old));
-    if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset));
+    if (this.changes.any) this.changes.expired(old);
   }
 
   /** Reads the record's first content-type header into the draft, without building the list of headers. */

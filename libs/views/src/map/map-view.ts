@@ -44,7 +44,7 @@ import type { ResultRing } from '../state/result-ring.js';
 import type { ApplyResult, Entry, HashScanPage, KeyCommand, Position, ScanPage } from '../state/view-query.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 import type { CommandState } from '../types/data-type.js';
-import type { ViewChangeListener } from './change-listeners.js';
+import type { KeyChangeListener, ViewChangeListener } from './change-listeners.js';
 import type { CompactedLog } from './compacted-log.js';
 import { EntryWriter, type EntryWriterOptions, type LeavingListener } from './entry-writer.js';
 import { redisTypeOf } from '../types/any-entry.js';
@@ -579,6 +579,11 @@ export class MapView {
   /** Adds a listener for keys with this prefix, which is called within `applyBatches` and `expire`. See `ChangeListeners.add`. */
   onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
     return this.writer.changes.add(listener, prefix);
+  }
+
+  /** Like `onChange`, for a listener that needs no entries. */
+  onKeyChange(listener: KeyChangeListener): () => void {
+    return this.writer.changes.addForKeys(listener);
   }
 
   /** Shows each entry before it changes, and so before the listeners of `onChange` hear of that. Returns a function that ends this. */

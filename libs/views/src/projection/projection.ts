@@ -24,7 +24,7 @@ import {
   type EntryToArchive,
 } from '#wire';
 import { Overrun, textOfFailure, type Failure } from '../boundary/boundary.js';
-import type { ViewChangeListener } from '../map/change-listeners.js';
+import type { KeyChangeListener, ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
 import { ERASURE_TYPE, isErasureIn } from '../removal/erasure.js';
@@ -501,6 +501,13 @@ export class Projection {
     return this.map.onChange((change) => {
       if (!isReservedKey(change.type === 'put' ? change.entry.key : change.key)) listener(change);
     }, prefix);
+  }
+
+  onKeyChange(listener: KeyChangeListener): () => void {
+    const reserved = RESERVED_KEY_PREFIX.toString('latin1');
+    return this.map.onKeyChange((type, key, offset) => {
+      if (!key.startsWith(reserved)) listener(type, key, offset);
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Offset } from '#kernel';
+import type { PrefixTree } from '#views';
 import { result, type Result } from '#wire';
 import type { Reply } from '#redis';
 import { isCreatedOnUse } from '../databases.js';
@@ -36,6 +37,7 @@ export interface PartitionAccess {
 /** The gateway's index of the clients that a change concerns. */
 interface ClientIndex {
   readonly takingAll: Set<TrackingClient>;
+  readonly byPrefix: PrefixTree<TrackingClient>;
   addReader(name: string, client: TrackingClient): void;
   removeReader(name: string, client: TrackingClient): void;
 }
@@ -68,6 +70,8 @@ export class TrackingClient {
   /** Whether everything is to be invalidated after the running commands. */
   private holdsFlush = false;
   private isEnded = false;
+  /** The functions that take the client's prefixes out of the index. */
+  private prefixRemovals: readonly (() => void)[] = [];
 
   constructor(
     private readonly index: ClientIndex,
@@ -81,14 +85,20 @@ export class TrackingClient {
 
   configure(options: TrackingOptions): void {
     this.options = options;
-    this.updateIndex();
+    this.indexPrefixes(options.prefixes ?? []);
   }
 
   end(): void {
     this.isEnded = true;
     this.held = null;
     this.forgetKeys();
+    this.indexPrefixes([]);
     this.updateIndex();
+  }
+
+  private indexPrefixes(prefixes: readonly Buffer[]): void {
+    for (const remove of this.prefixRemovals) remove();
+    this.prefixRemovals = prefixes.map((prefix) => this.index.byPrefix.add(prefix, this));
   }
 
   /** Holds changes back until `release`. It must be called before a command reads or writes. */
@@ -111,7 +121,7 @@ export class TrackingClient {
   }
 
   private updateIndex(): void {
-    if (!this.isEnded && (this.held !== null || this.options.prefixes !== null)) this.index.takingAll.add(this);
+    if (this.held !== null) this.index.takingAll.add(this);
     else this.index.takingAll.delete(this);
   }
 

@@ -1,4 +1,5 @@
 import { Subscription } from 'rxjs';
+import { PrefixTree } from '#views';
 import { watchDatabase } from '../databases.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession } from '../redis-session.js';
@@ -11,8 +12,10 @@ const KEYS_MAX = 1_000_000;
 /** Implements CLIENT TRACKING. It watches the databases while any client caches its reads, and passes their changes to those clients. */
 export class Tracking {
   readonly clients = new Set<TrackingClient>();
-  /** The clients that get every change: those in BCAST mode, and those whose commands are running. */
+  /** The clients whose commands are running. They get every change, since the keys that they read are not known yet. */
   readonly takingAll = new Set<TrackingClient>();
+  /** The clients in BCAST mode. */
+  readonly byPrefix = new PrefixTree<TrackingClient>();
   /** The clients that have read a key, by its `trackedName`. */
   private readonly readers = new Map<string, Set<TrackingClient>>();
   /** Null while no client has tracking on. */
@@ -89,7 +92,7 @@ export class Tracking {
   invalidate(changes: readonly KeyChange[]): void {
     const changesByReader = new Map<TrackingClient, KeyChange[]>();
     for (const change of changes) {
-      for (const client of this.readers.get(change.name) ?? []) {
+      for (const client of [...(this.readers.get(change.name) ?? []), ...this.byPrefix.itemsOf(change.key)]) {
         if (this.takingAll.has(client)) continue;
         const known = changesByReader.get(client);
         if (known) known.push(change);

@@ -346,13 +346,17 @@ export class ReadPath {
     );
   }
 
-  /** Emits whenever the key is written. It reveals no value: the caller reads the entry again with its user's rights. */
+  /**
+   * Emits when the watch has begun, and whenever the key is written. It reveals no value: the caller reads the entry again with its user's
+   * rights. It asks for no current entries, since their page would make the view sort its keys, and keep them sorted at every write.
+   */
   puts({ view, key }: { readonly view: string; readonly key: Buffer }): Observable<void> {
     const partitions = this.parts.topics.knownView(view)?.topic.partitions ?? 1;
-    return this.parts.views.watch({ view, partition: partitionOf(key, partitions), partitions, prefix: key }).pipe(
+    const partition = partitionOf(key, partitions);
+    return this.parts.views.watch({ view, partition, partitions, prefix: key, current: false }).pipe(
       filter(({ events, release }) => {
         release();
-        return events.some((event) => event.type === 'put' && event.entry.key.equals(key));
+        return events.some((event) => event.type === 'live' || (event.type === 'put' && event.entry.key.equals(key)));
       }),
       map(() => undefined),
     );
