@@ -209,7 +209,14 @@ const hosted = async (): Promise<Record<string, number>> => {
   await probe.note('doing nothing', () => pause(IDLE_MS));
   await probe.note('replay', () => probe.feed(entries));
   await probe.note('first scan', () =>
-    host.reader.scan({ ...view, prefix: Buffer.alloc(0), after: null, limit: 100, bytesMax: 1e6, values: true }),
+    host.reader.page({
+      ...view,
+      selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
+      after: null,
+      limit: 100,
+      bytesMax: 1e6,
+      values: true,
+    }),
   );
   await probe.note('snapshot', () => host.finish(60_000));
   await probe.note('overwriting', () => probe.feed(EXPIRING));

@@ -207,11 +207,17 @@ export class LostDisks {
     for (const partition of PARTITIONS) {
       const ends = this.successors.map(({ log }) => log!.node.group(groupOf(partition))!.commitOffset);
       const at = { offset: asOffset(Math.max(...ends)), time: null };
-      const page = { prefix: Buffer.alloc(0), after: null, limit: 1000, bytesMax: 2 ** 30, values: true };
+      const page = {
+        selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
+        after: null,
+        limit: 1000,
+        bytesMax: 2 ** 30,
+        values: true,
+      };
       const states = this.successors.map(({ name, views }) => {
         let state: string | null = null;
         const scan = (): unknown =>
-          views!.reader.scan({ view: TOPIC, partition, ...page, at, timeoutMs: 1000 }).then(
+          views!.reader.page({ view: TOPIC, partition, ...page, at, timeoutMs: 1000 }).then(
             ({ entries }) => {
               this.checker.view(name, partition, entries);
               state = String(entries.map(({ offset }) => offset));

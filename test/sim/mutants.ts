@@ -276,7 +276,7 @@ export const MUTANTS = {
   'looks-back-in-the-archive-alone': [
     {
       file: 'apps/materializer/src/reads/readable.js',
-      find: '(projection ?? view).awaitingArchive(key, timeAt(view, at))',
+      find: 'content.awaitingArchive(key, timeAt(view, at))',
       replace: 'null',
     },
   ],

@@ -499,10 +499,10 @@ export class World {
 
   private compare(machine: Machine, reference: ReferenceView): void {
     void machine.views?.reader
-      .scan({
+      .page({
         view: THINGS,
         partition: reference.partition,
-        prefix: Buffer.alloc(0),
+        selection: { kind: 'scan', prefix: Buffer.alloc(0) },
         after: null,
         limit: 1_000_000,
         bytesMax: Number.MAX_SAFE_INTEGER,

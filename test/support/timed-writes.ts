@@ -137,9 +137,15 @@ class HostedStory extends World implements Results {
   }
 
   async rows({ name: view }: DerivedView<unknown>): Promise<object[]> {
-    const all = { prefix: Buffer.alloc(0), after: null, limit: 2 ** 20, bytesMax: 2 ** 28, values: true };
+    const all = {
+      selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
+      after: null,
+      limit: 2 ** 20,
+      bytesMax: 2 ** 28,
+      values: true,
+    };
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-    const scanned = this.running!.reader.scan({ ...all, view, partition: 0, at, timeoutMs: READ_MS_MAX });
+    const scanned = this.running!.reader.page({ ...all, view, partition: 0, at, timeoutMs: READ_MS_MAX });
     return (await this.time.until(scanned)).entries.map(({ value }) => JSON.parse(value.toString()) as object);
   }
 

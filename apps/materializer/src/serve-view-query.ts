@@ -9,15 +9,29 @@ import {
   versionServiceV1,
   viewBackupServiceV1,
   viewServiceV1,
+  type PlacedEntry,
+  type Position,
 } from '#wire';
 import type { ViewHost } from './view-host.js';
 
-const { watch, resumableWatch, ...reads } = viewServiceV1;
+const { watch, resumableWatch, scan, ...reads } = viewServiceV1;
+const { lookup, range, ...ofProjections } = projectionServiceV1;
+
+/** Every entry of a range has a place. */
+type PlacedPage = { entries: readonly PlacedEntry[]; more: boolean; position: Position };
 
 /** Serves the materializer's calls (libs/wire/src/messages). */
 export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMax }: ViewHost): ConnectionHandler =>
   serveCalls('materializer', [
-    ...servedCalls({ ...reads, ...projectionServiceV1 }, query),
+    ...servedCalls({ ...reads, ...ofProjections }, query),
+    ...servedCalls(
+      { scan, lookup, range },
+      {
+        scan: (request) => query.page({ ...request, selection: { ...request, kind: 'scan' } }),
+        lookup: (request) => query.page({ ...request, selection: { ...request, kind: 'lookup' } }),
+        range: (request) => query.page({ ...request, selection: { ...request, kind: 'range' } }) as Promise<PlacedPage>,
+      },
+    ),
     ...servedCalls(
       { watch, resumableWatch },
       {

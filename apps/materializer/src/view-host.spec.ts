@@ -132,11 +132,11 @@ describe('reading', () => {
   test('a scan returns a page in key order, and says whether there is more', async () => {
     const world = await start();
     const { lastOffset } = await world.append(put('b', '2'), put('a', '1'), put('c', '3'), put('x', '4'));
-    const scan = (after: Buffer | null): ReturnType<ViewHost['reader']['scan']> =>
-      world.host.reader.scan({
+    const scan = (after: Buffer | null): ReturnType<ViewHost['reader']['page']> =>
+      world.host.reader.page({
         view: TOPIC,
         partition: 0,
-        prefix: key(''),
+        selection: { kind: 'scan', prefix: key('') },
         after,
         limit: 2,
         bytesMax: 1e6,

@@ -42,6 +42,7 @@ import { HostedViews } from './partition/hosted-views.js';
 import { ConversionQueue } from './maintenance/conversion-queue.js';
 import { Expiry } from './maintenance/expiry.js';
 import { followLogChanges } from './maintenance/log-changes.js';
+import { sortKeysAhead } from './maintenance/key-sorting.js';
 import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
 import { ExpiryForwarding } from './maintenance/expiry-forwarder.js';
 import { DigestCheck } from './maintenance/digest-check.js';
@@ -195,6 +196,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       if (codeChange !== null)
         events.next({ type: 'code-changed', view: source.view, text: codeChangeText(source, codeChange) });
       expiry.follow(partition);
+      sortKeysAhead(partition, parts);
       if (partition.origin !== null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);

@@ -1,7 +1,7 @@
-import type { Entry } from '#views';
+import type { Entry, PagedEntry } from '#views';
 
 /** Returns what a page is ordered by and continued after: an entry's place in a sorted index, or else its key. */
-export const cursorOf = (entry: Entry & { readonly place?: Buffer }): Buffer => entry.place ?? entry.key;
+export const cursorOf = (entry: PagedEntry): Buffer => entry.place ?? entry.key;
 
 interface Page {
   readonly entries: readonly Entry[];

@@ -1,5 +1,5 @@
 import { TidelineError } from '#kernel';
-import type { Entry, Position, ReadPoint, SortedRange, ViewQuery } from '#views';
+import type { PageRequest, PagedEntry, Position, ReadPoint, Selection, ViewQuery } from '#views';
 import type { Consistency } from './consistency.js';
 import { currentPage, isScattered, type KeyPlaces } from './key-places.js';
 import { cursorOf, mergePages, pageOfPartition } from './merged-pages.js';
@@ -8,11 +8,7 @@ import type { ReadPoints } from './read-points.js';
 import type { ReadableView } from './view-directory.js';
 
 export interface ScanRequest {
-  readonly prefix: Buffer;
-  /** Selects the entries that a projection's index has under a value, in place of `prefix`. */
-  readonly index?: { readonly name: string; readonly value: string } | null;
-  /** Selects and orders the entries by a sorted index, in place of `prefix`. The entries then have a `place`. */
-  readonly range?: (SortedRange & { readonly index: string }) | null;
+  readonly selection: Selection;
   /** `cursorOf` the last entry of the previous page, null for none. */
   readonly after: Buffer | null;
   readonly limit: number;
@@ -23,19 +19,17 @@ export interface ScanRequest {
 }
 
 export interface ScannedPage {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly PagedEntry[];
   /** There may be more after the last entry. */
   readonly more: boolean;
   /** The point that each partition was asked for, and the position at which it answered. */
   readonly reached: readonly { readonly partition: number; readonly at: ReadPoint; readonly position: Position }[];
 }
 
-type PageRequest = Omit<Parameters<ViewQuery['scan']>[0], 'prefix' | 'values' | 'timeoutMs'>;
-
 /** Reads pages of a view by prefix, by an index or in the order of a sorted index, and merges those of its partitions. */
 export class ViewScans {
   constructor(
-    private readonly views: Pick<ViewQuery, 'scan' | 'lookup' | 'range'>,
+    private readonly views: Pick<ViewQuery, 'page'>,
     private readonly points: ReadPoints,
     private readonly places: KeyPlaces,
   ) {}
@@ -46,6 +40,8 @@ export class ViewScans {
     consistency: Consistency,
     deadlineMs: number,
   ): Promise<ScannedPage> {
+    const { selection, values } = request;
+    const descending = selection.kind === 'range' && selection.descending;
     if (request.partition !== null) checkPartition(topic, request.partition);
     const partitions = request.partition === null ? partitionsOf(topic) : [request.partition];
     if (typeof consistency.after === 'number' && consistency.after > 0 && partitions.length > 1) {
@@ -55,20 +51,20 @@ export class ViewScans {
     const page = partitions.length === 1 ? request.limit : pageOfPartition(request.limit, partitions.length);
     const bytesMax = Math.max(1, Math.floor(request.bytesMax / partitions.length));
     const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;
-    const pageOf = (asked: PageRequest): ReturnType<ViewQuery['scan']> =>
+    const pageOf = (asked: Omit<PageRequest, 'timeoutMs'>): ReturnType<ViewQuery['page']> =>
       currentPage(
-        (after) => this.pageOf(request, { ...asked, after }, deadlineMs),
+        (after) => this.views.page({ ...asked, after, timeoutMs: this.points.remainingMs(deadlineMs) }),
         asked.after,
         (key) => placeOf === null || placeOf(key) === asked.partition,
       );
     const pages = await Promise.all(
       partitions.map(async (partition) => {
         const at = await this.points.pointOfAll(topic, partition, consistency, deadlineMs);
-        const asked = { view, partition, at, limit: page, bytesMax, after: request.after };
+        const asked = { view, partition, at, selection, values, limit: page, bytesMax, after: request.after };
         return { ...(await pageOf(asked)), asked };
       }),
     );
-    let merged = mergePages(pages, request.limit, request.range?.descending);
+    let merged = mergePages(pages, request.limit, descending);
     // Rarely, so many of the next keys are in one partition that its page runs out before the merged page is full.
     while (merged.more && merged.entries.length < request.limit) {
       const last = merged.entries.at(-1);
@@ -84,20 +80,8 @@ export class ViewScans {
         more,
         asked: { ...ended.asked, limit: ended.entries.length + page },
       });
-      merged = mergePages(pages, request.limit, request.range?.descending);
+      merged = mergePages(pages, request.limit, descending);
     }
     return { ...merged, reached: pages.map(({ asked: { partition, at }, position }) => ({ partition, at, position })) };
-  }
-
-  private pageOf(
-    { index, range, prefix, values }: ScanRequest,
-    asked: PageRequest,
-    deadlineMs: number,
-  ): ReturnType<ViewQuery['scan']> {
-    const request = { ...asked, values, timeoutMs: this.points.remainingMs(deadlineMs) };
-    if (range) return this.views.range({ ...request, ...range });
-    return index
-      ? this.views.lookup({ ...request, index: index.name, value: index.value })
-      : this.views.scan({ ...request, prefix });
   }
 }

@@ -62,17 +62,12 @@ export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
 export { Cell, STOPPABLE_FRAME, nextCallNumber, running, slowTicks, type Call } from './boundary/running-call.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
-export {
-  Projection,
-  isEventAt,
-  projectionMapOptions,
-  unknownIndex,
-  type LookupRequest,
-} from './projection/projection.js';
+export { Projection, isEventAt } from './projection/projection.js';
+export { IndexedTable, projectionMapOptions } from './projection/indexed-table.js';
 export { PARKED_BYTES_MAX, PARKED_EVENTS_MAX } from './projection/parked-events.js';
 export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './projection/discard-command.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
-export type { SortFunction, SortedRange } from './projection/sorted-range.js';
+export type { SortFunction } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
 export { expiryRecordOf } from './map/expiry-record.js';
 export type { Removal, RemovalOutbox, RemovalRound } from './removal/removal-outbox.js';

@@ -201,12 +201,13 @@ export class FoldingViews implements ViewQuery {
     return { found: writer.finish(), position };
   }
 
-  async scan(request: Parameters<ViewQuery['scan']>[0]): Promise<ScanPage & { position: Position }> {
+  async page({ selection, ...request }: Parameters<ViewQuery['page']>[0]): Promise<ScanPage & { position: Position }> {
+    if (selection.kind !== 'scan') throw new TidelineError('bad-request', 'there are no indexes here');
     const folded = this.partition(request.view, request.partition);
     await folded.reach(request.at.offset, request.timeoutMs);
     const time = request.at.time ?? folded.position.logTime;
     const found = [...folded.entries.values()]
-      .filter((entry) => isLive(entry, time) && entry.key.subarray(0, request.prefix.length).equals(request.prefix))
+      .filter((entry) => isLive(entry, time) && entry.key.subarray(0, selection.prefix.length).equals(selection.prefix))
       .filter((entry) => request.after === null || entry.key.compare(request.after) > 0)
       .sort((a, b) => a.key.compare(b.key));
     const entries = found.slice(0, request.limit);
@@ -281,14 +282,6 @@ export class FoldingViews implements ViewQuery {
 
   async projections(): Promise<[]> {
     return [];
-  }
-
-  range(): Promise<never> {
-    return this.lookup();
-  }
-
-  lookup(): Promise<never> {
-    return Promise.reject(new TidelineError('bad-request', 'there are no indexes here'));
   }
 
   async parked(request: Parameters<ViewQuery['parked']>[0]) {

@@ -172,8 +172,10 @@ export class DerivedViewsChecker {
     this.states.set(view, state);
     const expected = plan.definition.name === MIRROR ? this.mirrored(view) : this.recomputed(view);
     if (expected === null) return;
-    const all = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: 1e9, values: true, time: stored.logTime };
-    const got = stored.scan(all).entries.map(({ key, value }) => `${key.toString()} ${value.toString()}`);
+    const all = { after: null, limit: 1e6, bytesMax: 1e9, values: true, time: stored.logTime };
+    const got = stored
+      .page({ kind: 'scan', prefix: Buffer.alloc(0) }, all)
+      .entries.map(({ key, value }) => `${key.toString()} ${value.toString()}`);
     const wanted = expected.map(([key, row]) => `${key} ${JSON.stringify(row)}`).sort();
     this.compared++;
     must(got.join() === wanted.join(), 45, () => `${where} has ${got.join()} in place of ${wanted.join()}`);

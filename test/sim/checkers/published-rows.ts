@@ -65,7 +65,7 @@ export class PublishedRowsChecker implements Checker {
         const rows = view?.isLive === true ? view.dataflow.result.partitions.get(0)! : null;
         const has = ([key, row]: [string, number]): boolean =>
           rows!.get(Buffer.from(key), rows!.logTime)?.value.toString() === String(row);
-        return rows !== null && (rows.entries !== this.entries.size || ![...this.entries].every(has));
+        return rows !== null && (rows.map.entries !== this.entries.size || ![...this.entries].every(has));
       });
     must(
       this.world.runUntil(() => !differs(), ARRIVAL_MS),

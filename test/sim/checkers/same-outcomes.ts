@@ -58,8 +58,10 @@ export class SameOutcomesChecker {
       ...oldEventOffsets.filter((at) => at <= oldThrough),
       ...eventOffsets.filter((at) => at > oldThrough),
     ];
-    const all = { prefix: Buffer.alloc(0), after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
-    const sum = projection.scan(all).entries.reduce((total, { value }) => total + Number(value.toString()), 0);
+    const all = { after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
+    const sum = projection.table
+      .page({ kind: 'scan', prefix: Buffer.alloc(0) }, all)
+      .entries.reduce((total, { value }) => total + Number(value.toString()), 0);
     const expected = events.reduce((total, each) => total + (each <= offset ? each : 0), 0);
     this.projections++;
     must(

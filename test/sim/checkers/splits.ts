@@ -124,9 +124,15 @@ export class SplitsChecker {
         if (views === null || unusable !== null || !world.topicFolders.places.get(group)!.hosts.includes(id)) continue;
         const host = `partition ${partition} on node ${id}`;
         const at = { offset: asOffset(world.record(group).commitMax), time: null };
-        const all = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: 1e9, values: true };
+        const all = {
+          selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
+          after: null,
+          limit: 1e6,
+          bytesMax: 1e9,
+          values: true,
+        };
         differences.add(`${host} does not answer`);
-        void views.reader.scan({ ...all, view: GROWING, partition, at, timeoutMs: 500 }).then(
+        void views.reader.page({ ...all, view: GROWING, partition, at, timeoutMs: 500 }).then(
           ({ entries }) => {
             // An entry that expires is missed or surplus only in the wrong partition.
             const isOwnExpiring = (key: Buffer): boolean =>

@@ -55,8 +55,10 @@ export const checkVersionStart = (node: number, partition: number, projection: P
     const [before, after] = expected.get(String(key)) ?? [0, 0];
     expected.set(String(key), offset < second ? [before + 1, after] : [before, after + 1]);
   }
-  const all = { prefix: Buffer.alloc(0), after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
-  const got = projection.scan(all).entries.map(({ key, value }) => `${String(key)}=${String(value)}`);
+  const all = { after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
+  const got = projection.table
+    .page({ kind: 'scan', prefix: Buffer.alloc(0) }, all)
+    .entries.map(({ key, value }) => `${String(key)}=${String(value)}`);
   const wanted = [...expected].map(([key, tally]) => `${key}=${JSON.stringify(version === 1 ? tally[0] : tally)}`);
   must(
     got.sort().join() === wanted.sort().join(),

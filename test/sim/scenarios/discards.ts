@@ -63,7 +63,8 @@ export const DISCARDS: Script = {
     away.start();
     expectAll(
       'have every good event and exactly the dead letters that were not discarded',
-      (each) => each.halt === null && each.parkedCount === 2 && String(each.get(KEY, each.logTime)?.value) === '4',
+      (each) =>
+        each.halt === null && each.parkedCount === 2 && String(each.table.get(KEY, each.logTime)?.value) === '4',
     );
     must(
       new Set(projectionsOf(world).map(({ map }) => map.digest)).size === 1,

@@ -45,7 +45,7 @@ export const SKIPS: Script = {
       const records = types.map((type) => ({ key: KEY, value: KEY, type }));
       answerOf(world, ({ writes }) => writes.append(SYSTEM_USER, TOPIC, records, { acks: 'quorum', idempotencyKey }));
     };
-    const countOf = (each: Projection): number => Number(each.get(KEY, each.logTime)?.value.toString());
+    const countOf = (each: Projection): number => Number(each.table.get(KEY, each.logTime)?.value.toString());
     stopsLeft = 2;
     append('first', ['good', 'slow', 'good']);
     expect('have halted or finished', (all) => all.every((each) => each.halt !== null || countOf(each) === 3));

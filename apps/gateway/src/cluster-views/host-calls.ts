@@ -1,6 +1,6 @@
 import { NO_OFFSET, isTidelineError } from '#kernel';
 import { ask, readChunks, type Connection, type ReconnectingPeer } from '#net';
-import type { ViewQuery, ViewUpkeep, WatchChunk } from '#views';
+import type { PageRequest, Selection, ViewQuery, ViewUpkeep, WatchChunk } from '#views';
 import {
   projectionServiceV1,
   snapshotServiceV1,
@@ -25,17 +25,18 @@ export interface LocalViews extends ViewQuery {
   isShared?(view: string): boolean;
 }
 
-/** The calls to remote hosts. Their names are those of the local host's methods. */
+/** The calls to remote hosts. Their names are those of the local host's methods, except that `page` has one for each kind of selection. */
 const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1, ...viewBackupServiceV1 };
-export type Name = Exclude<keyof typeof CALLS, 'watch' | 'resumableWatch'>;
+type Methods = Omit<Answers<typeof CALLS>, 'watch' | 'resumableWatch' | Selection['kind']> & Pick<ViewQuery, 'page'>;
+export type Name = keyof Methods;
 /** Reads of one partition, whose requests carry their own timeout. */
-export type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'range' | 'parked';
-export type Request<N extends Name> = Parameters<Answers<typeof CALLS>[N]>[0];
-export type Response<N extends Name> = Awaited<ReturnType<Answers<typeof CALLS>[N]>>;
+export type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'page' | 'parked';
+export type Request<N extends Name> = Parameters<Methods[N]>[0];
+export type Response<N extends Name> = Awaited<ReturnType<Methods[N]>>;
 
 export const answerHere = <N extends Name>(views: LocalViews, name: N, request: Request<N>): Promise<Response<N>> => {
   const port = name in snapshotServiceV1 ? views.upkeep : name in viewBackupServiceV1 ? views.backups : views;
-  const answers = port as unknown as Answers<typeof CALLS>;
+  const answers = port as unknown as Methods;
   return answers[name](request as never) as Promise<Response<N>>;
 };
 
@@ -44,8 +45,12 @@ export const askHost = <N extends Name>(
   name: N,
   request: Request<N>,
   timeoutMs: number,
-): Promise<Response<N>> =>
-  ask(host, CALLS[name] as unknown as RequestCall<Request<N>, Response<N>, never>, request, timeoutMs);
+): Promise<Response<N>> => {
+  const selection = name === 'page' ? (request as PageRequest).selection : null;
+  const call = CALLS[selection?.kind ?? (name as Exclude<Name, 'page'>)];
+  const sent = selection === null ? request : { ...request, ...selection };
+  return ask(host, call as unknown as RequestCall<unknown, Response<N>, never>, sent, timeoutMs);
+};
 
 /** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
 export const ANSWER_SLACK_MS = 500;

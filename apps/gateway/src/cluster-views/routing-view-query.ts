@@ -130,7 +130,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly getMany = this.read('getMany');
   readonly readCommands = this.read('readCommands');
   readonly tryWrites = this.read('tryWrites');
-  readonly scan = this.read('scan');
+  readonly page = this.read('page');
   readonly scanHashes = this.read('scanHashes');
   readonly results = this.read('results');
   readonly outcomes = this.read('outcomes');
@@ -138,8 +138,6 @@ export class RoutingViewQuery implements ViewQuery {
   readonly effects = this.read('effects');
   readonly nextExpiry = this.read('nextExpiry');
   readonly untilTtlChanged = this.read('untilTtlChanged');
-  readonly lookup = this.read('lookup');
-  readonly range = this.read('range');
   readonly parked = this.read('parked');
 
   getNow(request: Parameters<NonNullable<ViewQuery['getNow']>>[0]): ReturnType<NonNullable<ViewQuery['getNow']>> {
@@ -323,7 +321,7 @@ export class RoutingViewQuery implements ViewQuery {
         if (host === HERE) return await answerHere(local!.views, name, request);
         const askOne = (each: ReconnectingPeer): Promise<Response<N>> =>
           askHost(each, name, request, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
-        if (!this.hosts.hasSeveralRegions || !(name in viewServiceV1)) return await askOne(host);
+        if (!this.hosts.hasSeveralRegions || !(name === 'page' || name in viewServiceV1)) return await askOne(host);
         const place = { topic: this.knownTopicOf(part.view), partition: part.partition };
         return await this.firstAnswer.ask({
           kind: name,

@@ -163,13 +163,12 @@ export const scanOf = (
     (!/^[\w-]+$/.test(after) || after.length > keyBytesMax * 2 + (index === undefined ? 0 : PLACE_CHARS_MAX))
   )
     reject('cursor', 'must be the cursor that the previous page returned');
+  let selection: ScanRequest['selection'];
+  if (index === undefined) selection = { kind: 'scan', prefix: Buffer.from(prefix ?? '') };
+  else if (value !== undefined) selection = { kind: 'lookup', index, value };
+  else selection = { kind: 'range', index, from: from ?? null, to: to ?? null, descending: order === 'desc' };
   return {
-    prefix: Buffer.from(prefix ?? ''),
-    index: index === undefined || value === undefined ? null : { name: index, value },
-    range:
-      index === undefined || value !== undefined
-        ? null
-        : { index, from: from ?? null, to: to ?? null, descending: order === 'desc' },
+    selection,
     /** The cursor is the last key or place of the previous page, so it stays valid whatever is written meanwhile. */
     after: after ? Buffer.from(after, 'base64url') : null,
     limit,

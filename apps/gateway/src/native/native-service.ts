@@ -71,12 +71,14 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
   const released = level < LEVEL_OF.splits ? older : null;
   const { groups, limits, reads, records, writes, topics, streams } = services;
   const entriesOf = async (
-    request: GatewayRead & Pick<GatewayScanRequest, 'seen'> & Omit<ScanRequest, 'index'> & { readonly view: string },
-    index: ScanRequest['index'],
+    request: GatewayRead &
+      Pick<GatewayScanRequest, 'seen'> &
+      Omit<ScanRequest, 'selection'> & { readonly view: string },
+    selection: ScanRequest['selection'],
   ) => {
     const limit = Math.min(request.limit, limits.scanEntriesMax);
     const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);
-    const asked = { ...request, index, limit, bytesMax };
+    const asked = { ...request, selection, limit, bytesMax };
     const page = await reads.scan(user, request.view, asked, readOf(request), request.timeoutMs || undefined);
     const positions = page.readPositions.map(({ partition, position }) => ({ partition, ...position }));
     return { entries: page.entries, more: page.more, positions };
@@ -122,14 +124,10 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       },
       readCommands: (request) =>
         reads.commands(user, request.view, request.commands, readOf(request), request.timeoutMs || undefined),
-      scan: (request) => entriesOf(request, null),
-      lookup: ({ index, value, ...request }) =>
-        entriesOf({ ...request, prefix: Buffer.alloc(0) }, { name: index, value }),
+      scan: ({ prefix, ...request }) => entriesOf(request, { kind: 'scan', prefix }),
+      lookup: ({ index, value, ...request }) => entriesOf(request, { kind: 'lookup', index, value }),
       range: async ({ index, from, to, descending, ...request }) => {
-        const page = await entriesOf(
-          { ...request, prefix: Buffer.alloc(0), range: { index, from, to, descending } },
-          null,
-        );
+        const page = await entriesOf(request, { kind: 'range', index, from, to, descending });
         return { ...page, entries: page.entries.map((entry) => ({ ...entry, place: cursorOf(entry) })) };
       },
       results: (request) => reads.results(user, request),

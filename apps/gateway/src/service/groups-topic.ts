@@ -46,7 +46,8 @@ export class GroupsTopic {
   async entries(prefix: string): Promise<Entry[]> {
     if (!(await this.exists())) return [];
     const found: Entry[] = [];
-    const page = { prefix: Buffer.from(prefix), limit: PAGE_ENTRIES, bytesMax: PAGE_BYTES, values: true, partition: 0 };
+    const selection = { kind: 'scan', prefix: Buffer.from(prefix) } as const;
+    const page = { selection, limit: PAGE_ENTRIES, bytesMax: PAGE_BYTES, values: true, partition: 0 };
     for (let after: Buffer | null = null; ;) {
       const { entries, more } = await this.parts.reads.scan(
         SYSTEM_USER,

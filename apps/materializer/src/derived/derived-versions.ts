@@ -243,7 +243,7 @@ export class DerivedVersions implements ServedView {
           if (reason !== null) throw haltOf(this.name, reason);
           const rows = result.partitions.get(partition)!;
           const position = { offset: rows.offset, logTime: rows.logTime };
-          resolve(read({ view: rows.map, projection: rows, content: rows, position, watches, deadRows }, view));
+          resolve(read({ view: rows.map, content: rows, position, watches, deadRows }, view));
         };
         view.whenReadable(at, Math.max(1, Math.ceil(untilMs - clock.monotonicMs())), (error) => {
           if (error === null) orReject(answer);

@@ -11,7 +11,7 @@ import {
   type NodeId,
   type Offset,
 } from '#kernel';
-import { TopicDifferences, bytesOfKey, type Entry, type Projection, type ReadPoint, type Work } from '#views';
+import { TopicDifferences, bytesOfKey, type Entry, type IndexedTable, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import type { BookmarkedWriter } from '../partition/bookmarked-writer.js';
@@ -115,7 +115,7 @@ export class ViewPublisher implements Publisher {
     return spared === 0 ? '' : `${spared} entries stay as they were, while rows of a source do not fit their schema`;
   }
 
-  private *compareAll({ map }: Projection): Work {
+  private *compareAll({ map }: IndexedTable): Work {
     for (let from: number | null = 0; from !== null;) {
       const { keys, next } = map.scanHashes({ from, limit: SCAN_KEYS, time: map.logTime });
       for (const { key } of keys) this.compare(key);
@@ -154,7 +154,7 @@ interface PublishedPartition {
   readonly topic: LogTopic;
   readonly partition: number;
   /** The partition of the view whose rows go to this partition of the topic. */
-  readonly rows: Projection;
+  readonly rows: IndexedTable;
   /** The partition whose hosts also host these rows. */
   readonly hosted: PartitionPlace;
   readonly bookmarks: TopicBookmarks;

@@ -11,6 +11,7 @@ import {
   type Scheduler,
 } from '#kernel';
 import {
+  IndexedTable,
   STREAM_SIZES,
   StreamProjection,
   hasRemedyInLog,
@@ -93,8 +94,10 @@ export class HostedPartition implements LogReader {
   readonly partition: number;
   /** The map view of a topic; for a projection the map that keeps its states. */
   readonly view: MapView;
-  /** The state that readers see: the projection, or else the map view. */
-  readonly content: Projection | MapView;
+  /** The entries as readers see them. */
+  readonly content: IndexedTable;
+  /** The part that applies the log: the projection, or else the map view. */
+  readonly applier: Projection | MapView;
   /** The projection, if it is that of a stream. */
   readonly stream: StreamProjection | null;
   readonly backlog: Backlog;
@@ -165,13 +168,14 @@ export class HostedPartition implements LogReader {
     const { clock, scheduler } = host;
     this.partition = source.partition;
     this.view = view;
-    this.content = projection ?? view;
+    this.content = projection?.table ?? new IndexedTable(view);
+    this.applier = projection ?? view;
     this.stream = projection instanceof StreamProjection ? projection : null;
     this.codeChange = projection && noteCode(view, projection.definition);
     const hasMap = host.log.topics.some(({ id, view: { kind } }) => id === target.id && kind === 'map');
     this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
     if (projection === null) this.followCompaction();
-    this.backlog = new Backlog(this.content);
+    this.backlog = new Backlog(this.applier);
     this.creditBytes = this.stream === null ? LOG_CREDIT_BYTES : STREAM_CREDIT_BYTES;
     this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
@@ -397,6 +401,11 @@ export class HostedPartition implements LogReader {
       .finally(() => {
         this.isAskingTime = false;
       });
+  }
+
+  /** Makes sure that another snapshot follows, with the view's present notes. There is only one snapshot per offset. */
+  keepNotes(): void {
+    if (this.shared === null && this.view.offset === this.snapshotOffset) this.askForTimeRecord();
   }
 
   get isClosed(): boolean {

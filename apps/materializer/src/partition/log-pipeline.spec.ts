@@ -38,7 +38,7 @@ const pipelineOf = (
   const trimmed = new Subject<void>();
   trimmed.subscribe(() => state.trimmed++);
   const subscription = applyLog(
-    { target: { topic: 'orders', partition: 0 }, content, backlog, waiters, trimmed },
+    { target: { topic: 'orders', partition: 0 }, applier: content, backlog, waiters, trimmed },
     { log, share: new TurnBudget({ clock, scheduler }, SHARE_MS), scheduler: time },
   ).subscribe(() => state.turns++);
   const commit = (valueBytes = 8192, batches = 1): void => {

@@ -128,7 +128,7 @@ export class Backlog {
 /** The view that is fed from the log of one partition, with the reads that wait for it. */
 export interface LogReader {
   readonly target: Target;
-  readonly content: AppliedView;
+  readonly applier: AppliedView;
   readonly backlog: Backlog;
   /** Readers that wait for what comes next. */
   readonly waiters: { readonly size: number };
@@ -147,7 +147,7 @@ export interface LogReader {
  * saves a linearizable read one turn of the event loop. Larger ones share the turn budget with the host's other work.
  */
 export const applyLog = (
-  { target, content, backlog, waiters, trimmed, input, creditBytes = LOG_CREDIT_BYTES }: LogReader,
+  { target, applier, backlog, waiters, trimmed, input, creditBytes = LOG_CREDIT_BYTES }: LogReader,
   {
     log,
     share,
@@ -159,7 +159,7 @@ export const applyLog = (
     backlog.clear();
     const transactions = new WholeTransactions();
     const whole = log
-      .tail(target, asOffset(content.offset + 1), { creditBytes })
+      .tail(target, asOffset(applier.offset + 1), { creditBytes })
       .pipe(map((chunk) => withBatches(chunk, transactions.take(chunk.batches))));
     return input?.filter(whole) ?? whole;
   }).pipe(

@@ -1,4 +1,13 @@
-import { TidelineError, asLogTime, asOffset, pause, toTidelineError, type Offset, type Scheduler } from '#kernel';
+import {
+  TidelineError,
+  asLogTime,
+  asOffset,
+  pause,
+  repeatWithin,
+  toTidelineError,
+  type Offset,
+  type Scheduler,
+} from '#kernel';
 import {
   ViewState,
   isLasting,
@@ -221,7 +230,7 @@ export class PartitionStart {
 
   /** Starts the archive copy and builds the indexes, before the view applies records. */
   private async prepare(build: Build, start: Start): Promise<void> {
-    const { store, copy, source, hosted } = this.options;
+    const { host, store, copy, source, hosted } = this.options;
     const { view, archiveIncomplete } = start;
     if (build.cancelled) return;
     if (copy !== null && archiveIncomplete) {
@@ -231,13 +240,12 @@ export class PartitionStart {
     }
     build.start = start;
     const projection = hosted.definition && projectionOf(hosted.definition, view, source.partition);
-    for (const _ of projection?.buildIndexes() ?? []) {
-      build.steps++;
-      this.options.host.memory.check();
-      await new Promise<void>((resolve) => {
-        this.scheduler.defer(resolve);
-      });
-      if (build.cancelled) return;
+    const steps = projection?.buildIndexes();
+    const step = (): boolean => !build.cancelled && steps?.next().done === false;
+    for (let isLeft = step(); isLeft; build.steps++) {
+      isLeft = repeatWithin(await host.share.next(), step);
+      // A halt cancels the build.
+      host.memory.check();
     }
     if (!build.cancelled) this.feed(build, start, projection);
   }

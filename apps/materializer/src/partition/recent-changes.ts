@@ -1,23 +1,5 @@
-import { NO_OFFSET, asOffset, type LogTime, type Offset, type Scheduler } from '#kernel';
-import type { Entry, KeyChangeListener, ScanPage, ViewChange, ViewChangeListener } from '#views';
-
-/** A partition of a map view or of a projection that is watched. */
-export interface WatchedPartition {
-  readonly offset: Offset;
-  readonly logTime: LogTime;
-  get(key: Buffer, time: LogTime): Entry | null;
-  /** See `KeyScans.prepare`. */
-  prepareScan(keysMax: number): boolean;
-  scan(request: {
-    readonly prefix: Buffer;
-    readonly after: Buffer | null;
-    readonly limit: number;
-    readonly bytesMax: number;
-    readonly values: boolean;
-    readonly time: LogTime;
-  }): ScanPage;
-  onChange(listener: ViewChangeListener, prefix: Buffer): () => void;
-}
+import { NO_OFFSET, asOffset, type Offset, type Scheduler } from '#kernel';
+import type { IndexedTable, ViewChange } from '#views';
 
 /** Changes that are kept, and the bytes they take. */
 export const RECENT_CHANGES_MAX = 16_384;
@@ -51,7 +33,7 @@ export class RecentChanges {
   private cancelEnd: () => void = () => undefined;
 
   constructor(
-    private readonly view: { readonly offset: Offset; onKeyChange(listener: KeyChangeListener): () => void },
+    private readonly view: IndexedTable,
     private readonly scheduler: Scheduler,
   ) {}
 

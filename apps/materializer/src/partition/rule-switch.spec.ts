@@ -48,9 +48,9 @@ const hiddenOf = ({ hosted }: ViewHost): HostedPartition =>
 
 /** Returns the letters with which the keys of a host's partial aggregates begin. */
 const marksOf = (host: ViewHost): string => {
-  const { projection, view } = hiddenOf(host);
+  const { view } = hiddenOf(host);
   const all = { prefix: Buffer.alloc(0), after: null, limit: 100, bytesMax: 1e6, values: false, time: view.logTime };
-  return projection!
+  return view
     .scan(all)
     .entries.map(({ key }) => String(key)[0])
     .join('');

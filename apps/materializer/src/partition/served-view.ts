@@ -30,8 +30,11 @@ export interface ReadRequest {
 }
 
 /** The partition of a derived view has no archive and no recent changes, and its dead letters are rows. */
-export type ReadablePartition = Pick<HostedPartition, 'view' | 'projection' | 'content' | 'position' | 'watches'> &
-  Partial<Pick<HostedPartition, 'source' | 'isArchiveComplete' | 'recentChanges'> & Pick<Dataflow, 'deadRows'>>;
+export type ReadablePartition = Pick<HostedPartition, 'view' | 'content' | 'position' | 'watches'> &
+  Partial<
+    Pick<HostedPartition, 'projection' | 'source' | 'isArchiveComplete' | 'recentChanges' | 'keepNotes'> &
+      Pick<Dataflow, 'deadRows'>
+  >;
 
 export interface ViewStatus {
   readonly description: ProjectionDescription;

@@ -35,11 +35,10 @@ describe('a projection on a host', () => {
     expect(await getMany(1000)).toEqual([{ count: 1, last: 'y' }, null, { count: 2, last: 'y' }]);
     expect(await getMany(1)).toEqual([{ count: 1, last: 'y' }, undefined, undefined]);
     const lookup = (partition: number, index: string) =>
-      host.reader.lookup({
+      host.reader.page({
         view: 'counts',
         partition,
-        index,
-        value: 'y',
+        selection: { kind: 'lookup', index, value: 'y' },
         after: null,
         limit: 10,
         bytesMax: 1e6,
@@ -89,11 +88,10 @@ describe('a projection on a host', () => {
     await world.time.advance(1000);
     expect(Math.min(...tailed)).toBeGreaterThan(1);
     expect(await world.get(second, 'b')).toEqual({ count: 1, last: 'y' });
-    const lookup = second.reader.lookup({
+    const lookup = second.reader.page({
       view: 'counts',
       partition: 0,
-      index: 'last',
-      value: 'y',
+      selection: { kind: 'lookup', index: 'last', value: 'y' },
       after: null,
       limit: 10,
       bytesMax: 1e6,

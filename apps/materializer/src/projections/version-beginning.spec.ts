@@ -292,7 +292,7 @@ describe('migrate', () => {
     const second = inCents((old, key) => (key === 'dropped' ? null : old * 100));
     const expiryOfShort = () => {
       const { projection } = world.hosts.one.views.hosted.named('totals').partitions[0]!;
-      return projection!.get(Buffer.from('short'), projection!.logTime)!.expiresAt;
+      return projection!.table.get(Buffer.from('short'), projection!.logTime)!.expiresAt;
     };
     await world.time.advance(100);
     const expiresAt = expiryOfShort();
@@ -362,7 +362,7 @@ describe('migrate', () => {
     }
     const totalOf = ({ views }: Host): string => {
       const { projection } = views.hosted.named('totals').partitions[0]!;
-      return String(projection!.get(Buffer.from('a'), projection!.logTime)?.value);
+      return String(projection!.table.get(Buffer.from('a'), projection!.logTime)?.value);
     };
     expect(hosts.map(totalOf)).toEqual(['100', '100', '100']);
   });

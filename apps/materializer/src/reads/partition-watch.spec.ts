@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { TidelineError, type Offset } from '#kernel';
-import { MapView, type WatchChunk } from '#views';
+import { IndexedTable, MapView, type WatchChunk } from '#views';
 import { Subject, takeUntil } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { BatchSource } from '../../../../libs/views/src/testing/index.js';
@@ -21,14 +21,15 @@ const start = () => {
     view.applyBatches(source.records([{ key: Buffer.from(name), value: null }]));
   };
   const open = new Set<(why: TidelineError) => void>();
-  const recent = new RecentChanges(view, time);
+  const table = new IndexedTable(view);
+  const recent = new RecentChanges(table, time);
   const watch = (current = true, after?: Offset | null) => {
     const unread: WatchChunk[] = [];
     const seen: string[] = [];
     let ended: TidelineError | null = null;
     let position: Offset | undefined;
     const stop = new Subject<void>();
-    watchPartition(view, {
+    watchPartition(table, {
       partition: 0,
       prefix: Buffer.alloc(0),
       scheduler: time,

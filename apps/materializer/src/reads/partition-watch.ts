@@ -1,7 +1,7 @@
 import { TidelineError, type Offset, type Scheduler } from '#kernel';
-import { blocksOf, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
+import { blocksOf, type IndexedTable, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
 import { Observable } from 'rxjs';
-import type { RecentChanges, WatchedPartition } from '../partition/recent-changes.js';
+import type { RecentChanges } from '../partition/recent-changes.js';
 import type { BacklogShare } from './watch-backlog.js';
 
 /** Changes that may wait for one reader, and their bytes; beyond it the watch ends with `too-slow`. */
@@ -27,7 +27,7 @@ const PREPARED_KEYS = 2048;
  * with its present value.
  */
 export const watchPartition = (
-  view: WatchedPartition,
+  view: IndexedTable,
   options: {
     readonly partition: number;
     readonly prefix: Buffer;
@@ -63,6 +63,7 @@ export const watchPartition = (
     const position = (): Offset => (head < waiting.length ? waiting[head].after : view.offset);
     /** Last key of the pages so far; undefined: all have been read. */
     let lastKeySent: Buffer | null | undefined = current ? null : undefined;
+    const selection = { kind: 'scan', prefix } as const;
     let unreleased = 0;
     let scheduled = false;
     let failure: TidelineError | null = null;
@@ -116,12 +117,13 @@ export const watchPartition = (
         emit([]);
         return;
       }
-      if (head === waiting.length && lastKeySent !== undefined && !view.prepareScan(PREPARED_KEYS)) {
+      if (head === waiting.length && lastKeySent !== undefined && !view.prepare(selection, PREPARED_KEYS)) {
         schedule();
         return;
       }
       const events = head < waiting.length ? changes() : lastKeySent === undefined ? [] : page(lastKeySent);
       if (events.length > 0) emit(events);
+      else if (lastKeySent !== undefined) schedule();
     };
 
     const emit = (events: readonly WatchEvent[]): void => {
@@ -160,8 +162,7 @@ export const watchPartition = (
     };
 
     const page = (after: Buffer | null): WatchEvent[] => {
-      const { entries, more } = view.scan({
-        prefix,
+      const { entries, more, passed } = view.page(selection, {
         after,
         limit: CHUNK_EVENTS_MAX,
         bytesMax: CHUNK_BYTES_MAX,
@@ -169,7 +170,7 @@ export const watchPartition = (
         time: view.logTime,
       });
       const events: WatchEvent[] = entries.map((entry) => ({ type: 'put', partition, entry }));
-      lastKeySent = more ? entries[entries.length - 1].key : undefined;
+      lastKeySent = more ? (passed ?? entries[entries.length - 1].key) : undefined;
       if (!more) events.push({ type: 'live', partition, offset: view.offset });
       return events;
     };
@@ -205,7 +206,7 @@ export const watchPartition = (
 
 /** Returns the changes after a reader's position, or null if they are unknown or too many. */
 const missedSince = (
-  view: WatchedPartition,
+  view: IndexedTable,
   recent: Pick<RecentChanges, 'since'>,
   after: Offset,
   {

@@ -1,17 +1,15 @@
 import { ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
-import {
-  isReservedKey,
-  type ApplyResult,
-  type RemovedEntry,
-  type Entry,
-  type MapView,
-  type Position,
-  type ReadCommandsRequest,
-  type ReadPoint,
-  type CopiedStates,
-  type CopiesRequest,
+import type {
+  ApplyResult,
+  RemovedEntry,
+  Entry,
+  MapView,
+  Position,
+  ReadCommandsRequest,
+  ReadPoint,
+  CopiedStates,
+  CopiesRequest,
 } from '#views';
-import { writeFound, writeNotAnswered } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { ReadablePartition } from '../partition/served-view.js';
 
@@ -23,19 +21,19 @@ export const timeAt = (view: MapView, { time, isTimeUnlogged }: ReadPoint): LogT
 };
 
 export const entryAt = (
-  { view, projection, position }: ReadablePartition,
+  { view, content, position }: ReadablePartition,
   { key, at }: { readonly key: Buffer; readonly at: ReadPoint },
 ): { entry: Entry | null; position: Position } => ({
-  entry: (projection ?? view).get(key, timeAt(view, at)),
+  entry: content.get(key, timeAt(view, at)),
   position,
 });
 
 /** Returns the key's expired or evicted entry that is still in memory, for a key without a live entry. */
 export const removedEntryAt = (
-  { view, projection }: ReadablePartition,
+  { view, content }: ReadablePartition,
   { key, partition, at }: { readonly key: Buffer; readonly partition: number; readonly at: ReadPoint },
 ): RemovedEntry | null => {
-  const waiting = (projection ?? view).awaitingArchive(key, timeAt(view, at));
+  const waiting = content.awaitingArchive(key, timeAt(view, at));
   return waiting === null ? null : { ...waiting, partition, archivedAt: null };
 };
 
@@ -43,19 +41,19 @@ const noDataTypes = (view: string): TidelineError =>
   new TidelineError('bad-request', `view ${view} is computed, and has no entries of data types`);
 
 export const answersAt = (
-  { view, projection, position }: ReadablePartition,
+  { view, content, position }: ReadablePartition,
   { view: name, commands, at }: ReadCommandsRequest,
 ): { results: readonly ApplyResult[]; position: Position } => {
-  if (projection !== null && commands.some(({ key, args }) => [key, ...args].some(isReservedKey)))
+  if (content.isComputed && commands.some(({ key, args }) => [key, ...args].some((each) => content.hides(each))))
     throw new TidelineError('bad-request', `the key is one of view ${name}'s own`);
   return { results: view.readCommands(commands, timeAt(view, at)), position };
 };
 
 export const copiesAt = (
-  { view, projection, position }: ReadablePartition,
+  { view, content, position }: ReadablePartition,
   { view: name, keys, at }: CopiesRequest,
 ): CopiedStates => {
-  if (projection !== null) throw noDataTypes(name);
+  if (content.isComputed) throw noDataTypes(name);
   return { states: view.copies(keys, timeAt(view, at)), position };
 };
 
@@ -64,18 +62,12 @@ const FOUND_BYTES = 192;
 const FOUND_BYTES_AT_FIRST_MAX = 64 * 1024;
 
 export const foundAt = (
-  { view, projection, position }: ReadablePartition,
+  { view, content, position }: ReadablePartition,
   { keys, bytesMax, at }: { readonly keys: readonly Buffer[]; readonly bytesMax: number; readonly at: ReadPoint },
 ): { found: Buffer; position: Position } => {
   const time = timeAt(view, at);
   const writer = new ByteWriter(Math.min(keys.length * FOUND_BYTES, FOUND_BYTES_AT_FIRST_MAX));
-  if (projection === null) view.writeFound(keys, time, bytesMax, writer);
-  else {
-    for (const key of keys) {
-      if (writer.position >= bytesMax) writeNotAnswered(writer);
-      else writeFound(writer, projection.get(key, time));
-    }
-  }
+  content.writeFound(keys, time, bytesMax, writer);
   return { found: writer.finish(), position };
 };
 

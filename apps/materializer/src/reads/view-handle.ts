@@ -13,9 +13,8 @@ import {
   partitionsOf,
   type Consistency,
   type ReadableView,
-  type ScanRequest,
 } from '#view-reads';
-import type { Entry, ViewQuery, WatchEvent } from '#views';
+import type { Entry, Selection, ViewQuery, WatchEvent } from '#views';
 import { defer, endWith, map, merge, mergeMap, takeWhile, type Observable } from 'rxjs';
 
 /** A state as it is served. */
@@ -124,19 +123,19 @@ export class ViewHandle<State = unknown> {
 
   /** States by a declared index, ascending by key. */
   lookup(index: string, value: string | number | boolean, options: PageOptions = {}): Promise<StatePage<State>> {
-    return this.page({ index: { name: index, value: String(value) } }, options);
+    return this.page({ kind: 'lookup', index, value: String(value) }, options);
   }
 
   /** States in the order of a sorted index. */
   range(index: string, options: RangeOptions = {}): Promise<StatePage<State>> {
     const { from, to, order } = options;
     const range = { index, from: from?.toString() ?? null, to: to?.toString() ?? null, descending: order === 'desc' };
-    return this.page({ range }, options);
+    return this.page({ kind: 'range', ...range }, options);
   }
 
   /** Returns the states whose keys have this prefix, ascending by key. */
   scan(prefix: string, options: PageOptions = {}): Promise<StatePage<State>> {
-    return this.page({ prefix: Buffer.from(prefix) }, options);
+    return this.page({ kind: 'scan', prefix: Buffer.from(prefix) }, options);
   }
 
   /**
@@ -162,13 +161,10 @@ export class ViewHandle<State = unknown> {
     return new ItemStream(batches);
   }
 
-  private async page(
-    selection: Partial<Pick<ScanRequest, 'prefix' | 'index' | 'range'>>,
-    options: PageOptions,
-  ): Promise<StatePage<State>> {
+  private async page(selection: Selection, options: PageOptions): Promise<StatePage<State>> {
     const { limit = PAGE_LIMIT, cursor = null } = options;
     const after = cursor === null ? null : Buffer.from(cursor, 'base64url');
-    const request = { prefix: Buffer.alloc(0), ...selection, after, limit, values: true, partition: null };
+    const request = { selection, after, limit, values: true, partition: null };
     const { entries, more } = await this.read(options, (readable, consistency, deadlineMs) => {
       const bytesMax = readable.topic.partitions * PARTITION_PAGE_BYTES_MAX;
       return this.scans.scan(readable, { ...request, bytesMax }, consistency, deadlineMs);

@@ -11,10 +11,9 @@ import {
 } from '#kernel';
 import {
   StreamDefinition,
-  isReservedKey,
-  unknownIndex,
   type CopiedStates,
   type MapView,
+  type Selection,
   type ViewQuery,
   type WatchChunk,
 } from '#views';
@@ -33,6 +32,8 @@ const NO_RECENT_CHANGES = { read: () => () => undefined, since: () => null };
 
 /** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
+/** Sorting this many keys takes long enough to be worth a snapshot, by which the next start sorts them ahead. */
+const SLOW_SORT_KEYS = 20_000;
 
 type RequestOf<Method extends keyof ViewQuery> = Parameters<Extract<ViewQuery[Method], (request: never) => unknown>>[0];
 
@@ -130,27 +131,39 @@ export class ViewReader implements ViewQuery {
     return hosted && copiesAt(hosted, request);
   }
 
-  async scan(request: RequestOf<'scan'>): ReturnType<ViewQuery['scan']> {
-    // The read below reports why a partition cannot be prepared, after it has checked that the request belongs here.
-    await this.prepareScan(request).catch(() => undefined);
-    return this.read(request, ({ view, content, position }) => {
-      const { entries, more } = content.scan({ ...request, time: timeAt(view, request.at) });
-      return { entries, more, position };
-    });
+  /** Sorting the keys of a large view, and passing its expired entries, take several turns. The view may be replaced between them. */
+  async page(request: RequestOf<'page'>): ReturnType<ViewQuery['page']> {
+    const { selection, at } = request;
+    for (let { after } = request; ;) {
+      const { partition, page, position } = await this.read(request, (found) => {
+        const { view, content } = found;
+        const isPrepared = content.prepare(selection, SCAN_STEP_KEYS);
+        const made = isPrepared ? content.page(selection, { ...request, after, time: timeAt(view, at) }) : null;
+        // The entries are repeated, since whatever a read returns is measured as an answer.
+        return { partition: found, page: made, entries: made?.entries, position: found.position };
+      });
+      if (page === null) await this.sortKeys(partition, selection);
+      else if (page.passed === undefined || page.entries.length > 0)
+        return { entries: page.entries, more: page.more, position };
+      else {
+        after = page.passed;
+        await this.parts.share.next();
+      }
+    }
   }
 
-  /** Sorts a view's keys in slices before its first scan, which takes seconds for a large view. */
-  private async prepareScan({ view, partition }: RequestOf<'scan'>): Promise<void> {
-    const { content } = await this.read({ view, partition, timeoutMs: 0 }, (found) => found);
-    if (content.prepareScan(SCAN_STEP_KEYS)) return;
-    while (repeatWithin(await this.parts.share.next(), () => !content.prepareScan(SCAN_STEP_KEYS)));
+  private async sortKeys(partition: ReadablePartition, selection: Selection): Promise<void> {
+    const { content, view } = partition;
+    const isNoted = view.isScanned;
+    while (repeatWithin(await this.parts.share.next(), () => !content.prepare(selection, SCAN_STEP_KEYS)));
+    if (!isNoted && view.entries >= SLOW_SORT_KEYS) partition.keepNotes?.();
   }
 
   scanHashes(request: RequestOf<'scanHashes'>): ReturnType<ViewQuery['scanHashes']> {
-    return this.read(request, ({ view, projection, position }) => {
-      const { keys, next } = view.scanHashes({ ...request, time: timeAt(view, request.at) });
-      return { keys: projection === null ? keys : keys.filter(({ key }) => !isReservedKey(key)), next, position };
-    });
+    return this.read(request, ({ view, content, position }) => ({
+      ...content.scanHashes({ ...request, time: timeAt(view, request.at) }),
+      position,
+    }));
   }
 
   results(request: RequestOf<'results'>): ReturnType<ViewQuery['results']> {
@@ -232,23 +245,6 @@ export class ViewReader implements ViewQuery {
       throw new TidelineError('not-ready', `this host has the view of another topic named ${topic}`);
     });
     return map;
-  }
-
-  lookup(request: RequestOf<'lookup'>): ReturnType<ViewQuery['lookup']> {
-    const { at, index } = request;
-    return this.read(request, ({ view, projection, position }) => {
-      if (projection === null) throw unknownIndex([], index);
-      const { entries, more } = projection.lookup({ ...request, time: timeAt(view, at) });
-      return { entries, more, position };
-    });
-  }
-
-  range(request: RequestOf<'range'>): ReturnType<ViewQuery['range']> {
-    const { at, index } = request;
-    return this.read(request, ({ view, projection, position }) => {
-      if (projection === null) throw unknownIndex([], index);
-      return { ...projection.range({ ...request, time: timeAt(view, at) }), position };
-    });
   }
 
   parked(request: RequestOf<'parked'>): ReturnType<ViewQuery['parked']> {

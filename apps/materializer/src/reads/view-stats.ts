@@ -16,7 +16,7 @@ const commitOffsetOf = ({ handover, view, backlog }: HostedPartition): Offset =>
 
 export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock): PartitionStats[] =>
   partitions.filter(isOpen).map((hosted) => {
-    const { partition, view, content, projection, stream, archiver, isArchiveComplete } = hosted;
+    const { partition, view, applier, projection, stream, archiver, isArchiveComplete } = hosted;
     const commitOffset = commitOffsetOf(hosted);
     const behind = commitOffset > view.offset;
     return {
@@ -25,7 +25,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock)
       offset: view.offset,
       commitOffset,
       lagSeconds: behind ? Math.max(0, clock.wallMs() - hosted.logTime) / 1000 : 0,
-      entries: content.entries,
+      entries: applier.entries,
       bytes: tallyOf([hosted]).bytes,
       parked: projection?.parkedCount ?? null,
       lateEvents: stream?.note.lateEvents ?? null,

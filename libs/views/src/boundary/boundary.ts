@@ -40,9 +40,9 @@ export interface Failure {
 
 /**
  * The gravest first. `stray`: an error came after the call. `stopped`: the check of a write was stopped. `lost` and `changed`: JSON does not
- * keep a value. `clock`: a row without a time asked for one.
+ * keep a value. `impure-index`: an index has given two results for one state. `clock`: a row without a time asked for one.
  */
-export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'clock'] as const;
+export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'impure-index', 'clock'] as const;
 export type MistakeKind = (typeof MISTAKE_KINDS)[number];
 
 /** A fault of a user's function that has neither halted a view nor skipped a record. */
@@ -199,14 +199,9 @@ export class Boundary {
     }
   }
 
-  /** Notes a mistake of the running call. */
-  report(kind: MistakeKind, message: string): void {
-    if (this.mistakes.has(kind)) return;
-    this.mistakes.set(kind, {
-      key: running.call?.subject.key ?? null,
-      message,
-      place: this.placeOf(new Error().stack),
-    });
+  /** Notes a mistake, by default one of the running call. */
+  report(kind: MistakeKind, message: string, key: string | null = running.call?.subject.key ?? null): void {
+    if (!this.mistakes.has(kind)) this.mistakes.set(kind, { key, message, place: this.placeOf(new Error().stack) });
   }
 }
 

@@ -4,6 +4,8 @@ import { textOfFailure, type Boundary, type Mistake, type MistakeKind } from './
 const ADVICE: Readonly<Record<MistakeKind, string>> = {
   changed: 'Readers do not get the type that the code has. Return plain JSON, such as date.toISOString()',
   lost: 'Such an event is skipped once all nodes run 0.5.0 or later. Return plain JSON, and raise the version',
+  'impure-index':
+    'The index now remembers its items, which takes more memory, and hosts may differ. Let it read only the state and the key',
   clock: 'Take the time from a column, such as a max',
   stray: 'Nobody has awaited or caught that. Do such work in a consumer',
   stopped: 'The write was refused. Deploy a schema that returns for it',

@@ -96,7 +96,7 @@ export class Dataflow {
   /** An estimate of the heap that the view holds. */
   get heapBytes(): number {
     const parts = [...this.operators, ...this.inputs, this.deadRows, this.unfitRows];
-    return parts.reduce((sum, { bytes }) => sum + bytes, this.result.indexBytes);
+    return parts.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** The working state outside the heap. */

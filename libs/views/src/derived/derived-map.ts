@@ -1,18 +1,32 @@
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
 import { MapView } from '../map/map-view.js';
-import { checkedKey, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
+import { IndexedTable, projectionMapOptions, type Write } from '../projection/indexed-table.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import { Projection, projectionMapOptions } from '../projection/projection.js';
+import type { IndexedValues } from '../projection/state-index.js';
 import type { Position } from '../state/view-query.js';
 import type { StepFailures } from './dead-rows.js';
 import { Operator, type RowTime, type Sink, type Work } from './operator.js';
 import { encodeRow, hashOfEntry } from './rows.js';
 
 const HELD_BYTES = 400;
-const INDEX_VALUE_BYTES = 200;
+const HELD_VALUE_BYTES = 48;
 const ALWAYS = asLogTime(0);
 
-type Write = Extract<Step, { readonly effect: 'put' | 'delete' }>;
+/** `hasReadTime`: an index function has read the clock or a random number. */
+type RowWrite = Write & { readonly hasReadTime?: boolean };
+
+/** The time of a row, for its index functions. */
+class WatchedTime {
+  isRead = false;
+
+  constructor(private readonly time: RowTime) {}
+
+  get logTime(): RowTime {
+    this.isRead = true;
+    return this.time;
+  }
+}
 
 /** The partitions of a derived view, and those of them that one host keeps. */
 export interface Ownership {
@@ -21,11 +35,10 @@ export interface Ownership {
 }
 
 /**
- * The rows of a derived view, where clients read them. Each partition is kept as that of a projection, which provides scans, indexes,
- * watches and a digest. Changes are held back while the last published rows are being served.
+ * The rows of a derived view, where clients read them. Changes are held back while the last published rows are being served.
  */
 export class DerivedMap extends Operator implements Sink {
-  readonly partitions: ReadonlyMap<number, Projection>;
+  readonly partitions: ReadonlyMap<number, IndexedTable>;
   /** While this is null, changes are held back. Otherwise they are written at once, for this position. */
   writingAt: Position | null = { offset: NO_OFFSET, logTime: ALWAYS };
   private readonly held = new Map<string, Write>();
@@ -36,56 +49,50 @@ export class DerivedMap extends Operator implements Sink {
     private readonly failures: StepFailures,
   ) {
     super();
-    const open = (partition: number): Projection =>
-      new Projection(definition, new MapView(projectionMapOptions(definition)), partition);
-    this.partitions = new Map(ownership.owned.map((partition) => [partition, open(partition)]));
+    const open = (): IndexedTable => new IndexedTable(new MapView(projectionMapOptions(definition)), definition);
+    this.partitions = new Map(ownership.owned.map((partition) => [partition, open()]));
   }
 
   override get rows(): number {
-    return Math.max(this.held.size, this.indexValues);
+    return this.held.size;
   }
 
   override get isDirty(): boolean {
     return this.held.size > 0;
   }
 
-  /** The heap of the indexes, if each row has one value in each. */
-  get indexBytes(): number {
-    return this.indexValues * INDEX_VALUE_BYTES;
-  }
-
-  private get indexValues(): number {
-    const { length } = this.definition.indexNames;
-    return length === 0 ? 0 : length * [...this.partitions.values()].reduce((sum, { entries }) => sum + entries, 0);
-  }
-
   put(text: string, row: unknown, time: RowTime): void {
     const key = bytesOfKey(text);
     const partition = this.partitionOf(key);
     if (partition === undefined) return;
-    const write: Write = this.failures.attempt(text, row, time, () => this.putOf(key, row)) ?? {
+    const write: RowWrite = this.failures.attempt(text, row, time, () => this.putOf(key, row, time)) ?? {
       effect: 'delete',
       key,
     };
+    // An entry has the time of its publication and not that of its row, so such items cannot be computed again.
+    if (write.hasReadTime) partition.indexes!.remember();
     const stored = partition.map.read(key, ALWAYS);
     const isSame = write.effect === 'put' ? stored?.value.equals(write.value) === true : stored === null;
     if (this.held.size > 0) this.release(text);
-    if (isSame) return;
+    if (isSame && !write.hasReadTime) return;
     if (this.writingAt !== null) return this.store(partition, write);
     this.held.set(text, write);
     this.bytes += bytesOf(write);
   }
 
-  private partitionOf(key: Buffer): Projection | undefined {
+  private partitionOf(key: Buffer): IndexedTable | undefined {
     const { partitions } = this.ownership;
     return this.partitions.get(partitions === 1 ? 0 : partitionOf(key, partitions));
   }
 
-  private putOf(key: Buffer, row: unknown): Write {
+  private putOf(key: Buffer, row: unknown, time: RowTime): RowWrite {
     const { definition } = this;
     const value = encodeRow(row);
-    const indexed = definition.indexNames.length === 0 ? [] : definition.indexedBy(key, JSON.parse(value.toString()));
-    return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed };
+    if (definition.indexNames.length === 0)
+      return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed: [] };
+    const clock = new WatchedTime(time);
+    const indexed = definition.indexedBy(key, JSON.parse(value.toString()), clock);
+    return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed, hasReadTime: clock.isRead };
   }
 
   private release(text: string): void {
@@ -95,9 +102,10 @@ export class DerivedMap extends Operator implements Sink {
     this.bytes -= bytesOf(write);
   }
 
-  private store(partition: Projection, write: Write): void {
+  private store(partition: IndexedTable, write: Write): void {
     const { offset, logTime } = this.writingAt!;
-    partition.store(write, write.effect === 'put' ? asOffset(hashOfEntry(write.key, write.value)) : offset, logTime);
+    const hash = write.effect === 'put' ? asOffset(hashOfEntry(write.key, write.value)) : offset;
+    partition.write(write, { offset: hash, logTime });
   }
 
   override *flush(): Work {
@@ -113,5 +121,8 @@ export class DerivedMap extends Operator implements Sink {
   }
 }
 
+const bytesOfValues = (indexed: IndexedValues): number =>
+  indexed.flat().reduce((sum, value) => sum + HELD_VALUE_BYTES + value.length, 0);
+
 const bytesOf = (write: Write): number =>
-  HELD_BYTES + write.key.length + (write.effect === 'put' ? write.value.length : 0);
+  HELD_BYTES + write.key.length + (write.effect === 'put' ? write.value.length + bytesOfValues(write.indexed) : 0);

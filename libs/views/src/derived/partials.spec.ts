@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { MapView } from '../map/map-view.js';
-import { Projection, projectionMapOptions } from '../projection/projection.js';
+import { projectionMapOptions } from '../projection/indexed-table.js';
+import { Projection } from '../projection/projection.js';
 import { BatchSource } from '../testing/index.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { events } from './sources.js';
@@ -26,7 +27,7 @@ test('partial aggregates do not depend on where a host pauses, also around an ev
   });
   expect([atOnce.map.digest, atOnce.parkedCount]).toEqual([oneByOne.map.digest, 3]);
   const partialOf = (key: string): unknown =>
-    JSON.parse(atOnce.get(Buffer.from(key), atOnce.logTime)!.value.toString());
+    JSON.parse(atOnce.table.get(Buffer.from(key), atOnce.logTime)!.value.toString());
   expect(['pn\n0', 'pt\n0'].map(partialOf)).toMatchObject([{ rows: 4 }, { rows: 2 }]);
 });
 
@@ -50,6 +51,6 @@ test('countDistinct keeps one small entry for each value, however many and howev
     values: true,
     time: projection.logTime,
   };
-  const sizes = projection.scan(all).entries.map(({ key, value }) => key.length + value.length);
+  const sizes = projection.map.scan(all).entries.map(({ key, value }) => key.length + value.length);
   expect([sizes.length, projection.parkedCount, Math.max(...sizes) < 700]).toEqual([3001, 0, true]);
 });

@@ -216,7 +216,8 @@ const play = (seed: number): number => {
           values: true,
           time: logTime,
         };
-        for (const { key, value } of rows.scan(request).entries) got.set(key.toString(), JSON.parse(value.toString()));
+        for (const { key, value } of rows.map.scan(request).entries)
+          got.set(key.toString(), JSON.parse(value.toString()));
       }
     }
     const [a, b] = ['a', 'b'].map((view): Rows => {

@@ -16,7 +16,7 @@ import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
 import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { ViewChange } from '../map/change-listeners.js';
-import type { Projection } from '../projection/projection.js';
+import type { IndexedTable } from '../projection/indexed-table.js';
 import type { ScanPage } from '../state/view-query.js';
 import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
@@ -55,11 +55,12 @@ interface Folded {
 const NO_BYTES = Buffer.alloc(0);
 const ALL = Number.MAX_SAFE_INTEGER;
 
-const jsonOf = <Row>(rows: Projection): Record<string, Row> => {
+const jsonOf = <Row>(rows: IndexedTable): Record<string, Row> => {
   const found: [string, Row][] = [];
+  const all = { kind: 'scan', prefix: NO_BYTES } as const;
+  rows.prepare(all, Infinity);
   for (let after: Buffer | null = null, more = true; more;) {
-    const page: ScanPage = rows.scan({
-      prefix: NO_BYTES,
+    const page: ScanPage = rows.page(all, {
       after,
       limit: ALL,
       bytesMax: ALL,
@@ -134,7 +135,7 @@ export class TestViews {
       this.written.set(target, []);
     }
     for (const { definition, projection } of this.streams)
-      projection.onChange((change) => this.publish(new Map([[definition.name, [changeOfState(change)]]])));
+      projection.table.onChange((change) => this.publish(new Map([[definition.name, [changeOfState(change)]]])));
     this.projections = [
       ...newest.flatMap((definition) =>
         definition instanceof StreamDefinition ? [] : { definition, view: definition.name },
@@ -250,7 +251,7 @@ export class TestViews {
   /** Returns the open states of the stream's fold by key. */
   states(stream: AnyStream): Record<string, unknown> {
     this.time.release(this.now);
-    return jsonOf(this.streamOf(stream).projection);
+    return jsonOf(this.streamOf(stream).projection.table);
   }
 
   private streamOf({ stream: { options } }: AnyStream): TestStream {

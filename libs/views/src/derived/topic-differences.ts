@@ -1,7 +1,7 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE } from '#kernel';
 import type { FeedChange, RecordInput } from '#wire';
+import type { IndexedTable } from '../projection/indexed-table.js';
 import { textOfKey } from '../projection/key-text.js';
-import type { Projection } from '../projection/projection.js';
 import type { Entry } from '../state/view-query.js';
 import type { PlannedSource } from './plan.js';
 import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
@@ -31,7 +31,7 @@ export class TopicDifferences implements FeedSource {
   private readonly hashes = new Map<string, number>();
 
   constructor(
-    private readonly rows: Projection,
+    private readonly rows: IndexedTable,
     topic: string,
     partition: number,
     private readonly unfit: UnfitRows,

@@ -1,38 +1,35 @@
-import { assert, hashKey, isHiddenKey, slotOf, type LogTime } from '#kernel';
+import { assert, hashKey, isHiddenKey, slotOf } from '#kernel';
+import { SortedBytes } from '../memory/sorted-bytes.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
-import type { Entry, ScanPage } from '../state/view-query.js';
+import { latin1Of } from '../memory/sorted-page.js';
+import type { ScanPage } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
-import { OrderedKeys, startsWith } from './key-order.js';
+import { FillingPage, type PageBounds } from './filling-page.js';
 import type { RecordPlace } from './record-place.js';
 
-export interface ScanRequest {
+export interface ScanRequest extends PageBounds {
   readonly prefix: Uint8Array;
-  /** Exclusive lower bound; null: from the start of the prefix. */
-  readonly after: Uint8Array | null;
-  /** Maximum number of entries, at least 1. */
-  readonly limit: number;
-  /** Maximum bytes of a page's keys and values. The first entry is returned whatever its size. */
-  readonly bytesMax: number;
-  /** False: values are left empty. */
-  readonly values: boolean;
-  /** Entries that have expired by this time are left out. */
-  readonly time: LogTime;
 }
 
-/** Keys that a scan puts in order at a time. */
-const SCAN_MERGE_KEYS = 4096;
-/** Keys copied for scans that a view may hold beyond three times its entries. */
-const ORDERED_KEYS_ALLOWED = 65_536;
+/** Keys that a scan may put in order by itself. */
+export const SCAN_SORTED_KEYS_MAX = 4096;
+/** New keys, beyond three times the view's entries, after which an order that nobody scans is dropped. */
+const UNSCANNED_KEYS_ALLOWED = 65_536;
 const NO_HASHES = new Uint32Array(0);
 
-/** Scans the entries of a view in key order. The order is built by the first scan, and has no hidden keys. */
+/** This note has the log time of a recent scan, in decimal digits. Each host has its own, and no result depends on it. */
+export const SCANNED_NOTE = 'scanned';
+const NOTE_RENEWED_MS = 3_600_000;
+const NOTE_VALID_MS = 7 * 24 * 3_600_000;
+
+/** Scans the entries of a view in key order. The order is built when a scan is prepared, and has no hidden keys. */
 export class KeyScans {
-  /** Null until the first scan. */
-  private order: OrderedKeys | null = null;
-  /** Number of slots whose keys are in `order`, pending or sorted, except for the keys in `ungathered`. */
+  private order: SortedBytes | null = null;
+  /** Number of slots whose keys are in `order`, except for the keys in `ungathered`. */
   private slots = 0;
   /** Hashes of the last of these slots that are still to be added. Keys that are written later arrive through `add`. */
   private ungathered: Uint32Array = NO_HASHES;
+  private unscannedKeys = 0;
 
   constructor(private readonly state: ViewState) {}
 
@@ -40,82 +37,81 @@ export class KeyScans {
     return this.order?.bytes ?? 0;
   }
 
+  get heapBytes(): number {
+    return this.order?.heapBytes ?? 0;
+  }
+
+  /** Whether the view was scanned lately, perhaps before the snapshot that it comes from. */
+  get isScanned(): boolean {
+    return this.noteAgeMs < NOTE_VALID_MS;
+  }
+
+  private get noteAgeMs(): number {
+    const { notes, logTime } = this.state;
+    return logTime - Number(notes.get(SCANNED_NOTE)?.toString() ?? -Infinity);
+  }
+
   /** Records a key that is new to the view. */
   add({ bytes, keyStart, keyEnd }: RecordPlace): void {
-    const { order } = this;
-    if (order === null || isHiddenKey(bytes, keyStart, keyEnd)) return;
-    order.add(bytes, keyStart, keyEnd);
-    // The copied keys have outgrown the entries, because scans have stopped or keys are often added and removed.
-    if ((order.added & 0xfff) === 0 && order.added > 3 * this.state.entries + ORDERED_KEYS_ALLOWED) this.order = null;
+    if (this.order === null || isHiddenKey(bytes, keyStart, keyEnd)) return;
+    this.order.add(bytes.toString('latin1', keyStart, keyEnd));
+    // Keeping the order has cost more than building it again will.
+    if (++this.unscannedKeys > 3 * this.state.entries + UNSCANNED_KEYS_ALLOWED) this.order = null;
   }
 
   remove({ chunk, keyStart, keyEnd, isHidden }: StoredEntry): void {
-    if (!isHidden) this.order?.remove(chunk, keyStart, keyEnd);
+    if (!isHidden) this.order?.remove(chunk.toString('latin1', keyStart, keyEnd));
   }
 
   /**
-   * Returns entries that are live at `time`, in ascending key order. The first scan sorts all keys (see `prepare`). Later pages cost one
-   * search plus their entries.
+   * Returns entries that are live at `time`, in ascending key order. A page costs one search plus its entries. Unless the view is small,
+   * `prepare` must have returned true in this turn.
    */
   scan(request: ScanRequest): ScanPage {
     const { state } = this;
-    const { prefix, after, limit, bytesMax, values, time } = request;
-    while (!this.prepare(SCAN_MERGE_KEYS));
-    const entries: Entry[] = [];
-    let bytes = 0;
-    let more = false;
-    const start = Buffer.from(after !== null && Buffer.compare(after, prefix) >= 0 ? after : prefix);
-    this.order!.walk(start, after !== null && start.equals(after), (key) => {
-      if (!startsWith(key, prefix)) return false;
+    assert(this.prepare(SCAN_SORTED_KEYS_MAX), 'a large view is scanned before its keys are in order');
+    if (this.noteAgeMs > NOTE_RENEWED_MS) state.notes.set(SCANNED_NOTE, Buffer.from(String(state.logTime)));
+    const prefix = latin1Of(request.prefix);
+    const after = request.after && latin1Of(request.after);
+    const page = new FillingPage(request);
+    this.order!.walk(after !== null && after > prefix ? after : prefix, (text) => {
+      if (!text.startsWith(prefix)) return false;
+      if (text === after) return true;
+      const key = Buffer.from(text, 'latin1');
       const hash = hashKey(key);
-      const slot = state.slot(slotOf(hash));
-      const stored = slot.lookUp(hash, key);
+      const stored = state.slot(slotOf(hash)).lookUp(hash, key);
       assert(stored !== null, 'a key is in order that is not in the view');
-      if (stored.expiresAt <= time) return true;
-      const size = key.length + (values ? stored.valueLength : 0);
-      if (entries.length > 0 && (entries.length >= limit || bytes + size > bytesMax)) {
-        more = true;
-        return false;
-      }
-      bytes += size;
-      entries.push(state.entryOf(stored, values));
+      if (stored.expiresAt <= request.time) return page.pass(text);
+      if (!page.takes(key.length, stored.valueLength)) return false;
+      page.entries.push(state.entryOf(stored, request.values, key));
       return true;
     });
-    return { entries, more };
+    return page.finish();
   }
 
-  /**
-   * Gathers or sorts about `keysMax` keys for the next scan, and returns true when the order is complete. A host calls it in slices before
-   * a scan, so that the first scan of a large view does not block the event loop.
-   */
+  /** Sorts about `keysMax` keys for the next scan, and returns true when the order is complete. The view may change between two calls. */
   prepare(keysMax: number): boolean {
-    const { state } = this;
-    if (!this.order) {
-      this.order = new OrderedKeys();
+    const { slots } = this.state;
+    if (this.order === null) {
+      this.order = new SortedBytes();
       this.slots = 0;
       this.ungathered = NO_HASHES;
     }
     const { order } = this;
-    if (order.pendingKeys > 0) {
-      order.merge(keysMax, (key) => {
-        const hash = hashKey(key);
-        return state.slot(slotOf(hash)).find(hash, key, 0, key.length) >= 0;
-      });
-    } else this.gatherKeys(order, keysMax);
-    return order.pendingKeys === 0 && this.ungathered.length === 0 && this.slots === state.slots.length;
-  }
-
-  private gatherKeys(order: OrderedKeys, keysMax: number): void {
-    const { slots } = this.state;
-    while (this.ungathered.length === 0 && this.slots < slots.length) {
-      this.ungathered = slots[this.slots++]?.hashes() ?? NO_HASHES;
-    }
-    const hashes = this.ungathered.subarray(0, keysMax);
-    this.ungathered = this.ungathered.subarray(hashes.length);
-    for (const hash of hashes) {
-      slots[slotOf(hash)]!.forEachOf(hash, ({ chunk, keyStart, keyEnd, isHidden }) => {
-        if (!isHidden) order.add(chunk, keyStart, keyEnd);
-      });
+    this.unscannedKeys = 0;
+    const add = ({ chunk, keyStart, keyEnd, isHidden }: StoredEntry): void => {
+      if (!isHidden) order.add(chunk.toString('latin1', keyStart, keyEnd));
+    };
+    for (let left = keysMax; ;) {
+      while (this.ungathered.length === 0) {
+        if (this.slots === slots.length) return true;
+        this.ungathered = slots[this.slots++]?.hashes() ?? NO_HASHES;
+      }
+      if (left === 0) return false;
+      const hashes = this.ungathered.subarray(0, left);
+      this.ungathered = hashes.length < this.ungathered.length ? this.ungathered.subarray(hashes.length) : NO_HASHES;
+      left -= hashes.length;
+      for (const hash of hashes) slots[slotOf(hash)]!.forEachOf(hash, add);
     }
   }
 }

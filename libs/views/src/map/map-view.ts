@@ -186,7 +186,7 @@ export class MapView {
 
   /** An estimate of the part of `bytes` that is on the heap. */
   get heapBytes(): number {
-    return this.indexMemory.heapBytes;
+    return this.indexMemory.heapBytes + this.scans.heapBytes;
   }
 
   /** Time to live of entries that are written without one; null: none. */
@@ -492,6 +492,11 @@ export class MapView {
   /** See `KeyScans.scan`. */
   scan(request: ScanRequest): ScanPage {
     return this.scans.scan(request);
+  }
+
+  /** See `KeyScans.isScanned`. */
+  get isScanned(): boolean {
+    return this.scans.isScanned;
   }
 
   /** See `KeyScans.prepare`. */

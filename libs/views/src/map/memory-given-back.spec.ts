@@ -26,6 +26,7 @@ const regionBytes = (view: MapView): number =>
     .reduce((sum, { length }) => sum + length, 0);
 const contents = (view: MapView): unknown => [
   view.digest,
+  view.prepareScan(Infinity),
   view
     .scan({ ...everything, time: view.logTime })
     .entries.map(({ key, value, offset }) => `${key.toString()} ${offset} ${value.length} ${crc32(value)}`)

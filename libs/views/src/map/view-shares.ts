@@ -4,6 +4,7 @@ import type { EntryMirror } from '../memory/slot-index.js';
 import { EntryDraft, StoredEntry } from '../memory/stored-entry.js';
 import { Tombstones } from '../memory/tombstones.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
+import { SCANNED_NOTE } from './key-scans.js';
 
 /** Bytes scanned for dead entries per byte that a share loses. At least a quarter of a scanned chunk is dead. */
 const RECLAIM_SCANNED_PER_REMOVED = 4;
@@ -135,6 +136,7 @@ export class ViewShares implements EntryMirror {
       Object.assign(share, { offset: fence, logTime: source.logTime, isSplit: true });
       share.changedTtl = source.changedTtl;
       share.isConverted = source.isConverted;
+      if (source.notes.has(SCANNED_NOTE)) share.notes.set(SCANNED_NOTE, source.notes.get(SCANNED_NOTE)!);
       for (const name of source.contentTypes.names) share.contentTypes.load(name);
       for (const name of source.dataTypes.names) share.dataTypes.load(name);
       share.rule.read(new ByteReader(rule.finish()));

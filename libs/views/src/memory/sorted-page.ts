@@ -13,6 +13,10 @@ const POSITION_BYTES = 2;
 /** Longer texts are copied by a native call, which costs more than a loop over a short one. */
 const LOOPED_BYTES_MAX = 96;
 
+/** Returns the text of these bytes, with one character for each. */
+export const latin1Of = (bytes: Uint8Array): string =>
+  (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('latin1');
+
 const varintBytesOf = (value: number): number => (value < 0x80 ? 1 : 1 + varintBytesOf(value >>> 7));
 
 /** The text that is being searched for. Bytes compare faster than the characters of a string that was joined from parts. */

@@ -10,6 +10,7 @@ import { codeOfUpgrade } from '../topics/upgrade.js';
 import { depthOfText } from '../types/json/json-text.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
+import type { IndexedValues } from './state-index.js';
 import { declaredValueOf, type ViewEvent } from './view-event.js';
 
 /** A value by which states are looked up. Numbers and booleans stand for their text. */
@@ -63,7 +64,7 @@ export interface ViewOptions<State = unknown, Old = unknown> {
    * the events that have failed since the halt.
    */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Up to 16 lookups by name, sorted ones included. A function returns up to 64 values, and each takes about 100 bytes of memory. */
+  /** Up to 16 lookups by name, sorted ones included. A function returns up to 64 values, and each takes a little more memory than it and its key. */
   readonly indexes?: Readonly<Record<string, IndexFunction<State>>>;
   /** Orders by name, in which ranges of states can be read. A function returns a finite number or a text; null leaves the state out. */
   readonly sorted?: Readonly<Record<string, SortFunction<State>>>;
@@ -114,7 +115,7 @@ export type Step =
       /** null: for ever. */
       readonly ttlMs: number | null;
       /** The values of each index, in the order of `indexNames`. */
-      readonly indexed: readonly (readonly string[])[];
+      readonly indexed: IndexedValues;
     }
   | ({ readonly effect: 'error' } & Failure);
 
@@ -219,7 +220,7 @@ const textOfIndexed = (given: unknown, index: string): string => {
   return String(settled(given, `the index ${index}`));
 };
 
-/** The subject of a state's indexes. It is the same when they are built again after a restart. */
+/** The subject of a state's indexes. It is the same when the state leaves them, and when they are built again after a restart. */
 class IndexedEntry implements Subject {
   readonly step = -1;
 
@@ -437,35 +438,45 @@ export class ProjectionDefinition {
    * Returns the values by which the state is looked up, in the order of `indexNames`. The functions get the time of the state's entry,
    * which by default is that of the running call. @throws the error of an index function, or an Overrun
    */
-  indexedBy(
-    key: Buffer,
-    state: unknown,
-    entry: Pick<Subject, 'logTime'> = running.call!.subject,
-  ): readonly (readonly string[])[] {
+  indexedBy(key: Buffer, state: unknown, entry: Pick<Subject, 'logTime'> = running.call!.subject): IndexedValues {
     if (this.indexes.length === 0) return [];
     const subject = new IndexedEntry(key.toString(), entry);
-    return (running.call?.boundary ?? this.boundary).run(subject, () => this.indexValuesOf(state, subject.key));
+    return (running.call?.boundary ?? this.boundary).run(subject, () =>
+      this.indexes.map((_index, i) => this.valuesIn(i, state, subject.key)),
+    );
   }
 
-  private indexValuesOf(state: unknown, name: string): readonly (readonly string[])[] {
-    return this.indexes.map((index, i) => {
-      const given = index(state, name);
-      if (given === null || given === undefined) return [];
-      const values =
-        i < this.lookupNames.length
-          ? [
-              ...new Set(
-                (Array.isArray(given) ? given : [given]).map((each) => textOfIndexed(each, this.indexNames[i])),
-              ),
-            ]
-          : [sortableOf(given, this.indexNames[i])];
-      if (values.length > INDEX_VALUES_MAX)
-        throw new RangeError(`more than ${INDEX_VALUES_MAX} values in ${this.indexNames[i]}`);
-      if (values.some((value) => Buffer.byteLength(value) > INDEX_VALUE_BYTES_MAX)) {
-        throw new RangeError(`a value in ${this.indexNames[i]} has more than ${INDEX_VALUE_BYTES_MAX} bytes`);
-      }
-      return values;
+  /**
+   * Returns the values of a stored state as `indexedBy` did, or the failure of a call that was stopped. A function that throws gives no
+   * values: its code has changed under the same version, or it is not pure.
+   */
+  storedIndexedBy(key: Buffer, text: string, logTime: number): IndexedValues | Failure {
+    const subject = new IndexedEntry(key.toString(), { logTime });
+    return this.guarded(subject, () => {
+      const state: unknown = JSON.parse(text);
+      return this.indexes.map((_index, i) => {
+        try {
+          return this.valuesIn(i, state, subject.key);
+        } catch {
+          return [];
+        }
+      });
     });
+  }
+
+  private valuesIn(number: number, state: unknown, key: string): readonly string[] {
+    const { [number]: index } = this.indexes;
+    const name = this.indexNames[number];
+    const given = index(state, key);
+    if (given === null || given === undefined) return [];
+    let values: string[];
+    if (number >= this.lookupNames.length) values = [sortableOf(given, name)];
+    else if (Array.isArray(given)) values = [...new Set(given.map((each) => textOfIndexed(each, name)))];
+    else values = [textOfIndexed(given, name)];
+    if (values.length > INDEX_VALUES_MAX) throw new RangeError(`more than ${INDEX_VALUES_MAX} values in ${name}`);
+    if (values.some((value) => Buffer.byteLength(value) > INDEX_VALUE_BYTES_MAX))
+      throw new RangeError(`a value in ${name} has more than ${INDEX_VALUE_BYTES_MAX} bytes`);
+    return values;
   }
 
   private stateKey(event: ViewEvent): Buffer | null {

@@ -8,7 +8,8 @@ import { BatchSource } from '../testing/batch-source.js';
 import { Apply, View, definitionOf, expiring, type Expiring, type Next } from './definition.js';
 import { foldView, type FoldedEvent } from './fold-view.js';
 import { PARKED_EVENTS_MAX } from './parked-events.js';
-import { Projection, projectionMapOptions } from './projection.js';
+import { projectionMapOptions } from './indexed-table.js';
+import { Projection } from './projection.js';
 import { encodeReplay } from './replay-command.js';
 import type { ViewEvent } from './view-event.js';
 
@@ -72,14 +73,20 @@ const restarted = (projection: Projection, type: new () => object): Projection =
   start(type, restoreMapView(projection.map.freeze(), projectionMapOptions(projection.definition)));
 
 const statesOf = (projection: Projection): Map<string, unknown> => {
-  const scan = { prefix: Buffer.alloc(0), after: null, limit: 10_000, bytesMax: 1e9, values: true };
-  const { entries } = projection.scan({ ...scan, time: projection.logTime });
+  const scan = { after: null, limit: 10_000, bytesMax: 1e9, values: true };
+  const { entries } = projection.table.page(
+    { kind: 'scan', prefix: Buffer.alloc(0) },
+    { ...scan, time: projection.logTime },
+  );
   return new Map(entries.map(({ key, value }) => [key.toString(), JSON.parse(value.toString()) as unknown]));
 };
 
 const keysBy = (projection: Projection, index: string, value: string): string[] =>
-  projection
-    .lookup({ index, value, after: null, limit: 10_000, bytesMax: 1e9, values: false, time: projection.logTime })
+  projection.table
+    .page(
+      { kind: 'lookup', index, value },
+      { after: null, limit: 10_000, bytesMax: 1e9, values: false, time: projection.logTime },
+    )
     .entries.map(({ key }) => key.toString());
 
 const add = (key: string, price: unknown, tag?: string): FoldedEvent => ({
@@ -101,7 +108,7 @@ describe('a projection', () => {
         ['b', { status: 'open', total: 7, tags: [] }],
       ]),
     );
-    const entry = projection.get(Buffer.from('a'), projection.logTime)!;
+    const entry = projection.table.get(Buffer.from('a'), projection.logTime)!;
     expect(entry).toMatchObject({ offset: 3, contentType: 'application/json', expiresAt: null });
     expect(projection.offset).toBe(4);
     expect(keysBy(projection, 'tag', 'x')).toEqual(['a']);
@@ -144,15 +151,16 @@ describe('a projection', () => {
     const found: string[] = [];
     let after: Buffer | null = null;
     for (let more = true; more;) {
-      const page = projection.lookup({
-        index: 'tag',
-        value: 't1',
-        after,
-        limit: 100,
-        bytesMax: 1e6,
-        values: true,
-        time: projection.logTime,
-      });
+      const page = projection.table.page(
+        { kind: 'lookup', index: 'tag', value: 't1' },
+        {
+          after,
+          limit: 100,
+          bytesMax: 1e6,
+          values: true,
+          time: projection.logTime,
+        },
+      );
       found.push(...page.entries.map(({ key }) => key.toString()));
       after = page.entries.at(-1)!.key;
       ({ more } = page);
@@ -192,7 +200,7 @@ describe('an event that cannot be applied', () => {
     ]);
     expect(events[0].value!.toString()).toBe('{"price":"ten"}');
     expect(projection.parkedEvents({ after: asOffset(2), limit: 1 }).events).toHaveLength(1);
-    expect(projection.get(Buffer.from('\0tideline/parked'), projection.logTime)).toBeNull();
+    expect(projection.table.get(Buffer.from('\0tideline/parked'), projection.logTime)).toBeNull();
   });
 
   test('is applied by a logged replay once the code is fixed, identically on every host', () => {

@@ -1,5 +1,4 @@
 import {
-  JSON_TYPE,
   NO_OFFSET,
   TidelineError,
   asLogTime,
@@ -20,44 +19,25 @@ import {
   batchLength,
   batchLogTime,
   startRecordAt,
-  type PlacedEntry,
-  type EntryToArchive,
 } from '#wire';
-import { Overrun, textOfFailure, type Failure } from '../boundary/boundary.js';
-import type { KeyChangeListener, ViewChangeListener } from '../map/change-listeners.js';
-import type { ScanRequest } from '../map/key-scans.js';
-import { MapView, type MapViewOptions } from '../map/map-view.js';
+import { textOfFailure, type Failure } from '../boundary/boundary.js';
+import type { MapView } from '../map/map-view.js';
 import { ERASURE_TYPE, isErasureIn } from '../removal/erasure.js';
-import type { Entry, Position, ScanPage } from '../state/view-query.js';
+import type { Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
-import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
-import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
+import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { DISCARD_TYPE, discardIn, type DiscardCommand } from './discard-command.js';
 import { NO_ROOM, type Halt } from './halt.js';
+import { IndexedTable } from './indexed-table.js';
 import { noteMistake, recallMistake } from './noted-mistakes.js';
 import { batchOfEvent, encodeParked } from './parked-event.js';
 import { PARKED_EVENTS_MAX, ParkedEvents, type ParkedPage } from './parked-events.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { SKIPPED, Skips, remedyOfOverrun, stoppedCallOf } from './skips.js';
-import { walkRange, type SortedRange } from './sorted-range.js';
-import { StateIndexes, keyOfItem } from './state-index.js';
 import { NEW_PARTIALS, STRICT_BOUNDARY, StepRule } from './step-rule.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
-
-/** Entries read at a time while indexes are built. */
-const INDEX_PAGE = 1000;
-const INDEX_PAGE_BYTES = 1024 * 1024;
-
-/** Returns the options for the map of a projection, empty or from a snapshot. */
-export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'archive'>): MapViewOptions => ({
-  archive: definition.archive,
-  // Redis clients read states with commands.
-  dataTypes: BUILT_IN_TYPES,
-  // Results of a projection's records are never asked for.
-  resultsMax: 1,
-});
 
 const isCommandOrHidden = ({ opStart, bytes, keyStart, keyEnd }: RecordCursor): boolean =>
   opStart >= 0 || isHiddenKey(bytes, keyStart, keyEnd);
@@ -80,24 +60,13 @@ interface KeyedFailure extends Failure {
   readonly key: Buffer | null;
 }
 
-export interface LookupRequest {
-  readonly index: string;
-  readonly value: string;
-  /** Exclusive lower bound of the keys; null for none. */
-  readonly after: Buffer | null;
-  readonly limit: number;
-  readonly bytesMax: number;
-  readonly values: boolean;
-  readonly time: LogTime;
-}
-
-export type RangeRequest = Omit<LookupRequest, 'value'> & SortedRange;
-
 /**
  * One partition of a projection: the states that a user's class computes from the events of a log. The states are JSON entries of a map
- * view, which provides reads, scans, changes, expiry, snapshots and digests. Like the map, it is a pure function of its batches.
+ * view, which provides expiry, snapshots and digests. Like the map, it is a pure function of its batches.
  */
 export class Projection {
+  /** The states as readers see them. */
+  readonly table: IndexedTable;
   halt: Halt | null = null;
   readonly start: VersionStart;
   /** The changes of rule that concern this projection. */
@@ -107,7 +76,6 @@ export class Projection {
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
   protected readonly cursor = new RecordCursor();
-  private readonly indexes: StateIndexes;
   private readonly deferred = new DeferredStates();
   protected readonly parked: ParkedEvents;
   protected readonly skips: Skips;
@@ -128,48 +96,17 @@ export class Projection {
     this.rules = [this.partialsRule, this.boundaryRule].filter((rule) => rule !== null);
     this.skips = new Skips(map, partition, definition.skipsAhead);
     recallMistake(map, definition);
-    this.indexes = new StateIndexes(definition.indexNames);
-    if (definition.indexNames.length > 0) {
-      map.onChange((change) => {
-        if (change.type !== 'put') this.indexes.remove(change.key);
-      });
-    }
+    this.table = new IndexedTable(map, definition);
     this.parked = new ParkedEvents(map, partition);
   }
 
-  /** Builds the indexes of the existing states, one page per step. The map must not change meanwhile. */
+  /** See `StateIndexes.build`. A call that has to be stopped halts the view. */
   *buildIndexes(): Generator<void, void, undefined> {
-    if (this.definition.indexNames.length === 0 || this.map.entries === 0) return;
-    let after: Buffer | null = null;
-    for (let more = true; more;) {
-      const time = asLogTime(0); // Time 0 includes expired states, which leave the indexes when they leave the map.
-      const page: ScanPage = this.scan({
-        prefix: NO_PREFIX,
-        after,
-        limit: INDEX_PAGE,
-        bytesMax: INDEX_PAGE_BYTES,
-        values: true,
-        time,
-      });
-      for (const entry of page.entries) if (!this.index(entry)) return;
-      after = page.entries.at(-1)?.key ?? after;
-      ({ more } = page);
-      yield;
-    }
-  }
-
-  /** Returns false if the view has halted. */
-  private index({ key, value, logTime }: Entry): boolean {
-    const { definition } = this;
-    try {
-      this.indexes.set(key, definition.indexedBy(key, JSON.parse(value.toString()), { logTime }));
-    } catch (thrown) {
-      // The code has changed under the same version since the state was made. If it throws, the state can be found only by its key.
-      if (!(thrown instanceof Overrun)) return true;
-      const failure = textOfFailure([definition.topic], key.toString(), definition.boundary.failureOf(thrown));
-      this.halt = { offset: asOffset(this.offset + 1), reason: `an index, ${failure}. Deploy code that mends this` };
-    }
-    return this.halt === null;
+    const { indexes } = this.table;
+    const stopped = indexes && (yield* indexes.build());
+    if (stopped === null) return;
+    const failure = textOfFailure([this.definition.topic], stopped.key, stopped);
+    this.halt = { offset: asOffset(this.offset + 1), reason: `an index, ${failure}. Deploy code that mends this` };
   }
 
   get isOverruled(): boolean {
@@ -345,22 +282,9 @@ export class Projection {
 
   /** Gives the step its effect, as that of the record at `offset`. Returns the step's failure, or null. */
   store(step: Step, offset: Offset, logTime: LogTime): Failure | null {
-    switch (step.effect) {
-      case 'none':
-        return null;
-      case 'error':
-        return step;
-      case 'delete':
-        this.map.set(step.key, null, { offset, logTime });
-        return null;
-      case 'put': {
-        const { key, value, ttlMs, indexed } = step;
-        const state = { value, ttlMs, contentType: JSON_TYPE, isComputed: true };
-        this.map.set(key, state, { offset, logTime });
-        this.indexes.set(key, indexed);
-        return null;
-      }
-    }
+    if (step.effect === 'error') return step;
+    if (step.effect !== 'none') this.table.write(step, { offset, logTime });
+    return null;
   }
 
   /* ---- events that could not be applied ---- */
@@ -444,101 +368,4 @@ export class Projection {
   parkedEvents(request: { readonly after: Offset; readonly limit: number }): ParkedPage {
     return this.parked.page(request);
   }
-
-  /* ---- reading ---- */
-
-  get(key: Buffer, time: LogTime): Entry | null {
-    return isReservedKey(key) ? null : this.map.get(key, time);
-  }
-
-  /** See `MapView.awaitingArchive`. */
-  awaitingArchive(key: Buffer, time: LogTime): EntryToArchive | null {
-    return isReservedKey(key) ? null : this.map.awaitingArchive(key, time);
-  }
-
-  /** See `MapView.prepareScan`. */
-  prepareScan(keysMax: number): boolean {
-    return this.map.prepareScan(keysMax);
-  }
-
-  /** See `MapView.scan`. The view's own entries are left out. */
-  scan(request: ScanRequest): ScanPage {
-    const page = this.map.scan(request);
-    if (!page.entries.some(({ key }) => isReservedKey(key))) return page;
-    // Reserved keys are adjacent. The page ends before them, or else continues after them.
-    const before = page.entries.filter(({ key }) => Buffer.compare(key, RESERVED_KEY_PREFIX) < 0);
-    if (before.length > 0) return { entries: before, more: true };
-    return this.map.scan({ ...request, after: RESERVED_KEYS_END });
-  }
-
-  /** @throws TidelineError `bad-request` for an index that was not declared */
-  lookup(request: LookupRequest): ScanPage {
-    const { index, value, after } = request;
-    const { lookupNames, sortedNames } = this.definition;
-    if (sortedNames.includes(index))
-      throw wrongIndex(`index ${index} is sorted: it takes from, to and order, and no value`);
-    if (!lookupNames.includes(index)) throw unknownIndex(lookupNames, index);
-    const page: FillingPage<Entry> = { entries: [], bytes: 0, more: false };
-    this.indexes.walk(index, value, after, (key) => fill(page, this.map.get(key, request.time), request));
-    return { entries: page.entries, more: page.more };
-  }
-
-  /** Returns states in the order of a sorted index. `after` is a place. @throws TidelineError `bad-request` */
-  range(request: RangeRequest): { readonly entries: readonly PlacedEntry[]; readonly more: boolean } {
-    const { index, after, time } = request;
-    const { lookupNames, sortedNames } = this.definition;
-    if (lookupNames.includes(index)) throw wrongIndex(`index ${index} is not sorted: it needs a value to look up`);
-    if (!sortedNames.includes(index)) throw unknownIndex(sortedNames, index);
-    const page: FillingPage<PlacedEntry> = { entries: [], bytes: 0, more: false };
-    walkRange(this.indexes.itemsOf(index), request, after?.toString('latin1') ?? null, (place) => {
-      const entry = this.map.get(keyOfItem(place), time);
-      return fill(page, entry && { ...entry, place: Buffer.from(place, 'latin1') }, request);
-    });
-    return { entries: page.entries, more: page.more };
-  }
-
-  onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
-    return this.map.onChange((change) => {
-      if (!isReservedKey(change.type === 'put' ? change.entry.key : change.key)) listener(change);
-    }, prefix);
-  }
-
-  onKeyChange(listener: KeyChangeListener): () => void {
-    const reserved = RESERVED_KEY_PREFIX.toString('latin1');
-    return this.map.onKeyChange((type, key, offset) => {
-      if (!key.startsWith(reserved)) listener(type, key, offset);
-    });
-  }
 }
-
-const NO_PREFIX = Buffer.alloc(0);
-const NO_VALUE = Buffer.alloc(0);
-/** A key above all reserved keys, which are ASCII. */
-const RESERVED_KEYS_END = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from([0xff])]);
-
-interface FillingPage<Item> {
-  readonly entries: Item[];
-  bytes: number;
-  more: boolean;
-}
-
-/** Adds an entry to the page; null stands for one that has expired. Returns false if the page is full. */
-const fill = <Item extends Entry>(
-  page: FillingPage<Item>,
-  entry: Item | null,
-  { limit, bytesMax, values }: Pick<LookupRequest, 'limit' | 'bytesMax' | 'values'>,
-): boolean => {
-  if (entry === null) return true;
-  page.bytes += entry.key.length + (values ? entry.value.length : 0);
-  page.more = page.entries.length > 0 && (page.entries.length >= limit || page.bytes > bytesMax);
-  if (!page.more) page.entries.push(values ? entry : { ...entry, value: NO_VALUE });
-  return !page.more;
-};
-
-const wrongIndex = (message: string): TidelineError =>
-  new TidelineError('bad-request', message, { details: { parameter: 'index' } });
-
-export const unknownIndex = (names: readonly string[], index: string): TidelineError => {
-  const known = names.length === 0 ? 'the view has none' : `there are ${names.join(', ')}`;
-  return wrongIndex(`no index ${JSON.stringify(index.slice(0, 64))}; ${known}`);
-};

@@ -2,10 +2,11 @@ import { deepStrictEqual } from 'node:assert/strict';
 import { expect, test } from '@jest/globals';
 import { SeededRng, randomBelow } from '#kernel';
 import { MapView } from '../map/map-view.js';
+import type { SortedRange } from '../state/view-query.js';
 import { BatchSource } from '../testing/batch-source.js';
 import { Apply, View, definitionOf } from './definition.js';
-import { Projection, projectionMapOptions } from './projection.js';
-import type { SortedRange } from './sorted-range.js';
+import { projectionMapOptions } from './indexed-table.js';
+import { Projection } from './projection.js';
 import type { ViewEvent } from './view-event.js';
 
 type By = number | string | null;
@@ -38,18 +39,13 @@ const start = () => {
     const found: string[] = [];
     let after: Buffer | null = null;
     for (;;) {
-      const { entries, more } = projection.range({
-        index,
-        from: null,
-        to: null,
-        descending: false,
-        ...range,
-        ...page,
-        after,
-      });
+      const { entries, more } = projection.table.page(
+        { kind: 'range', index, from: null, to: null, descending: false, ...range },
+        { ...page, after },
+      );
       found.push(...entries.map(({ key }) => String(key)));
       if (!more) return found;
-      after = entries.at(-1)!.place;
+      after = entries.at(-1)!.place!;
     }
   };
   return { projection, put, keys, page };
@@ -77,7 +73,9 @@ test('a wrong index, bound or value is refused with the reason', () => {
   expect(() => keys({ from: 'ten' })).toThrow('the index has numbers, and "ten" is none');
   expect(() => keys({}, 'is')).toThrow('index is is not sorted');
   expect(() => keys({}, 'other')).toThrow('no index "other"; there are by');
-  expect(() => projection.lookup({ ...page, index: 'by', value: '1', after: null })).toThrow('index by is sorted');
+  expect(() => projection.table.page({ kind: 'lookup', index: 'by', value: '1' }, { ...page, after: null })).toThrow(
+    'index by is sorted',
+  );
   expect([keys({}), projection.parkedCount]).toEqual([['a'], 1]);
 });
 

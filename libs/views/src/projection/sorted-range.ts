@@ -1,9 +1,11 @@
 import { TidelineError } from '#kernel';
-import { prefixOf } from './state-index.js';
-import { sortableNumber, type SortedTexts } from './sorted-texts.js';
+import type { SortedBytes } from '../memory/sorted-bytes.js';
+import type { SortedRange } from '../state/view-query.js';
+import { prefixOf } from './index-items.js';
+import { sortableNumber } from './sorted-texts.js';
 
 /*
- * A sorted index is an index (state-index.ts) with one value per state, in a form that sorts:
+ * A sorted index is an index (index-items.ts) with one value per state, in a form that sorts:
  *
  *     number   `#`, then `sortableNumber`          text   `$`, then the text, which sorts by its UTF-8 bytes
  *
@@ -17,15 +19,6 @@ const NUMBER_PATTERN = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
 /** Returns the value by which a state is sorted, or nothing to leave the state out. */
 export type SortFunction<State> = (state: State, key: string) => number | string | null | undefined;
 
-/** A part of a sorted index. A bound is text: among numbers it stands for its number. */
-export interface SortedRange {
-  /** The least value, inclusive; null for none. */
-  readonly from: string | null;
-  /** The greatest value, exclusive; null for none. */
-  readonly to: string | null;
-  readonly descending: boolean;
-}
-
 /** Returns the form in which a sorted index keeps the value. @throws TypeError for a value that has no order */
 export const sortableOf = (value: unknown, index: string): string => {
   if (typeof value === 'string') return TEXT + value;
@@ -34,7 +27,7 @@ export const sortableOf = (value: unknown, index: string): string => {
 };
 
 /** Returns the spans of places that the range covers, ascending, each from its first place to before its last. */
-const spansOf = (places: SortedTexts, { from, to }: SortedRange): (readonly [string, string])[] => {
+const spansOf = (places: SortedBytes, { from, to }: SortedRange): (readonly [string, string])[] => {
   const spanOf = (kind: string, end: string, sortable: (bound: string) => string): readonly [string, string] => [
     from === null ? kind : prefixOf(kind + sortable(from)),
     to === null ? end : prefixOf(kind + sortable(to)),
@@ -51,7 +44,7 @@ const spansOf = (places: SortedTexts, { from, to }: SortedRange): (readonly [str
  * @throws TidelineError `bad-request` for a bound that is no number, if the index has only numbers
  */
 export const walkRange = (
-  places: SortedTexts,
+  places: SortedBytes,
   range: SortedRange,
   after: string | null,
   visit: (place: string) => boolean,

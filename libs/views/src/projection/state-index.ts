@@ -1,76 +1,87 @@
-import { SortedTexts } from './sorted-texts.js';
+import { SortedBytes } from '../memory/sorted-bytes.js';
+import { prefixOf } from './index-items.js';
+import { RememberedItems } from './remembered-items.js';
 
-/**
- * Secondary lookups of a projection: each declared index has the keys of the states, sorted by value. Indexes are not replicated:
- * they are a function of the states, and are rebuilt from them after a restart.
- *
- *     item     value, NUL as NUL SOH, then NUL NUL, then the key; a byte is one UTF-16 unit (latin1), so text sorts as bytes do
- *
- * An item costs about 100 bytes plus its text. Each key's index values are kept, so that a state can be removed without being read.
- */
-const END = '\0\0';
+/** The values of a state in each index, as `ProjectionDefinition.indexedBy` returns them. */
+export type IndexedValues = readonly (readonly string[])[];
 
-/** Returns the key of an item. */
-export const keyOfItem = (item: string): Buffer => Buffer.from(item.slice(item.indexOf(END) + END.length), 'latin1');
+const NO_VALUES: readonly string[] = [];
 
-/** Returns the text that the items of a value begin with. */
-export const prefixOf = (value: string): string => {
-  const text = Buffer.from(value).toString('latin1');
-  return (text.includes('\0') ? text.replaceAll('\0', '\0\u0001') : text) + END;
+const hashOf = (text: string, seed: number, factor: number): number => {
+  let hash = seed;
+  for (let i = 0; i < text.length; i++) {
+    hash = Math.imul(hash ^ text.charCodeAt(i), factor);
+    hash ^= hash >>> 15;
+  }
+  return Math.imul(hash ^ text.length, factor);
 };
 
-/** All indexes of one partition of a projection. */
-export class StateIndexes {
-  private readonly byName = new Map<string, SortedTexts>();
-  private readonly sets: SortedTexts[];
-  /** For each key, its items in all indexes, as a flat list of pairs: index number, prefix. */
-  private readonly indexed = new Map<string, readonly (number | string)[]>();
+/** Returns eight bytes: a hash of the key, so that a change stays within one page, and a hash of the items in any order. */
+const checksumOf = (key: string, prefixes: readonly string[]): string => {
+  const a = hashOf(key, 1, 0x9e37_79b1);
+  const seed = hashOf(key, 2, 0x85eb_ca6b);
+  let b = seed;
+  for (const prefix of prefixes) b = (b + hashOf(prefix, seed, 0xc2b2_ae35)) | 0;
+  // prettier-ignore
+  return String.fromCharCode(
+    a >>> 24, (a >>> 16) & 0xff, (a >>> 8) & 0xff, a & 0xff,
+    b >>> 24, (b >>> 16) & 0xff, (b >>> 8) & 0xff, b & 0xff,
+  );
+};
 
-  constructor(names: readonly string[]) {
-    this.sets = names.map((name) => {
-      const set = new SortedTexts();
-      this.byName.set(name, set);
-      return set;
-    });
+/**
+ * One index of a partition: the keys of the states, sorted by value (index-items.ts). It is not replicated, but built from the states.
+ *
+ * A state's items are not kept by key. The function runs again on the former state, and a checksum for each state shows whether it has given
+ * what it gave then. If it has not, the index remembers its items from then on. So it is right whatever the function reads.
+ */
+export class StateIndex {
+  readonly items = new SortedBytes();
+  private known: SortedBytes | RememberedItems = new SortedBytes();
+
+  constructor(readonly name: string) {}
+
+  /** The sets that take the index's memory. */
+  get sets(): SortedBytes[] {
+    const { items, known } = this;
+    return known instanceof RememberedItems ? [items, ...known.sets] : [items, known];
   }
 
-  /** `values` is the result of `ProjectionDefinition.indexedBy`. */
-  set(key: Buffer, values: readonly (readonly string[])[]): void {
-    if (this.sets.length === 0) return;
-    this.remove(key);
-    const text = key.toString('latin1');
-    const kept: (number | string)[] = [];
-    for (const [number, ofIndex] of values.entries()) {
-      for (const value of ofIndex) {
-        const prefix = prefixOf(value);
-        this.sets[number].add(prefix + text);
-        kept.push(number, prefix);
-      }
+  get remembers(): boolean {
+    return this.known instanceof RememberedItems;
+  }
+
+  /** Makes the index independent of the former values that `change` is given. */
+  remember(): RememberedItems {
+    return this.known instanceof RememberedItems ? this.known : (this.known = new RememberedItems(this.items));
+  }
+
+  /** Whether a reader must skip this item. */
+  isOutdated(item: string): boolean {
+    return this.known instanceof RememberedItems && this.known.isOutdated(item);
+  }
+
+  /**
+   * Replaces the values of a key, which has one character per byte. Null stands for no state. Returns false if `former` has just turned out
+   * to be other than the values that the key was given last.
+   */
+  change(key: string, former: readonly string[] | null, next: readonly string[] | null): boolean {
+    const { items, known } = this;
+    const added = (next ?? NO_VALUES).map(prefixOf);
+    if (known instanceof RememberedItems) {
+      known.set(key, added);
+      return true;
     }
-    if (kept.length > 0) this.indexed.set(text, kept);
-  }
-
-  remove(key: Buffer): void {
-    if (this.sets.length === 0) return;
-    const text = key.toString('latin1');
-    const kept = this.indexed.get(text);
-    if (kept === undefined) return;
-    for (let i = 0; i < kept.length; i += 2) this.sets[kept[i] as number].remove((kept[i + 1] as string) + text);
-    this.indexed.delete(text);
-  }
-
-  itemsOf(name: string): SortedTexts {
-    return this.byName.get(name)!;
-  }
-
-  /** Visits the keys with this value that are above `after`, ascending, until `visit` returns false. */
-  walk(name: string, value: string, after: Buffer | null, visit: (key: Buffer) => boolean): void {
-    const prefix = prefixOf(value);
-    const last = after === null ? '' : after.toString('latin1');
-    this.byName.get(name)!.walk(prefix + last, (item) => {
-      if (!item.startsWith(prefix)) return false;
-      const key = item.slice(prefix.length);
-      return after !== null && key === last ? true : visit(Buffer.from(key, 'latin1'));
-    });
+    const removed = (former ?? NO_VALUES).map(prefixOf);
+    const before = former && checksumOf(key, removed);
+    const after = next && checksumOf(key, added);
+    if (before !== null && !(before === after ? known.has(before) : known.remove(before))) {
+      this.remember().set(key, added);
+      return false;
+    }
+    if (after !== null && after !== before) known.add(after);
+    for (const prefix of removed) if (!added.includes(prefix)) items.remove(prefix + key);
+    for (const prefix of added) if (!removed.includes(prefix)) items.add(prefix + key);
+    return true;
   }
 }

@@ -2,6 +2,7 @@ import type { Offset } from '#kernel';
 import type {
   Answers,
   ArchiveRequestMessage,
+  EntryMessage,
   PartitionPlace,
   WatchEventMessage,
   Position,
@@ -48,12 +49,44 @@ export interface WatchChunk {
   release(): void;
 }
 
-type Reads = Answers<Omit<typeof viewServiceV1, 'watch' | 'resumableWatch' | 'archive'>> &
-  Answers<Omit<typeof projectionServiceV1, 'projections'>>;
+/** A part of a sorted index. A bound is text: among numbers it stands for its number. */
+export interface SortedRange {
+  /** The least value, inclusive; null for none. */
+  readonly from: string | null;
+  /** The greatest value, exclusive; null for none. */
+  readonly to: string | null;
+  readonly descending: boolean;
+}
+
+/** The entries that a page is taken from. Each kind has the name and the fields of the message that carries it between nodes. */
+export type Selection =
+  /** The keys with a prefix, ascending. */
+  | { readonly kind: 'scan'; readonly prefix: Buffer }
+  /** The keys that an index has under a value, ascending. */
+  | { readonly kind: 'lookup'; readonly index: string; readonly value: string }
+  /** A part of a sorted index, in its order. */
+  | ({ readonly kind: 'range'; readonly index: string } & SortedRange);
+
+/** An entry of a range has its place in the sorted index. */
+export type PagedEntry = EntryMessage & { readonly place?: Buffer };
+
+export interface ScanPage {
+  readonly entries: readonly PagedEntry[];
+  /** Further entries may follow. */
+  readonly more: boolean;
+  /** Present if the page has ended early among entries that it leaves out, and so may be empty: the key or place to go on after. */
+  readonly passed?: Buffer;
+}
+
+export type PageRequest = Omit<Parameters<Answers<typeof viewServiceV1>['scan']>[0], 'prefix'> & {
+  readonly selection: Selection;
+};
+
+type Reads = Answers<Omit<typeof viewServiceV1, 'watch' | 'resumableWatch' | 'archive' | 'scan'>> &
+  Answers<Pick<typeof projectionServiceV1, 'parked'>>;
 type Request<Name extends keyof Reads> = Parameters<Reads[Name]>[0];
 type Answer<Name extends keyof Reads> = Awaited<ReturnType<Reads[Name]>>;
 
-export type ScanPage = Omit<Answer<'scan'>, 'position'>;
 export type HashScanPage = Omit<Answer<'scanHashes'>, 'position'>;
 /** A request without `partition` covers all partitions. */
 export type ArchiveRequest = Omit<ArchiveRequestMessage, 'partition' | 'newestFirst'> &
@@ -95,6 +128,8 @@ export interface ViewQuery extends Reads {
   /** The calls of operators; absent where they are not offered. */
   readonly upkeep?: ViewUpkeep;
   readonly backups?: ViewBackups;
+  /** Returns a page of one partition. A page with `more` is never empty. */
+  page(request: PageRequest): Promise<Omit<ScanPage, 'passed'> & { readonly position: Position }>;
   /** A synchronous `get`, for a view in this process that has applied the offset. If it returns null, the caller uses `get`. */
   getNow?(request: Omit<Request<'get'>, 'timeoutMs'>): Answer<'get'> | null;
   /** A synchronous `readCommands`, under the conditions of `getNow`. If it returns null, the caller uses `readCommands`. */

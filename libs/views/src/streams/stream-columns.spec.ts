@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { events, sum } from '../index.js';
 import { MapView } from '../map/map-view.js';
-import { projectionMapOptions } from '../projection/projection.js';
+import { projectionMapOptions } from '../projection/indexed-table.js';
 import { StreamDefinition } from './stream-definition.js';
 import { formOfStatesIn } from './stream-note.js';
 import { StreamProjection } from './stream-projection.js';

@@ -5,7 +5,7 @@ import { encodeBookmarkedBatch, encodeSendTimes } from '#wire';
 import { unpackedFailure } from '../boundary/boundary.js';
 import { MapView } from '../map/map-view.js';
 import type { FoldedEvent } from '../projection/fold-view.js';
-import { projectionMapOptions } from '../projection/projection.js';
+import { projectionMapOptions } from '../projection/indexed-table.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { StreamDefinition } from './stream-definition.js';
 import type { StreamRecord } from './stream-output.js';

@@ -75,10 +75,10 @@ const scan = async ({ cursor, count, pattern, type }: ScanOptions, session: Redi
 /** Scans the keys in order, limited to the pattern's literal prefix. */
 const keysLike = async (pattern: Buffer, session: RedisSession): Promise<Reply> => {
   const database = await session.server.database(session);
-  const prefix = fixedPrefixOf(pattern);
+  const selection = { kind: 'scan', prefix: fixedPrefixOf(pattern) } as const;
   const found: Buffer[] = [];
   for (let after: Buffer | null = null; ;) {
-    const page = { prefix, after, limit: PAGE_KEYS, values: false, partition: null, bytesMax: PAGE_BYTES };
+    const page = { selection, after, limit: PAGE_KEYS, values: false, partition: null, bytesMax: PAGE_BYTES };
     const { entries, more } = await session.server.services.reads.scan(
       session.user,
       database.name,

@@ -1,7 +1,7 @@
 import { answerBytesOf, type ViewQuery } from '#views';
 import type { RequestMemory } from './request-memory.js';
 
-type ReadName = 'get' | 'getOrRemoved' | 'getMany' | 'readCommands' | 'scan' | 'lookup' | 'range' | 'archive';
+type ReadName = 'get' | 'getOrRemoved' | 'getMany' | 'readCommands' | 'page' | 'archive';
 type ImmediateName = 'getNow' | 'readCommandsNow';
 export type BudgetedReads = Required<Pick<ViewQuery, ReadName | ImmediateName>>;
 
@@ -18,9 +18,7 @@ export const budgetedReads = (views: ViewQuery, memory: RequestMemory): Budgeted
     getOrRemoved: (request) => within(() => views.getOrRemoved(request)),
     getMany: (request) => within(() => views.getMany(request)),
     readCommands: (request) => within(() => views.readCommands(request)),
-    scan: (request) => within(() => views.scan(request)),
-    lookup: (request) => within(() => views.lookup(request)),
-    range: (request) => within(() => views.range(request)),
+    page: (request) => within(() => views.page(request)),
     archive: (request) => within(() => views.archive(request)),
   };
 };

@@ -31,7 +31,7 @@ const pageOf = (filter: Partial<EntryFilter>, given: Partial<ScanRequest> = {}) 
     },
   };
   const scan = {
-    prefix: Buffer.alloc(0),
+    selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
     after: null,
     limit: 100,
     values: true,

@@ -59,7 +59,7 @@ describe('a scan of several partitions', () => {
         },
       },
       views: {
-        scan: (request: { partition: number; limit: number; timeoutMs: number; after: Buffer | null }) => {
+        page: (request: { partition: number; limit: number; timeoutMs: number; after: Buffer | null }) => {
           requests.push(request);
           const all = keysByPartition[request.partition].map(entryOf);
           const left = all.filter(({ key }) => request.after === null || key.compare(request.after) > 0);
@@ -79,7 +79,14 @@ describe('a scan of several partitions', () => {
       limits: { readTimeoutMs: 100 },
       time: { clock: { monotonicMs: () => nowMs }, scheduler: systemScheduler },
     } as never);
-    const request = { prefix: Buffer.alloc(0), after: null, limit: 1000, values: true, partition: null, bytesMax: 1e6 };
+    const request = {
+      selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
+      after: null,
+      limit: 1000,
+      values: true,
+      partition: null,
+      bytesMax: 1e6,
+    };
     return { requests, read: reads.scan(SYSTEM_USER, 'things', request, LINEARIZABLE) };
   };
   const keys = Array.from({ length: 4000 }, (_, n) => `key-${n + 10_000}`);

@@ -377,7 +377,7 @@ export class ReadPath {
     consistency: Consistency,
     timeoutMs?: number,
   ): Promise<ScanRead> {
-    user.allowAll('read', viewName, request.index || request.range ? undefined : request.prefix);
+    user.allowAll('read', viewName, request.selection.kind === 'scan' ? request.selection.prefix : undefined);
     const deadlineMs = this.points.deadlineMs(timeoutMs);
     const readable = await this.parts.topics.readable(viewName);
     const { reached, ...page } = await this.scans.scan(readable, request, consistency, deadlineMs);

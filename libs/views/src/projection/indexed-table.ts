@@ -1,0 +1,176 @@
+import { JSON_TYPE, TidelineError, type ByteWriter, type LogTime, type Offset } from '#kernel';
+import { writeFound, writeNotAnswered, type EntryToArchive } from '#wire';
+import type { KeyChangeListener, ViewChangeListener } from '../map/change-listeners.js';
+import { FillingPage, type PageBounds } from '../map/filling-page.js';
+import type { HashScanRequest } from '../map/hash-scan.js';
+import type { ScanRequest } from '../map/key-scans.js';
+import type { MapView, MapViewOptions } from '../map/map-view.js';
+import { latin1Of } from '../memory/sorted-page.js';
+import type { Entry, HashScanPage, Position, ScanPage, Selection } from '../state/view-query.js';
+import { BUILT_IN_TYPES } from '../types/built-in-types.js';
+import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
+import { keyStartOf, prefixOf } from './index-items.js';
+import { walkRange } from './sorted-range.js';
+import type { StateIndex } from './state-index.js';
+import { StateIndexes } from './state-indexes.js';
+
+const NO_VALUE = Buffer.alloc(0);
+/** A key above all reserved keys, which are ASCII. */
+const RESERVED_KEYS_END = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from([0xff])]);
+
+/** Returns the options for the map of a computed view, empty or from a snapshot. */
+export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'archive'>): MapViewOptions => ({
+  archive: definition.archive,
+  // Redis clients read states with commands.
+  dataTypes: BUILT_IN_TYPES,
+  // Results of a projection's records are never asked for.
+  resultsMax: 1,
+});
+
+/** A step that changes an entry. */
+export type Write = Extract<Step, { readonly effect: 'put' | 'delete' }>;
+
+/**
+ * One partition of a view of any kind, as its readers see it: a map and its indexes, whose memory counts as the map's. A computed view has
+ * entries of its own under reserved keys, which no read shows.
+ */
+export class IndexedTable {
+  /** Null if the view declares none. If the map has entries, they must be built before it changes. */
+  readonly indexes: StateIndexes | null;
+
+  constructor(
+    readonly map: MapView,
+    /** Null for a topic's map view. Otherwise `map` must be made with `projectionMapOptions`. */
+    private readonly definition: ProjectionDefinition | null = null,
+  ) {
+    this.indexes = definition !== null && definition.indexNames.length > 0 ? new StateIndexes(map, definition) : null;
+  }
+
+  get isComputed(): boolean {
+    return this.definition !== null;
+  }
+
+  get offset(): Offset {
+    return this.map.offset;
+  }
+
+  get logTime(): LogTime {
+    return this.map.logTime;
+  }
+
+  /** Stores or removes a computed entry, for the record at this position. */
+  write(write: Write, at: Position): void {
+    const { map, indexes } = this;
+    if (write.effect === 'delete') return map.set(write.key, null, at);
+    const { key, value, ttlMs, indexed } = write;
+    if (indexes !== null) indexes.given = indexed;
+    try {
+      map.set(key, { value, ttlMs, contentType: JSON_TYPE, isComputed: true }, at);
+    } finally {
+      if (indexes !== null) indexes.given = null;
+    }
+  }
+
+  /** Whether the key is one of the view's own. */
+  hides(key: Uint8Array): boolean {
+    return this.definition !== null && isReservedKey(key);
+  }
+
+  get(key: Buffer, time: LogTime): Entry | null {
+    return this.hides(key) ? null : this.map.get(key, time);
+  }
+
+  /** See `MapView.writeFound`. */
+  writeFound(keys: readonly Buffer[], time: LogTime, bytesMax: number, writer: ByteWriter): void {
+    if (!this.isComputed) return this.map.writeFound(keys, time, bytesMax, writer);
+    const end = writer.position + bytesMax;
+    for (const key of keys) {
+      if (writer.position >= end) writeNotAnswered(writer);
+      else writeFound(writer, this.get(key, time));
+    }
+  }
+
+  /** See `MapView.awaitingArchive`. */
+  awaitingArchive(key: Buffer, time: LogTime): EntryToArchive | null {
+    return this.hides(key) ? null : this.map.awaitingArchive(key, time);
+  }
+
+  /** See `MapView.scanHashes`. */
+  scanHashes(request: HashScanRequest): HashScanPage {
+    const { keys, next } = this.map.scanHashes(request);
+    return { keys: keys.filter(({ key }) => !this.hides(key)), next };
+  }
+
+  /** See `MapView.onChange`. */
+  onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
+    if (!this.isComputed) return this.map.onChange(listener, prefix);
+    return this.map.onChange((change) => {
+      if (!this.hides(change.type === 'put' ? change.entry.key : change.key)) listener(change);
+    }, prefix);
+  }
+
+  /** See `MapView.onKeyChange`. */
+  onKeyChange(listener: KeyChangeListener): () => void {
+    if (!this.isComputed) return this.map.onKeyChange(listener);
+    const reserved = RESERVED_KEY_PREFIX.toString('latin1');
+    return this.map.onKeyChange((type, key, offset) => {
+      if (!key.startsWith(reserved)) listener(type, key, offset);
+    });
+  }
+
+  /** Sorts about `keysMax` keys if the selection needs their order. Returns true if `page` may be called in this turn. */
+  prepare(selection: Selection, keysMax: number): boolean {
+    return selection.kind !== 'scan' || this.map.prepareScan(keysMax);
+  }
+
+  /** Returns the selected entries that are live at `time`. @throws TidelineError `bad-request` for a wrong index or bound */
+  page(selection: Selection, bounds: PageBounds): ScanPage {
+    if (selection.kind === 'scan') return this.scan({ ...bounds, prefix: selection.prefix });
+    const index = this.indexOf(selection);
+    const isSorted = selection.kind === 'range';
+    const after = bounds.after && latin1Of(bounds.after);
+    const page = new FillingPage(bounds);
+    const visit = (item: string): boolean => {
+      const key = item.slice(keyStartOf(item));
+      const entry = index.isOutdated(item) ? null : this.map.get(Buffer.from(key, 'latin1'), bounds.time);
+      if (entry === null) return page.pass(isSorted ? item : key);
+      if (!page.takes(entry.key.length, entry.value.length)) return false;
+      const shown = bounds.values ? entry : { ...entry, value: NO_VALUE };
+      page.entries.push(isSorted ? { ...shown, place: Buffer.from(item, 'latin1') } : shown);
+      return true;
+    };
+    if (isSorted) walkRange(index.items, selection, after, visit);
+    else {
+      const prefix = prefixOf(selection.value);
+      // NUL makes the least key above `after`.
+      index.items.walk(
+        after === null ? prefix : `${prefix}${after}\0`,
+        (item) => item.startsWith(prefix) && visit(item),
+      );
+    }
+    return page.finish();
+  }
+
+  private scan(request: ScanRequest): ScanPage {
+    const page = this.map.scan(request);
+    if (!page.entries.some(({ key }) => this.hides(key))) return page;
+    // Reserved keys are adjacent. The page ends before them, or else continues after them.
+    const before = page.entries.filter(({ key }) => Buffer.compare(key, RESERVED_KEY_PREFIX) < 0);
+    if (before.length > 0) return { entries: before, more: true };
+    return this.map.scan({ ...request, after: RESERVED_KEYS_END });
+  }
+
+  private indexOf({ kind, index }: Exclude<Selection, { readonly kind: 'scan' }>): StateIndex {
+    const { lookupNames = [], sortedNames = [] }: Partial<ProjectionDefinition> = this.definition ?? {};
+    const names = kind === 'lookup' ? lookupNames : sortedNames;
+    if (names.includes(index)) return this.indexes!.named(index);
+    if (sortedNames.includes(index))
+      throw wrongIndex(`index ${index} is sorted: it takes from, to and order, and no value`);
+    if (lookupNames.includes(index)) throw wrongIndex(`index ${index} is not sorted: it needs a value to look up`);
+    const known = names.length === 0 ? 'the view has none' : `there are ${names.join(', ')}`;
+    throw wrongIndex(`no index ${JSON.stringify(index.slice(0, 64))}; ${known}`);
+  }
+}
+
+const wrongIndex = (message: string): TidelineError =>
+  new TidelineError('bad-request', message, { details: { parameter: 'index' } });
