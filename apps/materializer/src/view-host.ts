@@ -196,7 +196,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       if (codeChange !== null)
         events.next({ type: 'code-changed', view: source.view, text: codeChangeText(source, codeChange) });
       expiry.follow(partition);
-      sortKeysAhead(partition, parts);
+      sortKeysAhead(partition.view, partition, parts);
       if (partition.origin !== null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);

@@ -24,6 +24,8 @@ export { type KeyChangeListener, type ViewChange, type ViewChangeListener } from
 export { PrefixTree } from './map/prefix-tree.js';
 export { READER_HOLD_MS } from './map/compacted-log.js';
 export * from './map/map-view.js';
+export { SCANNED_NOTE } from './map/key-scans.js';
+export { orderUses } from './map/use-ordering.js';
 export { blocksOf, ViewState } from './state/view-state.js';
 export { RESULT_AWAITED_MS, RESULTS_BYTES_MAX, RESULTS_MAX } from './state/result-ring.js';
 export {

@@ -4,6 +4,7 @@ import { firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest, DrainRequest, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { Account } from '../memory/accounts.js';
+import { shareScanNote } from '../maintenance/key-sorting.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { assertCount } from '../reads/readable.js';
@@ -71,12 +72,22 @@ export class DerivedViews {
       .pipe(repeat())
       .subscribe(() => {
         for (const view of this.running) view.maintain();
+        for (const view of this.running) if (view.isLive) this.shareScanNotes(view);
         this.parts.memory.check();
       });
     if (digestIntervalMs === undefined) return timers;
     const comparisons = after(scheduler, digestIntervalMs).pipe(concatMap(() => this.compareDigests()));
     timers.add(comparisons.pipe(repeat()).subscribe());
     return timers;
+  }
+
+  private shareScanNotes(owner: RunningView): void {
+    const { plan, result } = owner.dataflow;
+    const sources = this.hosted.find(plan.sources[0].view)?.partitions;
+    for (const [partition, { map }] of result.partitions) {
+      const source = sources?.[partition];
+      if (source) shareScanNote({ name: plan.definition.name, map, owner }, source, this.parts);
+    }
   }
 
   followCluster(description: ClusterDescription): void {

@@ -126,6 +126,10 @@ export class RunningView {
     return this.dataflow.sources.some(({ isLayoutOutdated }) => isLayoutOutdated);
   }
 
+  get isClosed(): boolean {
+    return this.subscription.closed;
+  }
+
   /** Whether the view can answer as well as that of any other host. */
   get isReady(): boolean {
     return this.isLive && this.feeds.every(({ problem }) => problem === null);

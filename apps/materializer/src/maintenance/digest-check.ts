@@ -188,5 +188,6 @@ export const isSamePart = (a: ViewPart, b: ViewPart): boolean =>
 /** Returns the view's digest marks and its current digest. */
 export const marksOf = ({ view, stream }: HostedPartition): Digest[] => {
   if (view.offset === 0) return [];
-  return [...view.marks.list(), ...(stream?.isWithinTimers ? [] : [{ offset: view.offset, digest: view.digest }])];
+  const isBetweenOffsets = view.isClearing || stream?.isWithinTimers === true;
+  return [...view.marks.list(), ...(isBetweenOffsets ? [] : [{ offset: view.offset, digest: view.digest }])];
 };

@@ -46,6 +46,8 @@ import { VersionHandover } from './version-handover.js';
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
 
 const MEMORY_RETRY_MS = 5_000;
+/** Sorting this many keys takes long enough to be worth a snapshot, by which the next start sorts them ahead. */
+const SLOW_SORT_KEYS = 20_000;
 
 /** The parts of a host that all its partitions share. */
 export interface PartitionHost {
@@ -403,9 +405,10 @@ export class HostedPartition implements LogReader {
       });
   }
 
-  /** Makes sure that another snapshot follows, with the view's present notes. There is only one snapshot per offset. */
-  keepNotes(): void {
-    if (this.shared === null && this.view.offset === this.snapshotOffset) this.askForTimeRecord();
+  /** Makes sure that a snapshot gets the note that a large view is scanned. There is only one snapshot per offset. */
+  keepScanNote({ entries }: MapView): void {
+    if (entries >= SLOW_SORT_KEYS && this.shared === null && this.view.offset === this.snapshotOffset)
+      this.askForTimeRecord();
   }
 
   get isClosed(): boolean {

@@ -32,7 +32,7 @@ export interface ReadRequest {
 /** The partition of a derived view has no archive and no recent changes, and its dead letters are rows. */
 export type ReadablePartition = Pick<HostedPartition, 'view' | 'content' | 'position' | 'watches'> &
   Partial<
-    Pick<HostedPartition, 'projection' | 'source' | 'isArchiveComplete' | 'recentChanges' | 'keepNotes'> &
+    Pick<HostedPartition, 'projection' | 'source' | 'isArchiveComplete' | 'recentChanges' | 'keepScanNote'> &
       Pick<Dataflow, 'deadRows'>
   >;
 

@@ -10,8 +10,10 @@ import {
   type ConcurrencyLimit,
   type Offset,
   type Scheduler,
+  repeatWithin,
+  type TurnBudget,
 } from '#kernel';
-import { isLasting, lastingRefusal, MapView, ViewState, type MapViewOptions } from '#views';
+import { isLasting, lastingRefusal, MapView, orderUses, ViewState, type MapViewOptions } from '#views';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -98,6 +100,7 @@ export interface StartSourcesOptions {
   readonly log: CommandLog;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly share: TurnBudget;
   readonly topic: string;
   /** Null for a topic of this cluster. */
   readonly shared: SharedTopic | null;
@@ -139,13 +142,16 @@ export class StartSources {
     return this.options.version;
   }
 
-  ofShare(share: ViewState): Start {
-    return {
-      view: new MapView(this.options.mapOptions, share),
-      name: 'the fence of a split',
-      archiveIncomplete: false,
-      isShare: true,
-    };
+  async ofShare(share: ViewState): Promise<Start> {
+    return { view: await this.viewOf(share), name: 'the fence of a split', archiveIncomplete: false, isShare: true };
+  }
+
+  private async viewOf(state: ViewState): Promise<MapView> {
+    const { mapOptions, share } = this.options;
+    const steps = orderUses(state, mapOptions);
+    const step = (): boolean => steps.next().done === false;
+    for (let isLeft = step(); isLeft;) isLeft = repeatWithin(await share.next(), step);
+    return new MapView(mapOptions, state);
   }
 
   /** Returns an empty view, positioned just before the log's first offset. A child begins with its share instead. */
@@ -292,7 +298,7 @@ export class StartSources {
     let from: SnapshotBytes | null = null;
     try {
       from = candidate.open();
-      const view = await loadSnapshot(from, mapOptions, request);
+      const view = await this.viewOf(await loadSnapshot(from, mapOptions, request));
       if (view.offset !== candidate.offset) throw new TidelineError('storage-damaged', 'it is of another offset');
       // A projection keeps its snapshots, because they may hold the effects of records that Kafka has deleted since.
       const outdated =

@@ -51,7 +51,8 @@ export class LogView implements ServedView {
           if (hosted.shared === null) assertCount(name, request.statedCount, hosted.view.partitions);
           // Until a parent has passed its fence, it still has the keys of its children.
           const isBeforeFence = hosted.shared === null && (at?.partitions ?? 0) > hosted.view.partitions;
-          const awaited = asOffset(Math.max(offset ?? 0, isBeforeFence ? hosted.view.offset + 1 : 0));
+          const needsNext = isBeforeFence || (at !== undefined && hosted.view.isClearing);
+          const awaited = asOffset(Math.max(offset ?? 0, needsNext ? hosted.view.offset + 1 : 0));
           // Only a barrier has a time, and its offset is the end of the log.
           if (at && at.time !== null) hosted.logEnd ??= offset;
           if (offset === 0 && haltedError === null && views.headedBy(view!)?.isFirstBuild(hosted))

@@ -32,8 +32,6 @@ const NO_RECENT_CHANGES = { read: () => () => undefined, since: () => null };
 
 /** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
-/** Sorting this many keys takes long enough to be worth a snapshot, by which the next start sorts them ahead. */
-const SLOW_SORT_KEYS = 20_000;
 
 type RequestOf<Method extends keyof ViewQuery> = Parameters<Extract<ViewQuery[Method], (request: never) => unknown>>[0];
 
@@ -107,7 +105,7 @@ export class ViewReader implements ViewQuery {
     const hosted =
       found !== undefined && this.parts.views.isLoaded(found) ? (found.partitions[partition] ?? null) : null;
     if (hosted === null || hosted.projection !== null || hosted.view.offset < at.offset) return null;
-    return isMisrouted(hosted, request) ? null : hosted;
+    return hosted.view.isClearing || isMisrouted(hosted, request) ? null : hosted;
   }
 
   readCommands(request: RequestOf<'readCommands'>): ReturnType<ViewQuery['readCommands']> {
@@ -156,7 +154,7 @@ export class ViewReader implements ViewQuery {
     const { content, view } = partition;
     const isNoted = view.isScanned;
     while (repeatWithin(await this.parts.share.next(), () => !content.prepare(selection, SCAN_STEP_KEYS)));
-    if (!isNoted && view.entries >= SLOW_SORT_KEYS) partition.keepNotes?.();
+    if (!isNoted) partition.keepScanNote?.(view);
   }
 
   scanHashes(request: RequestOf<'scanHashes'>): ReturnType<ViewQuery['scanHashes']> {

@@ -1,5 +1,5 @@
 import { TidelineError, toTidelineError } from '#kernel';
-import { MapView, SnapshotReader, type MapViewOptions } from '#views';
+import { SnapshotReader, type MapViewOptions, type ViewState } from '#views';
 
 /** Bytes of one read. Other work runs between two reads. */
 const READ_BYTES = 512 * 1024;
@@ -26,12 +26,12 @@ export interface LoadRequest {
   read(part: number): void;
 }
 
-/** The view of a snapshot. @throws (rejects) TidelineError `storage-damaged` | `unsupported-version` | `shutting-down` when cancelled */
+/** Returns the state of a snapshot. @throws (rejects) TidelineError `storage-damaged` | `unsupported-version` | `shutting-down` when cancelled */
 export const loadSnapshot = async (
   from: SnapshotBytes,
   options: MapViewOptions,
   request?: LoadRequest,
-): Promise<MapView> => {
+): Promise<ViewState> => {
   const reader = new SnapshotReader(options);
   const waiting: Promise<Buffer | TidelineError>[] = [];
   let asked = 0;
@@ -53,5 +53,5 @@ export const loadSnapshot = async (
     done += piece.length;
     request?.read(done / from.bytes);
   }
-  return new MapView(options, reader.finish());
+  return reader.finish();
 };

@@ -39,7 +39,7 @@ export const crossFences = (start: PartitionStart, view: HostedView, { log }: Pa
     if (crossing === partition) crossing = null;
     if (shares === null || !start.isNewest(partition)) return;
     for (const child of heirs()) if (shares.has(child)) view.shares.set(child, shares.get(child)!);
-    await start.replace(async () => start.sources.ofShare(shares.get(own)!)).catch(() => undefined);
+    await start.replace(() => start.sources.ofShare(shares.get(own)!)).catch(() => undefined);
   };
   start.opened.subscribe((partition) => {
     view.shares.delete(own);

@@ -80,6 +80,12 @@ const PLACES = {
   key: (act) => projected({ key: () => act('k') }),
   index: (act) => projected({ indexes: { i: () => act(1) } }),
   sorted: (act) => projected({ sorted: { i: () => act(1) } }),
+  "a stored state's index": (act) => {
+    const definition = definitionOf(fold(sales, { ...v1, initial: {}, on: () => ({}), indexes: { i: () => act(1) } }));
+    const values = definition.storedIndexedBy(STATE.key, '{}', NOW);
+    if ('message' in values) return { errors: [values.message] };
+    return { errors: values[0].length === 0 ? ['the index leaves the state out'] : [] };
+  },
   schema: (act) => projected({}, topic('sales', { events: { sold: checked(act) } })),
   upgrade: (act) => projected({}, topic('sales', { events: { sold: n }, upgrade: { sold: (old) => act(old as any) } })),
   migration: (act) => {

@@ -1,6 +1,6 @@
 import { asLogTime, assert, isHiddenKey, slotOf, type LogTime, type Offset } from '#kernel';
 import type { RecordCursor } from '#wire';
-import { SizeLimit } from '../memory/size-limit.js';
+import type { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
 import { EntryDraft, type StoredEntry } from '../memory/stored-entry.js';
 import { Removals } from '../removal/removals.js';
@@ -9,18 +9,15 @@ import { ChangeListeners } from './change-listeners.js';
 import { CompactedLog } from './compacted-log.js';
 import type { KeyScans } from './key-scans.js';
 import type { RecordPlace } from './record-place.js';
+import { orderUses, type SizeLimitOptions } from './use-ordering.js';
 
 const CONTENT_TYPE = Buffer.from('content-type');
 
-export interface EntryWriterOptions {
+export interface EntryWriterOptions extends SizeLimitOptions {
   /** Expired and evicted entries wait until the archive has them: `toArchive`, `archived`. */
   readonly archive?: boolean;
   /** Time to live of entries that are written without one; null: none. */
   readonly defaultTtlMs?: number | null;
-  /** Live entries of all partitions above which the least recently used are evicted; null: no limit. */
-  readonly maxEntries?: number | null;
-  /** Bytes of live entries together (`countedBytes`) above which the least recently used are evicted; null: no limit. */
-  readonly maxBytes?: number | null;
 }
 
 /**
@@ -46,7 +43,7 @@ export class EntryWriter {
   /** Visible entries that were removed after their expiry, since the process started. */
   expiredCount = 0;
   /** Null if the view has no size limit. */
-  readonly limit: SizeLimit | null = null;
+  readonly limit: SizeLimit | null;
   /** The entries of a projection all have one content type, which is encoded once. */
   private lastContentType = { name: '', bytes: Buffer.alloc(0) };
 
@@ -55,19 +52,15 @@ export class EntryWriter {
     private readonly scans: KeyScans,
     /** The cursor of the records that are applied. */
     record: RecordCursor,
-    { archive = false, defaultTtlMs, maxEntries = null, maxBytes = null }: EntryWriterOptions,
+    options: EntryWriterOptions,
   ) {
+    const { archive = false, defaultTtlMs } = options;
     this.changes = new ChangeListeners(state);
     this.removals = new Removals(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
     this.defaultTtlMs = state.changedTtl?.ttlMs ?? defaultTtlMs ?? -1;
     this.compacted = new CompactedLog(state, record, this);
-    if (maxEntries === null && maxBytes === null) return;
-    // Keys are spread evenly by their hash, so partitions fill evenly.
-    const shareOf = (limit: number | null): number => Math.ceil((limit ?? Infinity) / state.partitions);
-    this.limit = new SizeLimit(shareOf(maxEntries), shareOf(maxBytes));
-    this.limit.fill((visit) => {
-      for (const slot of state.slots) slot?.forEach(visit);
-    });
+    for (const _ of orderUses(state, options));
+    this.limit = state.limit;
   }
 
   get hasLimits(): boolean {

@@ -1,6 +1,7 @@
 import type { LogTime } from '#kernel';
 import type { Slot } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
+import { PASSED_ENTRIES_MAX } from './filling-page.js';
 
 /** Cursor positions in one slot. */
 const SLOT_PLACES = 2 ** 24;
@@ -8,7 +9,7 @@ const SLOT_PLACES = 2 ** 24;
 export interface HashScanRequest {
   /** The cursor: 0 for the first page, then `next` of the previous page. */
   readonly from: number;
-  /** Keys in a page. A page may have more, because it never ends within a step. */
+  /** Keys in a page. A page may have more, because it never ends within a step. Among expired entries it may end with none. */
   readonly limit: number;
   readonly time: LogTime;
 }
@@ -29,17 +30,19 @@ export const scanHashes = <Item>(
   itemOf: (entry: StoredEntry) => Item,
 ): HashScanItems<Item> => {
   const items: Item[] = [];
+  let passed = 0;
   const add = (entry: StoredEntry): void => {
-    if (entry.expiresAt > time && !entry.isHidden) items.push(itemOf(entry));
+    if (entry.expiresAt <= time) passed++;
+    else if (!entry.isHidden) items.push(itemOf(entry));
   };
   let start = from % SLOT_PLACES;
   for (let number = Math.floor(from / SLOT_PLACES); number < slots.length; number++, start = 0) {
     const slot = slots[number];
     if (slot === null || slot.count === slot.hidden) continue;
-    // Hashes are evenly spread, so a step of this width holds about `limit` keys.
-    const step = Math.ceil((SLOT_PLACES / (slot.count - slot.hidden)) * limit);
-    for (; start < SLOT_PLACES; start += step) {
-      if (items.length >= limit) return { items, next: number * SLOT_PLACES + start };
+    for (let step = 0; start < SLOT_PLACES; start += step) {
+      // Hashes are evenly spread, so this width holds about `limit` keys. Each step reads the slot's whole index, so they widen among expired keys.
+      step = Math.ceil((SLOT_PLACES / (slot.count - slot.hidden)) * Math.max(limit, passed / 4));
+      if (items.length >= limit || passed >= PASSED_ENTRIES_MAX) return { items, next: number * SLOT_PLACES + start };
       slot.forEachBetween(start, start + step, add);
     }
   }

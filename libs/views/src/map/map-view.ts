@@ -91,6 +91,9 @@ const RECLAIM_SCANNED_PER_WRITTEN = 4;
 /** Dead bytes a view may have whatever its size, before it reclaims by itself. */
 const DEAD_BYTES_ALLOWED = 1024 * 1024;
 
+/** Expired entries that a count visits before it estimates the rest. */
+const COUNTED_EXPIRED_MAX = 20_000;
+
 const NEVER_OVERDUE = (): boolean => false;
 
 /**
@@ -105,6 +108,8 @@ export class MapView {
   private readonly cursor = new RecordCursor();
   /** Whether the next batch belongs to the transaction of the last one. */
   private isContinued = false;
+  /** While a command that removes all entries has paused: the number of its batch's records up to it. Otherwise 0. */
+  private pausedRecords = 0;
   private bytesSinceReclaim = 0;
   private reclaimSlot = 0;
   /** Digests at offsets that are the same on all hosts. */
@@ -129,8 +134,8 @@ export class MapView {
     this.topic = options.topic ?? '';
     this.scans = new KeyScans(state);
     this.writer = new EntryWriter(state, this.scans, this.cursor, options);
-    this.commands = new RecordCommands(state, this.writer, options);
     this.retention = new ViewRetention(state, this.writer);
+    this.commands = new RecordCommands(state, this.writer, this.retention, options);
   }
 
   /** The last offset applied. */
@@ -157,18 +162,21 @@ export class MapView {
     return this.state.entries;
   }
 
-  /** Returns the number of entries that have not expired by `time`. */
+  /** Returns the number of entries that have not expired by `time`. While very many wait for their removal, it is estimated from some slots. */
   liveEntries(time: number): number {
-    const { slots } = this.state;
-    let live = this.entries;
-    for (const slot of slots) {
-      for (const hash of slot?.expiries.dueHashes(time) ?? []) {
-        slot!.forEachOf(hash, ({ expiresAt, isHidden }) => {
-          if (expiresAt <= time && !isHidden) live--;
+    const { entries } = this;
+    let [seen, expired] = [0, 0];
+    for (const slot of this.state.slots) {
+      if (slot === null) continue;
+      if (expired >= COUNTED_EXPIRED_MAX) return Math.round((entries * (seen - expired)) / seen);
+      seen += slot.count - slot.hidden;
+      for (const hash of slot.expiries.dueHashes(time)) {
+        slot.forEachOf(hash, ({ expiresAt, isHidden }) => {
+          if (expiresAt <= time && !isHidden) expired++;
         });
       }
     }
-    return live;
+    return entries - expired;
   }
 
   /** Memory taken by entries (dead ones included), their indexes, and the arenas' idle space. */
@@ -293,6 +301,11 @@ export class MapView {
     return this.retention.unfinished === null;
   }
 
+  /** Whether the removal of all entries has paused. The entries and the digest are then those of no offset, so readers must wait. */
+  get isClearing(): boolean {
+    return this.pausedRecords > 0;
+  }
+
   /** Whether the view must not apply the batch, because that is a fence or follows one. */
   stopsAt(batches: Buffer, at: number): boolean {
     if (this.fence === null && batchIsFence(batches, at)) {
@@ -355,23 +368,31 @@ export class MapView {
 
   /** Returns false if the batch is applied only in part. */
   private applyBatch(bytes: Buffer, at: number, lastOffset: Offset, overdue: () => boolean): boolean {
-    const { state, cursor, commands } = this;
+    const { state, cursor, commands, retention } = this;
     const logTime = Math.max(batchLogTime(bytes, at), state.logTime);
     state.logTime = asLogTime(logTime);
     state.results.time = state.logTime;
     this.writer.draft.logTime = logTime;
     if (batchIsControl(bytes, at)) {
       if (batchControlKind(bytes, at) === ControlKind.Noop) this.rejectCutOff(batchFirstOffset(bytes, at));
-      else if (!this.retention.applyControl(bytes, at, overdue)) return false;
+      else if (!retention.applyControl(bytes, at, overdue)) return false;
     }
     let applied = 0;
     try {
       cursor.reset(bytes, at);
-      commands.beginBatch(this.isContinued);
+      if (this.isClearing) {
+        for (; applied < this.pausedRecords; applied++) cursor.next();
+        if (!retention.finish(overdue)) return false;
+        this.pausedRecords = 0;
+      } else commands.beginBatch(this.isContinued);
       this.isContinued = batchIsContinued(bytes, at);
       for (; cursor.next(); applied++) {
         if (commands.skipsNext) commands.skip(cursor.offset);
         else this.applyRecord(cursor, logTime);
+        if (retention.unfinished !== null && !retention.finish(overdue)) {
+          this.pausedRecords = applied + 1;
+          return false;
+        }
       }
     } catch (error) {
       if (!(error instanceof TidelineError)) throw error;

@@ -1,4 +1,5 @@
 import type { Slot } from '../memory/slot.js';
+import type { StoredEntry } from '../memory/stored-entry.js';
 
 /** The offsets of one slot's entries, rising, with the hashes of their keys. */
 interface Run {
@@ -27,6 +28,8 @@ export class OffsetOrder {
   constructor(
     slots: readonly (Slot | null)[],
     readonly through: number,
+    /** Returns the offset by which an entry is ordered, or Infinity to leave it out. */
+    private readonly offsetOf = ({ offset }: StoredEntry): number => offset,
   ) {
     this.unsorted = slots.filter((slot) => slot !== null);
   }
@@ -42,8 +45,8 @@ export class OffsetOrder {
     const offsets = new Float64Array(slot.count);
     const hashes = new Uint32Array(slot.count);
     let count = 0;
-    slot.forEach((hash, { offset }) => {
-      offsets[count] = offset;
+    slot.forEach((hash, entry) => {
+      offsets[count] = this.offsetOf(entry);
       hashes[count++] = hash;
     });
     const order = Uint32Array.from(offsets.keys()).sort((a, b) => offsets[a] - offsets[b]);

@@ -39,6 +39,7 @@ import {
 } from './command-effect.js';
 import type { EntryWriter } from './entry-writer.js';
 import { isAt, placeOf, type RecordPlace } from './record-place.js';
+import type { ViewRetention } from './view-retention.js';
 import { WriteTrial, type TrialFailure } from './write-trial.js';
 
 /** Bytes of results in one answer. Commands beyond the limit are rejected, except for the first, and must be sent again. */
@@ -93,6 +94,7 @@ export class RecordCommands {
   constructor(
     private readonly state: ViewState,
     private readonly writer: EntryWriter,
+    private readonly retention: ViewRetention,
     { dataTypes = [], onDefect, onNearlyFull }: RecordCommandsOptions,
   ) {
     this.commands = CommandTable.of(dataTypes);
@@ -283,15 +285,8 @@ export class RecordCommands {
     }
   }
 
-  /** Removes every entry as if each had been deleted singly. */
   private clear(offset: Offset): void {
-    for (const slot of this.state.slots) {
-      for (const hash of slot?.hashes() ?? []) {
-        const keys: Buffer[] = [];
-        slot!.forEachOf(hash, ({ key }) => keys.push(key));
-        for (const key of keys) this.writer.remove(slot!, slot!.find(hash, key, 0, key.length), offset);
-      }
-    }
+    this.retention.beginClear(offset);
     const value = commandResult.ok;
     this.state.results.add(offset, offset, { ok: true, code: '', message: '', value, entryOffset: asOffset(0) });
   }

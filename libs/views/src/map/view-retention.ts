@@ -13,9 +13,12 @@ import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ViewState } from '../state/view-state.js';
 import type { EntryWriter } from './entry-writer.js';
 
+const CLEAR_STEP_ENTRIES = 1000;
+
 /**
  * Applies the control batches that change a view's TTL or delete records (libs/wire retention-batches.ts). They touch only entries that are
  * alive, since hosts remove the expired ones at different times. A large view takes seconds, so the work can pause after each slot.
+ * So can the command that removes all entries.
  */
 export class ViewRetention {
   /** The offset of the last batch that removed entries or records of a compacted topic. Earlier snapshots may still have them. */
@@ -40,7 +43,7 @@ export class ViewRetention {
     const kind = batchControlKind(batches, at);
     if (kind !== ControlKind.ChangeTtl && kind !== ControlKind.DeleteEntries && kind !== ControlKind.DeleteBefore)
       return true;
-    const { steps } = (this.unfinished ??= {
+    this.unfinished ??= {
       digest: this.state.digest,
       steps:
         kind === ControlKind.ChangeTtl
@@ -50,10 +53,33 @@ export class ViewRetention {
               batchLastOffset(batches, at),
               kind === ControlKind.DeleteEntries ? deletionStartAt(batches, at) : null,
             ),
-    });
+    };
+    return this.finish(overdue);
+  }
+
+  /** Goes on with the unfinished work. Returns false if it has paused. */
+  finish(overdue: () => boolean): boolean {
+    const { steps } = this.unfinished!;
     while (steps.next().done !== true) if (overdue()) return false;
     this.unfinished = null;
     return true;
+  }
+
+  /** Begins to remove every entry, as if each had been deleted singly by the record at this offset. `finish` does the work. */
+  beginClear(offset: Offset): void {
+    this.unfinished = { digest: this.state.digest, steps: this.clear(offset) };
+  }
+
+  private *clear(offset: Offset): Generator<void> {
+    let count = 0;
+    for (const slot of this.state.slots) {
+      for (const hash of slot?.hashes() ?? []) {
+        const keys: Buffer[] = [];
+        slot!.forEachOf(hash, ({ key }) => keys.push(key));
+        for (const key of keys) this.writer.remove(slot!, slot!.find(hash, key, 0, key.length), offset);
+        if (++count % CLEAR_STEP_ENTRIES === 0) yield;
+      }
+    }
   }
 
   /** Entries that have the default TTL get the new one, counted from their writes. An entry with another expiry keeps it. */

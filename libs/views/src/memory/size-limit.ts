@@ -40,22 +40,9 @@ export class SizeLimit {
     this.order.remove(entry.usedAt);
   }
 
-  private count(entry: StoredEntry, sign: 1 | -1): void {
+  /** Counts an entry in or out, without its place in the order. */
+  count(entry: StoredEntry, sign: 1 | -1): void {
     this.entries += sign;
     this.bytesCounted += sign * countedBytes(entry.keyEnd - entry.keyStart, entry.valueLength);
-  }
-
-  /** Adds the entries of a snapshot, which may come in any order. */
-  fill(entries: (visit: (hash: number, entry: StoredEntry) => void) => void): void {
-    const offsets: number[] = [];
-    const hashes: number[] = [];
-    entries((hash, entry) => {
-      if (entry.isHidden) return;
-      this.count(entry, 1);
-      offsets.push(entry.usedAt);
-      hashes.push(hash);
-    });
-    const byUse = Uint32Array.from(offsets.keys()).sort((a, b) => offsets[a] - offsets[b]);
-    for (const at of byUse) this.order.add(offsets[at], hashes[at]);
   }
 }

@@ -1,6 +1,6 @@
 import { KEY_BYTES_MAX, TOPIC_NAME_PATTERN, TidelineError, JSON_DEPTH_MAX, nameProblem } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
-import { Boundary, type Failure } from '../boundary/boundary.js';
+import { Boundary, Overrun, type Failure } from '../boundary/boundary.js';
 import { checkStored, isPromise, settled } from '../boundary/json-changes.js';
 import { DECLARED_AT, placeOfCaller, type Placed } from '../boundary/places.js';
 import { running, type Subject } from '../boundary/running-call.js';
@@ -457,7 +457,8 @@ export class ProjectionDefinition {
       return this.indexes.map((_index, i) => {
         try {
           return this.valuesIn(i, state, subject.key);
-        } catch {
+        } catch (thrown) {
+          if (thrown instanceof Overrun) throw thrown;
           return [];
         }
       });

@@ -17,6 +17,7 @@ import { NameTable } from './name-table.js';
 import { OutcomeRecord } from './outcome-record.js';
 import { OutcomeRule } from './outcome-rule.js';
 import { RESULTS_MAX, ResultRing } from './result-ring.js';
+import type { SizeLimit } from '../memory/size-limit.js';
 import { SlotTotals } from '../memory/slot-totals.js';
 import { SHARED_ENTRY_BYTES_MAX, Slot } from '../memory/slot.js';
 import type { EntryMirror, SlotContext } from '../memory/slot-index.js';
@@ -79,6 +80,8 @@ export class ViewState implements SlotContext {
   mirror: EntryMirror | null = null;
   /** The version of the snapshot that the state was read from; 0: none. */
   snapshotVersion = 0;
+  /** Null if the view has no size limit, or until `orderUses` has run. */
+  limit: SizeLimit | null = null;
   /** See `MapView.notes`. */
   readonly notes = new Map<string, Buffer>();
   readonly slots: (Slot | null)[] = Array.from({ length: SLOTS }, () => null);

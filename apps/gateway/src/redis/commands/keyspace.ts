@@ -111,9 +111,13 @@ const randomKey = async (session: RedisSession): Promise<Reply> => {
   const { rng } = session.server.services;
   const first = randomBelow(rng, partitions);
   for (let shift = 0; shift < partitions; shift++) {
-    for (const from of [rng.nextU32(), 0]) {
-      const { keys } = await pageOf(session, database, { partition: (first + shift) % partitions, from, limit: 1 });
-      if (keys.length > 0) return result.bytes(keys[randomBelow(rng, keys.length)].key);
+    const partition = (first + shift) % partitions;
+    for (const start of [rng.nextU32(), 0]) {
+      for (let from: number | null = start; from !== null;) {
+        const { keys, next }: HashScanPage = await pageOf(session, database, { partition, from, limit: 1 });
+        if (keys.length > 0) return result.bytes(keys[randomBelow(rng, keys.length)].key);
+        from = next;
+      }
     }
   }
   return result.none;
