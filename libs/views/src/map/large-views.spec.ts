@@ -100,7 +100,7 @@ test('the removal of all entries pauses within its batch, and ends as it does wi
 });
 
 test('the entries of a snapshot are put in the order of use in steps, and are then evicted as before', () => {
-  const options = { maxEntries: 5000 };
+  const options: MapViewOptions = { maxEntries: 5000 };
   const { view, source } = filled(5000, undefined, options);
   view.applyBatches(source.records([put('k0')]));
   const reader = new SnapshotReader(options);
