@@ -85,13 +85,20 @@ export const MUTANTS = {
   'transaction-without-conditions': [
     { file: 'libs/views/src/map/record-commands.js', find: 'this.skipped = skipped;', replace: '' },
   ],
-  'no-retraction': [{ file: 'libs/views/src/derived/group-by.js', find: 'this.count(slot, -1);', replace: ';' }],
+  'no-retraction': [{ file: 'libs/views/src/derived/group-by.js', find: 'this.count(before, -1);', replace: ';' }],
   'join-keeps-old-key': [
     {
       file: 'libs/views/src/derived/join.js',
-      find: 'left.foreignKey === foreignKey',
-      replace: 'left.foreignKey !== null && foreignKey !== null',
+      find: 'before?.foreignKey !== left?.foreignKey',
+      replace: '!before !== !left',
     },
+  ],
+  /** A view that reads in place takes the source's present entry for the one that it has applied. */
+  'former-entry-not-kept': [
+    { file: 'libs/views/src/derived/in-place-partition.js', find: 'view.onLeaving(this.noteLeaving),', replace: '' },
+  ],
+  'expired-row-subtracted-twice': [
+    { file: 'libs/views/src/derived/in-place-partition.js', find: 'this.retractedTime = time;', replace: '' },
   ],
   'plain-float-sum': [{ file: 'libs/views/src/derived/exact-sum.js', find: 'lost !== 0', replace: 'false' }],
   'lazy-expiry': [
@@ -124,10 +131,10 @@ export const MUTANTS = {
   ],
   /** The rows are published between two chunks of one run. */
   'publish-half-run': [
-    { file: 'libs/views/src/derived/source-rows.js', find: 'this.isWithinRun = true;', replace: '' },
+    { file: 'libs/views/src/derived/source-partition.js', find: 'this.isWithinRun = true;', replace: '' },
   ],
   'no-sweep-after-reconnect': [
-    { file: 'libs/views/src/derived/source-rows.js', find: 'isFirst && this.keys.size > 0', replace: 'false' },
+    { file: 'libs/views/src/derived/source-partition.js', find: 'isFirst && this.keys.size > 0', replace: 'false' },
   ],
   'feed-from-lagging-host': [
     {

@@ -436,6 +436,8 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
       };
     case 'no-retraction':
     case 'join-keeps-old-key':
+    case 'former-entry-not-kept':
+    case 'expired-row-subtracted-twice':
     case 'plain-float-sum':
     case 'lazy-expiry':
     case 'window-expires-by-pane':

@@ -160,6 +160,8 @@ export class DerivedViewsChecker {
   private check(node: number, view: RunningView): void {
     const { inputs, plan, result, isReadable } = view.dataflow;
     const where = `view ${plan.definition.name} on node ${node}`;
+    // The view would be built again, and hide the fault.
+    must(!view.hasDrifted, 45, () => `${where} takes its pure functions for impure`);
     for (const input of inputs) {
       must(input.offset >= (this.offsets.get(input) ?? 0), 47, () => `${where} has gone back to ${input.offset}`);
       this.offsets.set(input, input.offset);

@@ -44,7 +44,8 @@ export class DerivedAccount implements HaltableAccount {
 
   count(tally: Tally): void {
     const { running } = this;
-    for (const { map } of running.dataflow.result.partitions.values()) tally.addMap(map);
+    for (const { result } of running.standIn === null ? [running.dataflow] : [running.dataflow, running.standIn])
+      for (const { map } of result.partitions.values()) tally.addMap(map);
     tally.add('workingState', workingStateOf(running), running.heapBytes);
   }
 

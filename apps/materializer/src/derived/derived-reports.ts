@@ -3,13 +3,13 @@ import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescri
 import type { DerivedDigest } from '#wire';
 import { Tally } from '../memory/accounts.js';
 import type { DerivedVersions } from './derived-versions.js';
-import type { FeedReader } from './feed-reader.js';
 import type { RunningView } from './running-view.js';
+import type { SourceReader } from './source-reader.js';
 
 export const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number): number =>
   items.reduce((sum, item) => sum + pick(item), 0);
 
-const lagOf = (feeds: readonly FeedReader[]): number =>
+const lagOf = (feeds: readonly SourceReader[]): number =>
   sumOf(feeds, ({ commitOffset, input }) => Math.max(0, commitOffset - input.offset));
 
 export const workingStateOf = ({ heapBytes, dataflow }: RunningView): number => heapBytes + dataflow.bufferBytes;

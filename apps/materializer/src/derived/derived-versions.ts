@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
-import { NO_OFFSET, SLOTS, TidelineError, repartitioned, type Clock } from '#kernel';
+import { NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
   lastingRefusal,
@@ -8,6 +8,7 @@ import {
   topicOfSource,
   totalsOf,
   type DerivedPlan,
+  type SourceLayout,
   type ViewStats,
   type ReadPoint,
 } from '#views';
@@ -15,7 +16,14 @@ import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { ServedVersions } from '../partition/served-versions.js';
 import { assertCount } from '../reads/readable.js';
-import { RunningView, haltOf, placementIdOf, type Placement, type RunningViewHost } from './running-view.js';
+import {
+  RunningView,
+  haltOf,
+  placementIdOf,
+  type Placement,
+  type RunningViewHost,
+  type ShownRows,
+} from './running-view.js';
 import { HERE } from './source-hosts.js';
 import { assertVersion } from '../partition/served-view.js';
 import type {
@@ -40,7 +48,7 @@ export class DerivedVersions implements ServedView {
   rejection = 'the topics are not known yet';
   /** Set when the view was dropped. It stays dropped until it is resumed, or its code or its placement changes. */
   halt: { readonly id: string; readonly placement: Placement; readonly reason: string } | null = null;
-  /** Whether the view was ever built again after a halt. */
+  /** Whether the view was ever built again after it had halted or served. */
   wasResumed = false;
   newest: RunningView | null = null;
   /** Serves until `newest` is live. */
@@ -51,6 +59,8 @@ export class DerivedVersions implements ServedView {
   private topicId = '';
   /** The ids of the topics in which this view has found a key outside its partition. */
   private readonly scatteredTopics = new Set<string>();
+  /** The ids of the plans whose functions have given a former row another result. */
+  private readonly impurePlans = new Set<string>();
 
   constructor(
     readonly name: string,
@@ -91,12 +101,13 @@ export class DerivedVersions implements ServedView {
       isLive &&
       placement.layout.partitions === this.partitions &&
       placement.topics.every(({ id: topicId }) => topics.some((topic) => topic.id === topicId)) &&
-      isDeepStrictEqual(placement.layout.sources, this.layOut(placement.plan, topics).layout.sources);
+      isDeepStrictEqual(shapesOf(placement), shapesOf(this.layOut(placement.plan, topics)));
     const before = this.running;
     const hasOlder = before.length === 0 && olderPlan !== undefined && rejectionOf(olderPlan, topics) === '';
     this.older = before.find(canServe) ?? null;
     this.halt = null;
-    this.newest = new RunningView(wanted, this.host);
+    const standIn = this.older === null && before.length > 0 ? standInOf(before[0], wanted) : null;
+    this.newest = new RunningView(wanted, this.host, standIn);
     for (const each of before) if (each !== this.older) each.close(REPLACED);
     if (hasOlder) void this.openOlder(this.layOut(olderPlan, topics), this.newest);
   }
@@ -122,17 +133,22 @@ export class DerivedVersions implements ServedView {
   private layOut(plan: DerivedPlan, known: readonly LogTopic[]): Placement {
     const topics = plan.sources.map((source) => known.find(({ name }) => name === topicOfSource(source))!);
     const partitions = plan.isPartitioned ? topics[0].partitions : 1;
-    const owned = [...Array(partitions).keys()].filter((partition) =>
-      this.host.hosts.of({ topic: topics[0].name, partition }).includes(HERE),
-    );
-    const sources = topics.map((topic, i) => ({
-      partitions: topic.partitions,
-      isScattered:
-        plan.sources[i].partials === null &&
-        (topic.shared?.hasKeysInAnyPartition === true || this.scatteredTopics.has(topic.id)),
-    }));
+    const hostedOf = ({ name }: LogTopic, count: number): number[] =>
+      [...Array(count).keys()].filter((partition) => this.host.hosts.of({ topic: name, partition }).includes(HERE));
+    const owned = hostedOf(topics[0], partitions);
+    const isImpure = this.impurePlans.has(plan.id);
+    const sources = topics.map((topic, i): SourceLayout => {
+      const { view, partials } = plan.sources[i];
+      const isScattered =
+        partials === null && (topic.shared?.hasKeysInAnyPartition === true || this.scatteredTopics.has(topic.id));
+      // A stream's states are not stored as its readers get them.
+      const isFed = isImpure || isScattered || partials !== null || view.startsWith(viewOfStream(''));
+      const isHere = hostedOf(topic, topic.partitions).length === topic.partitions;
+      const inPlace = isFed ? 'none' : isHere ? 'all' : i === 0 && plan.isPartitioned ? 'owned' : 'none';
+      return { partitions: topic.partitions, isScattered, inPlace };
+    });
     const target = known.find(({ name }) => name === plan.publishTo) ?? null;
-    return { plan, topics, target, layout: { partitions, owned, sources } };
+    return { plan, topics, target, layout: { partitions, owned, sources, isImpure } };
   }
 
   private targetRejectionOf(plan: DerivedPlan, topics: readonly LogTopic[]): string {
@@ -150,14 +166,21 @@ export class DerivedVersions implements ServedView {
     return '';
   }
 
-  /** Replaces a version that has found a scattered source. Only such sources get the memory that comparing a key's entries takes. */
-  scatter(view: RunningView): void {
+  /**
+   * Replaces a version that is outdated. Only a scattered source gets the memory that comparing a key's entries takes, and only impure
+   * functions get the memory for their results.
+   */
+  renew(view: RunningView): void {
     const { plan, topics, target } = view.placement;
     for (const [i, { isLayoutOutdated }] of view.dataflow.sources.entries())
       if (isLayoutOutdated) this.scatteredTopics.add(topics[i].id);
-    const next = new RunningView({ ...this.layOut(plan, topics), target }, this.host);
-    if (view === this.older) this.older = next;
-    else this.newest = next;
+    if (view.hasDrifted) this.impurePlans.add(plan.id);
+    const placement = { ...this.layOut(plan, topics), target };
+    const standIn = standInOf(view, placement);
+    this.wasResumed ||= view.isLive;
+    if (view === this.newest) this.newest = new RunningView(placement, this.host, standIn);
+    else if (placementIdOf(placement) !== this.newest?.id) this.older = new RunningView(placement, this.host, standIn);
+    else [this.older, this.newest.standIn] = [null, this.newest.isLive ? null : standIn];
     view.close(REPLACED);
   }
 
@@ -232,13 +255,13 @@ export class DerivedVersions implements ServedView {
         }
         assertCount(this.name, request.statedCount, this.partitions);
         const view = this.viewOf(partition);
-        const { watches, dataflow } = view;
-        const { plan, deadRows, result } = dataflow;
+        const { plan } = view.dataflow;
         if (versionMin)
           assertVersion(this.name, { served: plan.definition.version, versionMin, refusal: this.refusal });
         if (request.at === undefined && view.haltedError !== null) throw view.haltedError;
         assertCount(this.name, partitions, this.partitions);
         const answer = (): void => {
+          const { result, deadRows, watches } = view.shown;
           const reason = ignoresHalt ? null : deadRows.haltReason;
           if (reason !== null) throw haltOf(this.name, reason);
           const rows = result.partitions.get(partition)!;
@@ -313,6 +336,21 @@ export class DerivedVersions implements ServedView {
     for (const each of running) each.close(new TidelineError('not-ready', `view ${this.name} is being closed`));
   }
 }
+
+const shapesOf = ({ layout }: Placement): unknown =>
+  layout.sources.map(({ partitions, isScattered }) => [partitions, isScattered]);
+
+/** Returns the view's last rows, if they are rows of the same code, topics and partitions as those of the new placement. */
+const standInOf = ({ placement, lastRows }: RunningView, next: Placement): ShownRows | null => {
+  const identityOf = (each: Placement): unknown => [
+    each.plan.id,
+    each.topics.map(({ id }) => id),
+    each.layout.partitions,
+    each.layout.owned,
+    shapesOf(each),
+  ];
+  return isDeepStrictEqual(identityOf(placement), identityOf(next)) ? lastRows : null;
+};
 
 const rejectionOf = ({ definition: { name }, sources }: DerivedPlan, topics: readonly LogTopic[]): string => {
   if (topics.length === 0) return 'the topics are not known yet';

@@ -1,10 +1,20 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { NO_OFFSET, asLogTime, partitionOf, type Clock } from '#kernel';
-import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
+import {
+  count,
+  events,
+  sum,
+  table,
+  textOfMistake,
+  viewDefinitionOf,
+  type DerivedDefinition,
+  type ViewDeclaration,
+} from '#views';
 import { encodeBatch, encodeOp } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { tallyOf } from '../memory/accounts.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
+import type { RunningView } from './running-view.js';
 
 const totalOf = (version: number, factor = 1, more = {}) =>
   table<number>('numbers')
@@ -209,4 +219,66 @@ test('late events are among the figures for the metrics', async () => {
   await get('late');
   const late = host.hosted.partitionStats().filter(({ lateEvents }) => lateEvents !== null);
   expect(late).toMatchObject([{ view: 'late@1', lateEvents: 3 }]);
+});
+
+test('an impure function is reported, and its view is built again and stays right', async () => {
+  let calls = 0;
+  const counted = table<number>('numbers').aggregate({ rows: count(), calls: sum(() => ++calls) });
+  const definition = viewDefinitionOf(counted.view({ name: 'total', version: 1 }));
+  const { host, log, time, put, get } = open([]);
+  host.changeProjections([definition]);
+  for (const key of ['a', 'b', 'a', 'b', 'a']) {
+    await put(key, 1);
+    await get();
+  }
+  const key = Buffer.from('b');
+  await time.until(
+    log.append({ topic: 'numbers', partition: partitionOf(key, 2) }, encodeBatch([{ key }], { createTime: 1 })),
+  );
+  expect(await get()).toEqual({ rows: 1, calls });
+  const { boundary } = (definition as DerivedDefinition).result;
+  expect(textOfMistake(boundary, 'impure')).toMatch(/aggregate, or a function before it, .* for key "a"/);
+});
+
+test('a view whose changes overflow is built anew, and its last rows answer stale reads meanwhile', async () => {
+  const { host, append, put, get, time, wait } = open([totalOf(1)], { heapBytes: 8_000_000 }, 0.05);
+  await put('a', 1);
+  await get();
+  const views = new Set<RunningView>();
+  const staleRows = new Set<unknown>();
+  const request = { view: 'total', partition: 0, key: Buffer.from('all'), at: { offset: NO_OFFSET, time: null } };
+  host.derived.parts.worked.subscribe((view) => {
+    views.add(view);
+    if (view.standIn === null) return;
+    expect(host.derived.building).toEqual([]);
+    void host.reader.get({ ...request, timeoutMs: 1000 }).then(({ entry }) => staleRows.add(String(entry?.value)));
+  });
+  const keys = Array.from({ length: 3000 }, (_, i) => `${'k'.repeat(900)}${i}`);
+  await time.until(append(keys.filter((key) => partitionOf(Buffer.from(key), 2) === 0).map((key) => [key, 1])));
+  await wait(100);
+  const total = 1 + keys.filter((key) => partitionOf(Buffer.from(key), 2) === 0).length;
+  expect([await get(), views.size, [...staleRows]]).toEqual([{ total }, 2, ['{"total":1}']]);
+  expect(host.derived.feedMemory.bytes).toBe(0);
+});
+
+test('a row whose time to live is changed is counted once until it expires', async () => {
+  const { append, time, put, get, wait } = open([totalOf(1)]);
+  const command = (key: string, name: string, ...words: string[]) =>
+    time.until(
+      append([[key, null]], {
+        value: null,
+        op: encodeOp(
+          name,
+          words.map((word) => Buffer.from(word)),
+        ),
+      }),
+    );
+  await put('a', 1, { ttlMs: 5000 });
+  await put('b', 10);
+  expect(await get()).toEqual({ total: 11 });
+  await command('a', 'persist');
+  await command('b', 'expire', '2000');
+  expect(await get()).toEqual({ total: 11 });
+  await wait(8000);
+  expect(await get()).toEqual({ total: 1 });
 });

@@ -1,10 +1,11 @@
 import type { ClusterDescription, LogTopic } from '#command-log';
-import { LEVEL_OF } from '#kernel';
+import { LEVEL_OF, TidelineError } from '#kernel';
 import { firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest, DrainRequest, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { Account } from '../memory/accounts.js';
 import { shareScanNote } from '../maintenance/key-sorting.js';
+import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { assertCount } from '../reads/readable.js';
@@ -28,7 +29,7 @@ export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'> {
 export class DerivedViews {
   private readonly byName = new Map<string, DerivedVersions>();
   readonly parts: RunningViewHost;
-  private readonly feedMemory: FeedMemory;
+  readonly feedMemory: FeedMemory;
   private readonly subscription = new Subscription();
   private timers: Subscription | null = null;
   /** The views that have been reported as served. */
@@ -116,11 +117,16 @@ export class DerivedViews {
   /** Streams a partition of this host's map views or projections. */
   feed(request: FeedRequest): Observable<ReleasedChunk> {
     const feedHost = { share: this.options.share, memory: this.feedMemory };
-    return defer(() => {
-      const hosted = this.hosted.partition(request.view, request.partition, request.versionMin);
-      if (hosted.shared === null) assertCount(request.view, request.partitions, hosted.view.partitions);
-      return feedPartition(hosted, request, feedHost);
-    });
+    return defer(() => feedPartition(this.sourceOf(request), request, feedHost));
+  }
+
+  /** Returns the partition that a reader asks for. @throws TidelineError if this host does not have it so */
+  sourceOf({ view, partition, partitions, topicId, minOffset, versionMin }: FeedRequest): HostedPartition {
+    const hosted = this.hosted.partition(view, partition, versionMin);
+    if (hosted.shared === null) assertCount(view, partitions, hosted.view.partitions);
+    if (!hosted.isClosed && hosted.source.topicId === topicId && hosted.view.offset >= minOffset) return hosted;
+    const message = `view ${view}, partition ${partition} has not reached offset ${minOffset} on this host`;
+    throw hosted.haltedError ?? new TidelineError('not-ready', message);
   }
 
   private get running(): RunningView[] {
@@ -170,7 +176,7 @@ export class DerivedViews {
     const { name, version } = view.placement.plan.definition;
     const versions = this.byName.get(name);
     if (view.failure !== null) return this.drop(view, view.failure.message);
-    if (view.isLayoutOutdated && versions?.running.includes(view) === true) return versions.scatter(view);
+    if (view.isOutdated && versions?.running.includes(view) === true) return versions.renew(view);
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();

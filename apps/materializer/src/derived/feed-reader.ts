@@ -1,21 +1,10 @@
-import type { LogTopic, Target } from '#command-log';
-import {
-  NO_OFFSET,
-  TidelineError,
-  asOffset,
-  toTidelineError,
-  viewVersionOf,
-  type Offset,
-  type Scheduler,
-} from '#kernel';
-import { isRejection, type PlannedSource, type SourcePartition } from '#views';
+import { NO_OFFSET, TidelineError, toTidelineError, viewVersionOf, type Offset } from '#kernel';
+import { isRejection, type FedPartition, type PlannedSource, type Work } from '#views';
 import { Subject, defer, repeat, retry, takeUntil, tap, type Observable } from 'rxjs';
-import { after } from '../partition/scheduled.js';
 import type { ReleasedChunk } from './partition-feed.js';
-import { HERE, type SourceHost, type SourceHosts } from './source-hosts.js';
+import { HERE, type SourceHost } from './source-hosts.js';
+import { SourceReader } from './source-reader.js';
 
-const RETRY_MS_MIN = 20;
-const RETRY_MS_MAX = 500;
 /** Attempts at the nearest host before the others are tried, since a local view takes a moment to open. */
 const NEAREST_ATTEMPTS = 4;
 /** Checks in a row at which a host was behind a barrier and sent nothing, before another host is asked. */
@@ -28,18 +17,11 @@ const assertVersion = ({ end }: ReleasedChunk, { view, versionMin }: PlannedSour
 };
 
 /** The reading end of one feed. After a failure it asks any host that has reached its offset, and gets all entries again. */
-export class FeedReader {
-  readonly target: Required<Target>;
+export class FeedReader extends SourceReader<FedPartition> {
   /** The chunks that have arrived and are not applied yet. */
   readonly chunks: ReleasedChunk[] = [];
-  /** Why the feed is interrupted; null while it delivers. */
-  problem: TidelineError | null = new TidelineError('not-ready', 'it is being opened');
-  /** The highest offset that is known to be committed. */
-  commitOffset: Offset = NO_OFFSET;
   /** The end of the last run that has arrived. */
   private offset: Offset = NO_OFFSET;
-  /** Whether another Kafka has the topic. Its log can lose committed records, and its offsets then go back. */
-  private readonly isShared: boolean;
   private host: SourceHost | undefined;
   private failures = 0;
   private stalledChecks = 0;
@@ -47,40 +29,30 @@ export class FeedReader {
   private hasStalled = false;
   private readonly changesOfHost = new Subject<void>();
 
-  constructor(
-    readonly input: SourcePartition,
-    private readonly topic: LogTopic,
-    private readonly parts: { readonly hosts: SourceHosts; readonly scheduler: Scheduler },
-  ) {
-    this.target = { topic: topic.name, id: topic.id, partition: input.partition };
-    this.isShared = topic.shared !== undefined;
+  get hasWork(): boolean {
+    return this.chunks.length > 0;
   }
 
-  /** Whether the changes up to the offset are applied. An interrupted feed of a shared topic may have delivered records that are lost. */
-  hasReached(offset: Offset): boolean {
-    return this.input.offset >= offset && !(this.isShared && this.problem !== null);
+  *applyNext(): Work {
+    for (let left = this.chunks.length; left > 0; left--) {
+      const chunk = this.chunks.shift()!;
+      yield* this.input.apply(chunk);
+      chunk.release();
+      if (chunk.end !== null) return;
+    }
   }
 
-  /** Fills `chunks`, and emits after each chunk. It never ends. */
   read(): Observable<unknown> {
-    const { hosts, scheduler } = this.parts;
+    const { hosts } = this.parts;
     const { input, target } = this;
-    const { planned, selection } = input.source;
     return defer(() => {
       const candidates = hosts.of(target);
       const isNextDue = this.hasStalled || this.failures >= NEAREST_ATTEMPTS;
       this.host = candidates[isNextDue ? (candidates.indexOf(this.host!) + 1) % candidates.length : 0];
-      const request = { view: planned.view, topicId: target.id, partition: target.partition, selection };
-      return hosts.feed(this.host, {
-        ...request,
-        readsCollections: planned.partials === null,
-        versionMin: planned.versionMin,
-        partitions: this.topic.partitions,
-        minOffset: this.isShared ? NO_OFFSET : this.offset,
-      });
+      return hosts.feed(this.host, this.requestFrom(this.isShared ? NO_OFFSET : this.offset));
     }).pipe(
       takeUntil(this.changesOfHost),
-      tap((chunk) => assertVersion(chunk, planned)),
+      tap((chunk) => assertVersion(chunk, input.source.planned)),
       tap({
         next: (chunk) => this.take(chunk),
         error: (thrown) => {
@@ -90,8 +62,8 @@ export class FeedReader {
           this.failures++;
         },
       }),
-      retry({ delay: () => after(scheduler, Math.min(RETRY_MS_MIN * 2 ** this.failures, RETRY_MS_MAX)) }),
-      repeat({ delay: () => after(scheduler, RETRY_MS_MIN) }),
+      retry({ delay: () => this.pauseAfter(this.failures) }),
+      repeat({ delay: () => this.pauseAfter(0) }),
     );
   }
 
@@ -105,12 +77,8 @@ export class FeedReader {
     this.committed(chunk.end.commitOffset);
   }
 
-  committed(offset: Offset): void {
-    this.commitOffset = asOffset(Math.max(this.commitOffset, offset));
-  }
-
-  /** Leaves a host that has fallen behind its log, and returns to this node when it has the source again. Called once a second. */
-  checkHost(): void {
+  /** Leaves a host that has fallen behind its log, and returns to this node when it has the source again. */
+  override maintain(): void {
     const { hosts } = this.parts;
     if (this.problem !== null || this.chunks.length > 0) return;
     const candidates = hosts.of(this.target);

@@ -1,4 +1,4 @@
-import { TidelineError, asLogTime, type TurnBudget } from '#kernel';
+import { asLogTime, type TidelineError, type TurnBudget } from '#kernel';
 import {
   blocksOf,
   consumedValueOf,
@@ -33,6 +33,16 @@ export interface FeedMemory {
   bytes: number;
   readonly bytesMax: number;
 }
+
+/** Whether a feed must drop its waiting changes. */
+export const isOverflowing = (memory: FeedMemory, waitingBytes: number): boolean =>
+  memory.bytes > memory.bytesMax && waitingBytes > OWN_BYTES_ALLOWED;
+
+export const runEndOf = ({ source, position, backlog }: HostedPartition): NonNullable<FeedChunk['end']> => ({
+  view: source.view,
+  ...position,
+  commitOffset: backlog.commitOffset,
+});
 
 interface FeedHost {
   readonly share: TurnBudget;
@@ -158,7 +168,7 @@ class PartitionFeed {
     this.waiting.set(change.key, change);
     this.waitingBytes += added;
     memory.bytes += added;
-    if (memory.bytes > memory.bytesMax && this.waitingBytes > OWN_BYTES_ALLOWED) this.startOver();
+    if (isOverflowing(memory, this.waitingBytes)) this.startOver();
   }
 
   private sendLater(): void {
@@ -190,10 +200,9 @@ class PartitionFeed {
 
   /** Makes a run of the waiting changes. Returns null if the view has not advanced, or may be within a transaction. */
   private cut(): Run | null {
-    const { position, backlog, source } = this.hosted;
+    const { position, backlog } = this.hosted;
     if (position.offset === this.cutOffset || backlog.isWithinStep) return null;
-    const end = { view: source.view, ...position, commitOffset: backlog.commitOffset };
-    const run = { changes: this.waiting.values(), end, bytes: this.waitingBytes };
+    const run = { changes: this.waiting.values(), end: runEndOf(this.hosted), bytes: this.waitingBytes };
     this.waiting = new Map();
     this.waitingBytes = 0;
     this.cutOffset = position.offset;
@@ -231,11 +240,4 @@ export const feedPartition = (
   request: FeedRequest,
   host: FeedHost,
 ): Observable<ReleasedChunk> =>
-  new Observable((subscriber) => {
-    const { view, partition, topicId, minOffset } = request;
-    if (hosted.source.topicId !== topicId || hosted.view.offset < minOffset) {
-      const message = `view ${view}, partition ${partition} has not reached offset ${minOffset} on this host`;
-      throw hosted.haltedError ?? new TidelineError('not-ready', message);
-    }
-    void new PartitionFeed(hosted, request, host, subscriber);
-  });
+  new Observable((subscriber) => void new PartitionFeed(hosted, request, host, subscriber));

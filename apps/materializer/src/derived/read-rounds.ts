@@ -3,7 +3,7 @@ import { asOffset, toTidelineError, type Clock, type Offset, type Scheduler, typ
 import { Subject } from 'rxjs';
 import { PositionWaiters, type PositionCallback, type StallCause } from '../partition/position-waiters.js';
 import { TransactionWatch } from '../partition/transaction-watch.js';
-import type { FeedReader } from './feed-reader.js';
+import type { SourceReader } from './source-reader.js';
 
 /** One barrier of every feed's partition. Readers wait for its number as they would for an offset. */
 interface Round {
@@ -39,7 +39,7 @@ export class ReadRounds implements StallCause {
   private isNextTimed = false;
 
   constructor(
-    private readonly feeds: readonly FeedReader[],
+    private readonly feeds: readonly SourceReader[],
     private readonly parts: { readonly log: CommandLog; readonly clock: Clock; readonly scheduler: Scheduler },
   ) {
     this.waiters = new PositionWaiters(parts.clock, parts.scheduler, this);

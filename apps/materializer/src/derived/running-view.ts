@@ -2,25 +2,30 @@ import type { LogTopic } from '#command-log';
 import { TidelineError, toTidelineError, type MsLeft } from '#kernel';
 import {
   Dataflow,
+  Drift,
+  InPlacePartition,
   isRejection,
   slowTicks,
   type DataflowLayout,
   type DerivedPlan,
+  type FedPartition,
   type ReadPoint,
   type Work,
 } from '#views';
 import { Subscription, merge, type Observable, type Subject } from 'rxjs';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { FeedReader } from './feed-reader.js';
+import { InPlaceReader } from './in-place-reader.js';
 import { ReadRounds } from './read-rounds.js';
 import type { SourceHosts } from './source-hosts.js';
-import type { PartitionHost } from '../partition/hosted-partition.js';
+import type { SourceReader } from './source-reader.js';
+import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
 import type { Upstream } from './upstream.js';
 
 /** The timeout of the rounds that no reader has asked for. */
 const OWN_ROUND_MS = 5_000;
 /** Pauses of the work between two looks at the clock. */
-const STEPS_PER_CHECK = 4;
+const STEPS_PER_CHECK = 16;
 const RECLAIM_BYTES = 256 * 1024;
 /** A build without progress for this long holds nothing up, so that one lost partition does not take out every node. */
 const BUILD_STALLED_MS = 10_000;
@@ -54,6 +59,12 @@ export interface Publisher {
   close(): void;
 }
 
+/** The published rows of a view, with the watches of them. */
+export interface ShownRows extends Pick<Dataflow, 'result' | 'deadRows'> {
+  /** For each open watch, the function that ends it. */
+  readonly watches: Set<(why: TidelineError) => void>;
+}
+
 export const placementIdOf = ({ plan, layout, topics, target }: Placement): string =>
   JSON.stringify([plan.id, layout, topics.map(({ id }) => id), target?.id]);
 
@@ -61,9 +72,7 @@ export const placementIdOf = ({ plan, layout, topics, target }: Placement): stri
 export class RunningView {
   readonly id: string;
   readonly dataflow: Dataflow;
-  readonly feeds: readonly FeedReader[];
-  /** For each open watch, the function that ends it. */
-  readonly watches = new Set<(why: TidelineError) => void>();
+  readonly feeds: readonly SourceReader[];
   /** Whether the view has reached its first barriers. Before that it may lack writes of any age. */
   isLive = false;
   /** When the view last applied a chunk, by the monotonic clock. */
@@ -72,6 +81,9 @@ export class RunningView {
   failure: TidelineError | null = null;
   /** Set once a view with `publishTo` is live. */
   publisher: Publisher | null = null;
+  /** Whether a function has given a former row another result. The operators are then useless. */
+  hasDrifted = false;
+  private readonly own: ShownRows;
   private readonly rounds: ReadRounds;
   private readonly subscription = new Subscription();
   /** Readers that wait for the end of a publication. */
@@ -85,13 +97,19 @@ export class RunningView {
   constructor(
     readonly placement: Placement,
     private readonly host: RunningViewHost,
+    /** The last rows of the view that this one replaces. They answer stale reads until this one is live. */
+    public standIn: ShownRows | null = null,
   ) {
     const { plan, layout, topics } = placement;
     this.id = placementIdOf(placement);
     this.dataflow = new Dataflow(plan, layout);
-    this.feeds = this.dataflow.inputs.map(
-      (input) => new FeedReader(input, topics[plan.sources.indexOf(input.source.planned)], host),
-    );
+    this.own = { result: this.dataflow.result, deadRows: this.dataflow.deadRows, watches: new Set() };
+    this.feeds = this.dataflow.inputs.map((input) => {
+      const topic = topics[plan.sources.indexOf(input.source.planned)];
+      return input instanceof InPlacePartition
+        ? new InPlaceReader(input, topic, host)
+        : new FeedReader(input as FedPartition, topic, host);
+    });
     this.rounds = new ReadRounds(this.feeds, host);
     this.progressMs = host.clock.monotonicMs();
     const news: Observable<unknown> = merge(this.rounds.answered, ...this.feeds.map((feed) => feed.read()));
@@ -121,9 +139,25 @@ export class RunningView {
     return this.dataflow.heapBytes + (this.publisher?.bytes ?? 0);
   }
 
-  /** Whether a source has turned out to be scattered. Nothing more is published, and the view must be built again. */
-  get isLayoutOutdated(): boolean {
-    return this.dataflow.sources.some(({ isLayoutOutdated }) => isLayoutOutdated);
+  /** The rows that readers get. */
+  get shown(): ShownRows {
+    return this.standIn ?? this.own;
+  }
+
+  /** The rows that can stand in for those of a successor; null if there are none, or if they are a mixture of two publications. */
+  get lastRows(): ShownRows | null {
+    const rows = this.isLive && this.dataflow.isReadable ? this.own : this.standIn;
+    return rows && { ...rows, watches: new Set() };
+  }
+
+  /**
+   * Whether the view must be built again: a source has turned out to be scattered, a function to be impure, or an input is lost. A
+   * publication can still be finished without that input, so that its rows can stand in.
+   */
+  get isOutdated(): boolean {
+    const { sources, isReadable } = this.dataflow;
+    const isLost = this.feeds.some((feed) => feed.isLost) && (isReadable || !this.isLive);
+    return isLost || this.hasDrifted || sources.some(({ isLayoutOutdated }) => isLayoutOutdated);
   }
 
   get isClosed(): boolean {
@@ -148,13 +182,14 @@ export class RunningView {
   /** Calls back, at once if possible, at a moment when the rows are whole and as fresh as the read point demands. */
   whenReadable({ offset, time, maxLagMs }: ReadPoint, timeoutMs: number, done: PositionCallback): void {
     const { dataflow, rounds, haltedSource, rejectedSource } = this;
-    const [{ offset: published }] = dataflow.result.partitions.values();
+    const [{ offset: published }] = this.shown.result.partitions.values();
     const ageMs = this.host.clock.monotonicMs() - rounds.coveredAskedMs;
     // Offsets of a derived view are sums, which another version need never reach. So a higher one is served as a default read.
     const needsRound = time !== null || offset > published || maxLagMs === 0 || ageMs > (maxLagMs ?? Infinity);
     if (rejectedSource !== null) done(rejectedSource);
     else if (haltedSource !== null && (needsRound || !this.isLive)) done(this.haltedError);
-    else if (needsRound) rounds.wait(timeoutMs, done);
+    else if (needsRound) rounds.wait(timeoutMs, (error) => this.answer(done, error));
+    else if (this.standIn !== null) done(null);
     else if (!this.isLive) done(new TidelineError('not-ready', `view ${dataflow.plan.definition.name} is being built`));
     else {
       // The next round is requested before this one is too old, so that no bounded read waits for a distant leader.
@@ -169,8 +204,21 @@ export class RunningView {
     this.isAskingItself = true;
     this.rounds.wait(OWN_ROUND_MS, (error) => {
       this.isAskingItself = false;
-      this.isLive ||= error === null;
+      if (error === null) this.beLive();
     });
+  }
+
+  /** The rows of a round are the view's own, even if its first round has failed. */
+  private answer(done: PositionCallback, error: TidelineError | null): void {
+    if (error === null) this.beLive();
+    done(error);
+  }
+
+  private beLive(): void {
+    const { standIn } = this;
+    this.isLive = true;
+    this.standIn = null;
+    for (const end of standIn?.watches ?? []) end(REPLACED);
   }
 
   /** Called once a second. Rows also expire while nothing is written or read, and only a barrier tells the log's time then. */
@@ -179,7 +227,8 @@ export class RunningView {
     if (haltedSource !== null) this.rounds.waiters.failAll(this.haltedError!);
     if (rejectedSource !== null) this.rounds.waiters.failAll(rejectedSource);
     if (!this.isLive || dataflow.nextExpiries.some((time) => time <= this.host.clock.wallMs())) this.askItself();
-    for (const feed of this.feeds) feed.checkHost();
+    for (const feed of this.feeds) feed.maintain();
+    if (this.feeds.some((feed) => feed.hasWork)) this.wake();
     this.publisher?.maintain();
     for (const { map } of dataflow.result.partitions.values()) map.reclaim(RECLAIM_BYTES);
   }
@@ -209,37 +258,46 @@ export class RunningView {
       for (let steps = 1; this.work !== null && (!isCheckDue(steps) || left() > 0); steps++)
         if (this.work.next().done === true) this.work = null;
     } catch (thrown) {
-      this.failure = toTidelineError(thrown);
+      if (thrown instanceof Drift) this.hasDrifted = true;
+      else this.failure = toTidelineError(thrown);
     }
     this.isWorking = false;
     this.host.worked.next(this);
     if (this.work !== null || this.hasNews) this.workLater();
   }
 
-  /** Applies what has arrived, and publishes it. A run that has begun is finished first, so that all feeds are between runs at times. */
+  /**
+   * Applies what has arrived, and publishes it. A run that has begun is finished first, so that all feeds are between runs at times. The
+   * sources are loaded from the last to the first, so that a join's left rows meet their partners at once.
+   */
   private *catchUp(): Work {
-    const { dataflow, feeds } = this;
-    this.hasNews = false;
+    const { dataflow } = this;
+    const feeds = this.feeds.toReversed();
     const unfinished = feeds.findIndex(({ input }) => input.isWithinRun);
-    for (const { chunks, input } of feeds.slice(Math.max(0, unfinished))) {
-      for (let left = chunks.length; left > 0; left--) {
-        const chunk = chunks.shift()!;
-        yield* input.apply(chunk);
-        chunk.release();
+    let loading: unknown = null;
+    let hasWork = unfinished > 0;
+    this.hasNews = false;
+    for (const feed of feeds.slice(Math.max(0, unfinished))) {
+      const { input } = feed;
+      if (loading !== null && input.source !== loading) break;
+      if (feed.hasWork) {
+        yield* dataflow.apply(feed.applyNext());
         this.progressMs = this.host.clock.monotonicMs();
-        if (chunk.end !== null || this.isLayoutOutdated) break;
+        if (this.isOutdated) return;
       }
-      if (input.isWithinRun || this.isLayoutOutdated) return;
+      if (input.isWithinRun) return;
+      if (!input.isLoaded) loading = input.source;
+      hasWork ||= feed.hasWork;
     }
-    this.hasNews ||= feeds.some(({ chunks }) => chunks.length > 0);
+    this.hasNews ||= hasWork;
     if (!dataflow.canPublish) return;
     const answerReaders = this.rounds.takeReached();
     yield* dataflow.publish();
     answerReaders(Math.min(...dataflow.nextExpiries));
-    this.isLive ||= this.rounds.hasReachedOpen;
+    if (this.rounds.hasReachedOpen) this.beLive();
     for (const done of this.held.splice(0)) done(null);
-    const halt = this.watches.size === 0 ? null : this.haltedError;
-    if (halt !== null) for (const end of this.watches) end(halt);
+    const halt = this.own.watches.size === 0 ? null : this.haltedError;
+    if (halt !== null) for (const end of this.own.watches) end(halt);
   }
 
   close(why: TidelineError): void {
@@ -248,7 +306,7 @@ export class RunningView {
     this.work = null;
     this.rounds.waiters.failAll(why);
     for (const done of this.held.splice(0)) done(why);
-    for (const end of this.watches) end(why);
+    for (const end of this.shown.watches) end(why);
   }
 }
 

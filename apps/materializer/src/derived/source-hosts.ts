@@ -4,7 +4,8 @@ import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#
 import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace, type RequestCall } from '#wire';
 import { Observable, map, throwError } from 'rxjs';
 import { hostsBefore } from '../partition/bookmarked-writer.js';
-import type { ReleasedChunk } from './partition-feed.js';
+import type { HostedPartition } from '../partition/hosted-partition.js';
+import type { FeedMemory, ReleasedChunk } from './partition-feed.js';
 
 const FEED_CREDIT_BYTES = 1024 * 1024;
 const DIGESTS_TIMEOUT_MS = 2_000;
@@ -28,8 +29,12 @@ export class SourceHosts {
 
   constructor(
     private readonly options: SourceHostsOptions,
-    private readonly local: {
-      readonly derived: { feed(request: FeedRequest): Observable<ReleasedChunk> };
+    readonly local: {
+      readonly derived: {
+        readonly feedMemory: FeedMemory;
+        sourceOf(request: FeedRequest): HostedPartition;
+        feed(request: FeedRequest): Observable<ReleasedChunk>;
+      };
       readonly reader: { isReady(view: string, partition: number): boolean };
     },
   ) {}

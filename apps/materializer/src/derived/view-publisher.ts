@@ -133,7 +133,7 @@ export class ViewPublisher implements Publisher {
 
   /** Lets each feed check its host. It is called once a second. */
   maintain(): void {
-    for (const { feed } of this.partitions.values()) feed.checkHost();
+    for (const { feed } of this.partitions.values()) feed.maintain();
   }
 
   close(): void {

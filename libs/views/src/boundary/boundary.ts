@@ -40,9 +40,10 @@ export interface Failure {
 
 /**
  * The gravest first. `stray`: an error came after the call. `stopped`: the check of a write was stopped. `lost` and `changed`: JSON does not
- * keep a value. `impure-index`: an index has given two results for one state. `clock`: a row without a time asked for one.
+ * keep a value. `impure` and `impure-index`: a step or an index has given one row two results.
+ * `clock`: a row without a time asked for one.
  */
-export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'impure-index', 'clock'] as const;
+export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'impure-index', 'clock', 'impure'] as const;
 export type MistakeKind = (typeof MISTAKE_KINDS)[number];
 
 /** A fault of a user's function that has neither halted a view nor skipped a record. */

@@ -7,6 +7,8 @@ const ADVICE: Readonly<Record<MistakeKind, string>> = {
   'impure-index':
     'The index now remembers its items, which takes more memory, and hosts may differ. Let it read only the state and the key',
   clock: 'Take the time from a column, such as a max',
+  impure:
+    'The view was built again, and now keeps the result of every row on the heap. Read nothing that changes, such as a counter or a variable',
   stray: 'Nobody has awaited or caught that. Do such work in a consumer',
   stopped: 'The write was refused. Deploy a schema that returns for it',
 };

@@ -1,4 +1,6 @@
-import { SORTABLE_NUMBER_CHARS, SortedTexts, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
+import { SortedBytes } from '../memory/sorted-bytes.js';
+import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
+import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
@@ -23,7 +25,8 @@ export interface Aggregator {
   inputOf(value: unknown, row: unknown): Input;
   /** The input for null and undefined. Without it they give none. */
   readonly skipped?: Input;
-  accumulator(call: AggregateCall): Accumulator;
+  /** The groups of one aggregate share `inputs`. */
+  accumulator(call: AggregateCall, inputs?: GroupInputs): Accumulator;
   /** Adds an input to a short list that stands for all earlier inputs, which are never taken back. Null if no short list can. */
   readonly condense: ((inputs: Input[], input: Input, call: AggregateCall) => void) | null;
 }
@@ -67,50 +70,62 @@ class Average extends Sum {
   }
 }
 
-/** Counts how often each input is there. The result is the number of different inputs. */
+/** The inputs of one aggregate in all groups, each with its count. An item is the group's prefix, and then the input. */
+export class GroupInputs {
+  readonly items = new SortedBytes({ isCounted: true });
+  private groups = 0;
+
+  /** Returns the next number in base 128, with a mark on its last digit. So no prefix begins with another one. */
+  newPrefix(): string {
+    let [prefix, rest] = ['', this.groups++];
+    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) prefix += String.fromCharCode(rest % 0x80);
+    return prefix + String.fromCharCode(0x80 | rest);
+  }
+}
+
+/** Keeps all inputs in order, since any of them may be taken back. The result is the number of different inputs. */
 class Distinct implements Accumulator {
-  protected readonly counts = new Map<Input, number>();
+  protected readonly items: SortedBytes;
+  protected readonly prefix: string;
+  protected size = 0;
+
+  constructor(
+    protected readonly call: AggregateCall,
+    inputs = new GroupInputs(),
+  ) {
+    this.items = inputs.items;
+    this.prefix = inputs.newPrefix();
+  }
 
   add(input: Input): void {
-    this.counts.set(input, (this.counts.get(input) ?? 0) + 1);
+    if (this.items.add(this.prefix + sortedBytesOf(input as string))) this.size++;
   }
 
   remove(input: Input): void {
-    const left = this.counts.get(input)! - 1;
-    if (left > 0) this.counts.set(input, left);
-    else this.counts.delete(input);
+    const { items } = this;
+    const before = items.size;
+    items.remove(this.prefix + sortedBytesOf(input as string));
+    this.size -= before - items.size;
   }
 
   result(): unknown {
     // Partial aggregates of the first rule have null among their inputs.
-    return this.counts.size - Number(this.counts.has('null'));
+    return this.size - Number(this.items.has(`${this.prefix}null`));
+  }
+
+  protected inputOf(item: string): string {
+    return textOfSortedBytes(item.slice(this.prefix.length));
   }
 }
 
-/** Keeps all inputs in order, since the best one may be taken back. */
 class Ranked extends Distinct {
-  protected readonly sorted = new SortedTexts();
-
-  constructor(protected readonly call: AggregateCall) {
-    super();
-  }
-
-  override add(input: Input): void {
-    if (!this.counts.has(input)) this.sorted.add(input as string);
-    super.add(input);
-  }
-
-  override remove(input: Input): void {
-    super.remove(input);
-    if (!this.counts.has(input)) this.sorted.remove(input as string);
-  }
-
   override result(): unknown {
     const { limit = 0 } = this.call;
     const rows: unknown[] = [];
-    this.sorted.walk('', (input) => {
-      for (let left = this.counts.get(input)!; left > 0 && rows.length < limit; left--)
-        rows.push(JSON.parse(input.slice(SORTABLE_NUMBER_CHARS)));
+    this.items.walk(this.prefix, (item, count) => {
+      if (!item.startsWith(this.prefix)) return false;
+      const text = this.inputOf(item).slice(SORTABLE_NUMBER_CHARS);
+      for (let left = count; left > 0 && rows.length < limit; left--) rows.push(JSON.parse(text));
       return rows.length < limit;
     });
     return rows;
@@ -148,7 +163,7 @@ const inputAt = (place: string): string =>
     ? place
     : place.slice(2 * SORTABLE_NUMBER_CHARS);
 
-class Extreme extends Ranked {
+class Extreme extends Distinct {
   override add(input: Input): void {
     super.add(placeOf(input as string));
   }
@@ -158,8 +173,15 @@ class Extreme extends Ranked {
   }
 
   override result(): unknown {
-    const place = this.call.kind === 'min' ? this.sorted.first : this.sorted.last;
-    return place === undefined ? null : valueOfSortable(inputAt(place));
+    if (this.size === 0) return null;
+    let best = '';
+    const take = (item: string): boolean => {
+      best = item;
+      return false;
+    };
+    if (this.call.kind === 'min') this.items.walk(this.prefix, take);
+    else this.items.walkDown(this.prefix + TEXT_END, take);
+    return valueOfSortable(inputAt(this.inputOf(best)));
   }
 }
 
@@ -170,7 +192,7 @@ const summand = (value: unknown, call: string): number => {
 
 const extreme = (kind: 'min' | 'max'): Aggregator => ({
   inputOf: (value) => (typeof value === 'string' ? TEXT_MARK + value : sortableNumber(finite(value, kind))),
-  accumulator: (call) => new Extreme(call),
+  accumulator: (call, inputs) => new Extreme(call, inputs),
   condense: (inputs, input) => {
     const [place, best] = [placeOf(input as string), placeOf((inputs[0] ??= input) as string)];
     if (kind === 'min' ? place < best : place > best) inputs[0] = input;
@@ -206,12 +228,12 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
         throw new TypeError(`countDistinct takes texts, numbers, booleans and null, not ${shown(value)}`);
       return JSON.stringify(value);
     },
-    accumulator: () => new Distinct(),
+    accumulator: (call, inputs) => new Distinct(call, inputs),
     condense: null,
   },
   top: {
     inputOf: (value, row) => sortableNumber(-finite(value, 'top')) + textOfRow(row),
-    accumulator: (call) => new Ranked(call),
+    accumulator: (call, inputs) => new Ranked(call, inputs),
     condense: (inputs, input, { limit = 0 }) => {
       inputs.splice(inputs.findLastIndex((other) => other <= input) + 1, 0, input);
       if (inputs.length > limit) inputs.pop();

@@ -11,17 +11,20 @@ import { Join } from './join.js';
 import { FlatMapRows, MapRows, returned, type Operator, type Sink, type Work } from './operator.js';
 import type { DerivedPlan, PlannedSource } from './plan.js';
 import { textOfRow } from './rows.js';
-import { SourceRows, type SourceLayout, type SourcePartition } from './source-rows.js';
+import type { SourcePartition } from './source-partition.js';
+import { SourceRows, type SourceLayout } from './source-rows.js';
 import { eventsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
 import { UnfitRows } from './unfit-rows.js';
 import { shapeOf } from './windows.js';
 
-/** The rows of one operator above which a view halts. V8's maps end at 16.7 million entries. */
+/** The rows that one operator may keep on the heap. Above that, a view halts. */
 export const OPERATOR_ROWS_MAX = 10_000_000;
 
 export interface DataflowLayout extends Ownership {
   /** The layout of each of the plan's sources, in their order. */
   readonly sources: readonly SourceLayout[];
+  /** Whether the view's functions must never run on a former row, since they are impure. No source may then be read in place. */
+  readonly isImpure?: boolean;
 }
 
 /** The place of a step in a chain. */
@@ -46,6 +49,8 @@ export class Dataflow {
   private readonly operators: Operator[] = [];
   private readonly built: (Scope & { readonly step: ChainStep; readonly operator: Operator })[] = [];
   private readonly groupings: GroupBy[] = [];
+  /** The work that a change has left, which is done before the next one. */
+  private readonly leftovers: Work[] = [];
 
   constructor(
     readonly plan: DerivedPlan,
@@ -60,6 +65,8 @@ export class Dataflow {
     });
     const rows = this.build(view.input, scope);
     this.result = this.below(rows, new DerivedMap(result, layout, this.failuresOf('view', scope)));
+    for (const source of this.sources) source.open(layout.owned);
+    for (const operator of this.operators) operator.connect();
     this.inputs = this.sources.flatMap(({ partitions }) => partitions);
   }
 
@@ -73,16 +80,29 @@ export class Dataflow {
     return this.result.writingAt === null;
   }
 
+  /** Does an input's work. All changes must enter the operators through this. */
+  *apply(work: Work): Work {
+    const { leftovers } = this;
+    while (work.next().done !== true) {
+      yield;
+      // The newest work comes first, so that the items of items do not pile up. A step that ends its work adds none.
+      while (leftovers.length > 0) {
+        if (leftovers.at(-1)!.next().done === true) leftovers.pop();
+        yield;
+      }
+    }
+  }
+
   /** Brings the rows up to the inputs' positions and times. No run may be applied until the work is done. */
   *publish(): Work {
     const { inputs, result } = this;
     assert(this.canPublish, 'a part of a run would be published');
-    for (const input of inputs) if (input.nextExpiry <= input.time) yield* input.expire();
+    for (const input of inputs) if (input.nextExpiry <= input.time) yield* this.apply(input.expire());
     result.writingAt = {
       offset: asOffset(inputs.reduce((sum, { offset }) => sum + offset, 0)),
       logTime: asLogTime(inputs.reduce((latest, { time }) => Math.max(latest, time), 0)),
     };
-    for (const operator of this.operators) if (operator.isDirty) yield* operator.flush();
+    for (const operator of this.operators) if (operator.isDirty) yield* this.apply(operator.flush());
     yield* this.unfitRows.settle();
     result.publish();
     for (const input of inputs) input.publishedSourceId = input.sourceId;
@@ -95,18 +115,14 @@ export class Dataflow {
 
   /** An estimate of the heap that the view holds. */
   get heapBytes(): number {
-    const parts = [...this.operators, ...this.inputs, this.deadRows, this.unfitRows];
-    return parts.reduce((sum, { bytes }) => sum + bytes, 0);
+    const parts = [...this.operators, ...this.inputs, this.deadRows.order];
+    return parts.reduce((sum, { heapBytes }) => sum + heapBytes, this.deadRows.bytes + this.unfitRows.bytes);
   }
 
   /** The working state outside the heap. */
   get bufferBytes(): number {
-    return this.operators.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
-  }
-
-  /** The memory of the view's entries, which are outside the heap. */
-  get entryBytes(): number {
-    return [...this.result.partitions.values()].reduce((sum, { map }) => sum + map.bytes, 0);
+    const parts = [...this.operators, ...this.inputs, this.deadRows.order];
+    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
   }
 
   /** The rows of the largest operator. */
@@ -153,7 +169,7 @@ export class Dataflow {
     const whole = { ...scope, isOwnedOnly: false };
     const mapped = (input: ChainStep, change: (row: unknown, key: string) => unknown): Operator => {
       const [rows, failures] = [this.build(input, scope), this.failuresOf(step.kind, scope)];
-      const operator = this.below(rows, new MapRows(change, failures));
+      const operator = this.below(rows, new MapRows(rows, change, failures));
       if (input.kind === 'table' && input.declared) operator.sinks.push(this.unfitRows.sinkOf(failures));
       return operator;
     };
@@ -169,7 +185,8 @@ export class Dataflow {
         return mapped(step.input, storedRowOf(resultDefinitionOf(step)));
       case 'flatMap': {
         const rows = this.build(step.input, whole);
-        return this.ownedRows(this.below(rows, new FlatMapRows(step.apply, this.failuresOf(step.kind, scope))), scope);
+        const items = new FlatMapRows(rows, step.apply, this.failuresOf(step.kind, scope), this.leftovers);
+        return this.ownedRows(this.below(rows, items), scope);
       }
       case 'aggregate':
         return this.groupBy(step, scope);
@@ -177,7 +194,11 @@ export class Dataflow {
         assert(step.kind === 'join' || step.kind === 'leftJoin', 'a view has a call of streams');
         const [rows, others] = [this.build(step.input, scope), this.build(step.other, whole)];
         const [left, right, combine] = [0, 1, 2].map(() => this.failuresOf(step.kind, scope));
-        const join = new Join(step, { left, right, combine });
+        const join = new Join(rows, others, {
+          step,
+          failures: { left, right, combine },
+          repeatsCalls: !this.layout.isImpure,
+        });
         rows.sinks.push(join.left);
         others.sinks.push(join.right);
         return this.add(join);
@@ -190,13 +211,16 @@ export class Dataflow {
     const source = this.sources[this.plan.sources.indexOf(planned)];
     const { partitions, isScattered } = source.layout;
     const needed = isOwnedOnly && !isScattered ? this.layout.owned : Array(partitions).keys();
-    for (const partition of needed) source.need(partition);
+    for (const partition of needed) source.needed.add(partition);
     return source;
   }
 
   private ownedRows(rows: Operator, scope: Scope): Operator {
     if (!scope.isOwnedOnly) return rows;
-    return this.below(rows, new MapRows((row, key) => (this.owns(key) ? row : undefined), this.failuresOf('', scope)));
+    return this.below(
+      rows,
+      new MapRows(rows, (row, key) => (this.owns(key) ? row : undefined), this.failuresOf('', scope)),
+    );
   }
 
   private groupBy(step: AggregateStep, scope: Scope): Operator {
@@ -211,7 +235,7 @@ export class Dataflow {
     const rows = partials ?? this.build(step.input, whole);
     const failures = this.failuresOf('aggregate', scope);
     const owns = scope.isOwnedOnly ? this.owns : null;
-    const grouping = new GroupBy({ grouping: new Grouping(step), failures, partials, owns, partitions });
+    const grouping = new GroupBy(rows, { grouping: new Grouping(step), failures, partials, owns, partitions });
     this.groupings.push(grouping);
     return this.below(rows, grouping);
   }

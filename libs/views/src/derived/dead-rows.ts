@@ -1,9 +1,12 @@
 import { JSON_TYPE, TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
 import type { ParkedEvent } from '#wire';
-import { textOfFailure, type Boundary } from '../boundary/boundary.js';
+import { Overrun, textOfFailure, type Boundary } from '../boundary/boundary.js';
+import { LargeMap } from '../memory/large-map.js';
+import { SortedBytes } from '../memory/sorted-bytes.js';
+import { sortedBytesOf } from '../memory/text-bytes.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import { SortedTexts, sortableNumber } from '../projection/sorted-texts.js';
-import type { RowTime } from './operator.js';
+import { sortableNumber } from '../projection/sorted-texts.js';
+import type { RowTime, TimedRow } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
 
 const ERROR_CHARS_MAX = 512;
@@ -34,8 +37,8 @@ const bytesOf = ({ key, value, error }: DeadRow): number =>
 export class DeadRows {
   bytes = 0;
   /** A dead row's name is made of the hex digits of the offset, the step's number and the key. */
-  private readonly letters = new Map<string, DeadRow>();
-  private readonly order = new SortedTexts();
+  private readonly letters = new LargeMap<DeadRow>();
+  readonly order = new SortedBytes();
   private readonly halting = new Set<DeadRow>();
   private steps = 0;
   private overruns = 0;
@@ -133,9 +136,12 @@ const jsonOf = (row: unknown): string | undefined => {
   }
 };
 
+/** A function has given a former row another result than before, so the operators cannot take that row back. */
+export class Drift extends Error {}
+
 /** The dead letters of one step. */
 export class StepFailures {
-  private readonly ids = new Map<string, string>();
+  private readonly ids = new LargeMap<string>();
 
   constructor(
     private readonly list: DeadRows,
@@ -159,12 +165,34 @@ export class StepFailures {
     }
   }
 
+  /** Calls the functions again for the row that `attempt` has got last. Returns undefined if that row is listed. @throws Drift */
+  repeat<Result>(
+    key: string,
+    { row, time }: TimedRow,
+    work: (row: unknown, key: string) => Result,
+  ): Result | undefined {
+    if (this.has(key)) return undefined;
+    try {
+      return this.list.boundary.run({ key, logTime: time, step: this.of.number }, () => work(row, key));
+    } catch (thrown) {
+      // A call that is stopped only now says nothing about the function's results.
+      throw thrown instanceof Overrun ? new Drift() : this.driftOf(key);
+    }
+  }
+
+  /** Notes the mistake in the view's boundary. */
+  driftOf(key: string): Drift {
+    const message = `${this.of.step || 'a step'}, or a function before it, has given an unchanged row another result`;
+    this.list.boundary.report('impure', message, key);
+    return new Drift(message);
+  }
+
   /** Lists the row, in place of an earlier letter of its key. `text` is given for a row that is not JSON. */
   add(key: string, thrown: unknown, { row, text }: { readonly row?: unknown; readonly text?: string }): void {
     this.clear(key);
     const { number, step, halts } = this.of;
     const offset = asOffset(hashOfEntry(bytesOfKey(key), Buffer.from(String(number))));
-    const id = `${sortableNumber(offset)}${number} ${key}`;
+    const id = `${sortableNumber(offset)}${number} ${sortedBytesOf(key)}`;
     const whole = text ?? jsonOf(row);
     const value = whole !== undefined && whole.length <= VALUE_CHARS_MAX ? whole : null;
     const { message, place = null, overrun } = this.list.boundary.failureOf(thrown);
@@ -190,7 +218,7 @@ export class StepFailures {
   }
 
   clear(key: string): void {
-    const id = this.ids.size === 0 ? undefined : this.ids.get(key);
+    const id = this.ids.get(key);
     if (id === undefined) return;
     this.ids.delete(key);
     this.list.remove(id);

@@ -1,32 +1,29 @@
-import { SORTABLE_NUMBER_CHARS, SortedTexts, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
-import { textBytes } from './rows.js';
-
-const ITEM_BYTES = 80;
+import { SortedBytes } from '../memory/sorted-bytes.js';
+import { sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
+import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
 
 /** Keys in the order in which they expire. */
 export class Expiries {
-  bytes = 0;
-  private readonly items = new SortedTexts();
+  readonly items = new SortedBytes();
+  /** The earliest time; null if it must be read from the items. */
+  private earliest: number | null = Infinity;
 
   /** The earliest time; Infinity if there are no keys. */
   get next(): number {
-    const { first } = this.items;
-    return first === undefined ? Infinity : numberOfSortable(first);
+    return (this.earliest ??= this.items.size === 0 ? Infinity : numberOfSortable(this.items.first!));
   }
 
   /** The key that expires next. There must be one. */
   get nextKey(): string {
-    return this.items.first!.slice(SORTABLE_NUMBER_CHARS);
+    return textOfSortedBytes(this.items.first!.slice(SORTABLE_NUMBER_CHARS));
   }
 
-  add(key: string, time: number): void {
-    this.items.add(sortableNumber(time) + key);
-    this.bytes += ITEM_BYTES + textBytes(key);
-  }
-
-  /** The key must have been added with this time. */
-  remove(key: string, time: number): void {
-    this.items.remove(sortableNumber(time) + key);
-    this.bytes -= ITEM_BYTES + textBytes(key);
+  /** Moves a key from the time with which it was added to another. Infinity stands for a key that is not among the items. */
+  move(key: string, from: number, to: number): void {
+    if (from === to) return;
+    const bytes = sortedBytesOf(key);
+    if (from < Infinity) this.items.remove(sortableNumber(from) + bytes);
+    if (to < Infinity) this.items.add(sortableNumber(to) + bytes);
+    if (this.earliest !== null) this.earliest = from === this.earliest ? null : Math.min(this.earliest, to);
   }
 }

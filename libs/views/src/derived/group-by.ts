@@ -1,8 +1,10 @@
-import type { Accumulator, Input } from './aggregates.js';
+import { LargeMap } from '../memory/large-map.js';
+import type { SortedBytes } from '../memory/sorted-bytes.js';
+import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
+import { Fingerprints } from './fingerprints.js';
 import {
-  NO_INPUTS,
   areSameFields,
   fieldsKeyOf,
   groupKeyOf,
@@ -10,17 +12,15 @@ import {
   type Contribution,
   type Grouping,
 } from './grouping.js';
-import { Operator, type RowTime, type Sink, type Work } from './operator.js';
-import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
+import { KeptContributions, type Addend } from './kept-contributions.js';
+import { Operator, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
+import { textBytes } from './rows.js';
 import type { GroupFields } from './table.js';
 import { expiryOf, startText, windowsOf } from './windows.js';
 
-/** Estimates of the heap. Columns grow by half, so a cell takes more than its 8 bytes. */
-const CELL_BYTES = 11;
-const ARRAY_BYTES = 56;
+/** Estimates of the heap. */
 const GROUP_BYTES = 400;
 const ACCUMULATOR_BYTES = 90;
-const RANKED_BYTES = 380;
 
 /** The rows whose fields and window make one key. */
 interface Group {
@@ -32,6 +32,8 @@ interface Group {
   /** The number of rows that were last passed on. */
   emitted: number;
   isExpired: boolean;
+  /** Whether it is among the groups that the next flush passes on. */
+  isChanged: boolean;
 }
 
 /** The contributions to a group that have the same fields. */
@@ -55,36 +57,54 @@ export interface GroupByOptions {
 }
 
 /**
- * Aggregates rows or partial aggregates by group and window. It stores what each row contributed and subtracts exactly that, so the user's
- * functions never run on an old row. Contributions are kept in columns, which take half the heap of an object per row.
+ * Aggregates rows or partial aggregates by group and window. A change subtracts what the key's former row has contributed. That is computed
+ * again if the input gives former rows, and kept otherwise.
  */
 export class GroupBy extends Operator implements Sink {
-  private readonly groups = new Map<string, Group>();
-  private readonly changed = new Set<Group>();
+  wantsFormer = false;
+  private readonly groups = new LargeMap<Group>();
+  private changed: Group[] = [];
   private readonly expiries = new Expiries();
-  /** Each row's index in the columns. */
-  private readonly slots = new Map<string, number>();
-  private readonly freeSlots: number[] = [];
-  /** A row is in several groups if its windows overlap. */
-  private readonly variantsColumn: (Variant | Variant[] | null)[] = [];
-  private readonly rowsColumn: number[] = [];
-  private readonly inputColumns: (Input | readonly Input[])[][];
+  private readonly groupInputs: readonly GroupInputs[];
+  /** The contribution of each row, if the input gives former rows. */
+  private readonly prints = new Fingerprints();
+  private readonly kept: KeptContributions<Variant>;
   private readonly variantBytes: number;
+  private groupBytes = 0;
 
-  constructor(private readonly options: GroupByOptions) {
-    super();
+  constructor(
+    input: Operator,
+    private readonly options: GroupByOptions,
+  ) {
+    super([input]);
     const { calls } = options.grouping;
-    this.inputColumns = calls.map(() => []);
-    const isSmall = ({ kind }: (typeof calls)[number]): boolean => ['count', 'sum', 'avg'].includes(kind);
-    this.variantBytes = calls.reduce((sum, call) => sum + (isSmall(call) ? ACCUMULATOR_BYTES : RANKED_BYTES), 0);
+    this.groupInputs = calls.map(() => new GroupInputs());
+    this.kept = new KeptContributions(calls.length);
+    this.variantBytes = calls.length * ACCUMULATOR_BYTES;
+  }
+
+  override connect(): void {
+    this.wantsFormer = this.inputs[0].givesFormer;
   }
 
   override get rows(): number {
-    return Math.max(this.slots.size, this.groups.size);
+    return Math.max(this.kept.size, this.groups.size);
+  }
+
+  override get heapBytes(): number {
+    return this.sets.reduce((sum, { heapBytes }) => sum + heapBytes, this.groupBytes + this.kept.bytes);
+  }
+
+  override get bufferBytes(): number {
+    return this.sets.reduce((sum, { bufferBytes }) => sum + bufferBytes, this.prints.bufferBytes);
+  }
+
+  private get sets(): SortedBytes[] {
+    return [this.expiries, ...this.groupInputs].map(({ items }) => items);
   }
 
   override get isDirty(): boolean {
-    return this.changed.size > 0 || this.nextExpiry <= this.time;
+    return this.changed.length > 0 || this.nextExpiry <= this.time;
   }
 
   /** The log time at which the next window expires. */
@@ -96,73 +116,56 @@ export class GroupBy extends Operator implements Sink {
     return this.options.partials?.time ?? 0;
   }
 
-  put(key: string, row: unknown, time: RowTime): void {
-    const slot = this.slots.get(key);
-    if (slot !== undefined) this.count(slot, -1);
-    const contribution = this.contributionOf(key, row, time);
-    const variants = contribution && this.variantsOf(contribution);
-    if (variants !== null) this.add(slot ?? this.newSlot(key), variants, contribution!);
-    else if (slot !== undefined) this.freeSlot(key, slot);
+  put(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
+    const { failures, partials } = this.options;
+    const before = this.wantsFormer ? former && this.recomputed(key, former) : this.kept.take(key);
+    if (before !== undefined) this.count(before, -1);
+    const given = partials === null ? failures.attempt(key, row, time, this.contribute) : (row as Contribution);
+    if (given === undefined) return;
+    const addend = this.addendOf(given);
+    if (this.wantsFormer) this.prints.add(key, printOf(given));
+    else if (addend !== undefined) this.kept.set(key, addend);
+    if (addend !== undefined) this.count(addend, 1);
   }
 
   private readonly contribute = (row: unknown, key: string): Contribution =>
     this.options.grouping.contributionOf(row, key);
 
-  private contributionOf(key: string, row: unknown, time: RowTime): Contribution | null {
-    const { failures, partials } = this.options;
-    return (partials === null ? failures.attempt(key, row, time, this.contribute) : (row as Contribution)) ?? null;
+  /** @throws Drift */
+  private recomputed(key: string, former: TimedRow): Addend<Variant> | undefined {
+    const { failures } = this.options;
+    const given = failures.repeat(key, former, this.contribute);
+    if (given !== undefined && !this.prints.remove(key, printOf(given))) throw failures.driftOf(key);
+    return given && this.addendOf(given);
   }
 
-  private newSlot(key: string): number {
-    if (this.freeSlots.length === 0) this.bytes += CELL_BYTES * (2 + this.inputColumns.length);
-    const slot = this.freeSlots.pop() ?? this.variantsColumn.length;
-    this.slots.set(key, slot);
-    this.bytes += MAP_ENTRY_BYTES;
-    return slot;
+  private addendOf(contribution: Contribution): Addend<Variant> | undefined {
+    const variants = this.variantsOf(contribution);
+    return variants === null ? undefined : { variants, rows: contribution.rows, inputs: contribution.inputs };
   }
 
-  private freeSlot(key: string, slot: number): void {
-    this.slots.delete(key);
-    this.freeSlots.push(slot);
-    this.variantsColumn[slot] = null;
-    for (const column of this.inputColumns) column[slot] = 0;
-    this.bytes -= MAP_ENTRY_BYTES;
+  /** Adds a contribution to its groups, or subtracts it. */
+  private count(addend: Addend<Variant>, sign: 1 | -1): void {
+    const { variants } = addend;
+    if (!Array.isArray(variants)) this.countIn(variants, addend, sign);
+    else for (const variant of variants) this.countIn(variant, addend, sign);
   }
 
-  private add(slot: number, variants: Variant | Variant[], { rows, inputs }: Contribution): void {
-    this.variantsColumn[slot] = variants;
-    this.rowsColumn[slot] = rows;
-    for (let i = 0; i < inputs.length; i++) this.inputColumns[i][slot] = unwrapped(inputs[i]);
-    this.count(slot, 1);
-  }
-
-  /** Adds the slot's contribution to its groups, or subtracts it. */
-  private count(slot: number, sign: 1 | -1): void {
-    const variants = this.variantsColumn[slot]!;
-    if (!Array.isArray(variants)) return this.countIn(variants, slot, sign);
-    this.bytes += sign * (ARRAY_BYTES + CELL_BYTES * variants.length);
-    for (const variant of variants) this.countIn(variant, slot, sign);
-  }
-
-  private countIn(variant: Variant, slot: number, sign: 1 | -1): void {
+  private countIn(variant: Variant, { rows, inputs }: Addend<Variant>, sign: 1 | -1): void {
     const { group, accumulators } = variant;
     variant.members += sign;
-    variant.rows += sign * this.rowsColumn[slot];
-    this.changed.add(group);
+    variant.rows += sign * rows;
+    this.markChanged(group);
     for (let i = 0; i < accumulators.length; i++) {
-      const inputs = this.inputColumns[i][slot];
-      if (typeof inputs !== 'object') this.accumulate(accumulators[i], inputs, sign);
-      else if (inputs.length > 0) {
-        this.bytes += sign * (ARRAY_BYTES + CELL_BYTES * inputs.length);
-        for (const input of inputs) this.accumulate(accumulators[i], input, sign);
-      }
+      const given = inputs[i];
+      if (typeof given !== 'object') accumulate(accumulators[i], given, sign);
+      else for (const input of given) accumulate(accumulators[i], input, sign);
     }
   }
 
-  private accumulate(accumulator: Accumulator, input: Input, sign: 1 | -1): void {
-    if (sign > 0) accumulator.add(input);
-    else accumulator.remove(input);
-    if (typeof input === 'string') this.bytes += sign * (MAP_ENTRY_BYTES + CELL_BYTES + textBytes(input));
+  private markChanged(group: Group): void {
+    if (!group.isChanged) this.changed.push(group);
+    group.isChanged = true;
   }
 
   /** Returns null if the contribution is to no group of this host. */
@@ -180,18 +183,18 @@ export class GroupBy extends Operator implements Sink {
     if (group === null) return null;
     for (const variant of group.variants) if (areSameFields(variant.fields, fields)) return variant;
     const { calls, aggregators } = this.options.grouping;
-    const accumulators = calls.map((call, i) => aggregators[i].accumulator(call));
+    const accumulators = calls.map((call, i) => aggregators[i].accumulator(call, this.groupInputs[i]));
     const variant = { group, fields, accumulators, members: 0, rows: 0 };
-    this.bytes += this.variantBytes;
+    this.groupBytes += this.variantBytes;
     group.variants = group.variants.concat(variant);
     return variant;
   }
 
   private newGroup(key: string, start: number | null): Group {
-    const group: Group = { key, start, variants: [], emitted: 0, isExpired: false };
+    const group: Group = { key, start, variants: [], emitted: 0, isExpired: false, isChanged: false };
     this.groups.set(key, group);
-    this.bytes += GROUP_BYTES + 2 * textBytes(key);
-    if (this.expiryOf(group) < Infinity) this.expiries.add(key, this.expiryOf(group));
+    this.groupBytes += GROUP_BYTES + 2 * textBytes(key);
+    this.expiries.move(key, Infinity, this.expiryOf(group));
     return group;
   }
 
@@ -203,24 +206,24 @@ export class GroupBy extends Operator implements Sink {
   override *flush(): Work {
     while (this.nextExpiry <= this.time) {
       const group = this.groups.get(this.expiries.nextKey)!;
-      this.expiries.remove(group.key, this.expiryOf(group));
+      this.expiries.move(group.key, this.expiryOf(group), Infinity);
       group.isExpired = true;
-      this.changed.add(group);
+      this.markChanged(group);
       yield;
     }
     for (const group of this.changed) {
+      group.isChanged = false;
       this.dropEmptyVariants(group);
-      this.emitRows(group);
-      yield;
+      yield this.emitRows(group);
     }
-    this.changed.clear();
+    this.changed = [];
   }
 
   private dropEmptyVariants(group: Group): void {
     const { variants } = group;
     if (variants.length === 1 && variants[0].members > 0) return;
     group.variants = variants.filter(({ members }) => members > 0).sort(byFields);
-    this.bytes -= (variants.length - group.variants.length) * this.variantBytes;
+    this.groupBytes -= (variants.length - group.variants.length) * this.variantBytes;
     if (group.variants.length === 0) this.removeGroup(group);
   }
 
@@ -235,8 +238,8 @@ export class GroupBy extends Operator implements Sink {
 
   private removeGroup(group: Group): void {
     this.groups.delete(group.key);
-    this.bytes -= GROUP_BYTES + 2 * textBytes(group.key);
-    if (!group.isExpired && this.expiryOf(group) < Infinity) this.expiries.remove(group.key, this.expiryOf(group));
+    this.groupBytes -= GROUP_BYTES + 2 * textBytes(group.key);
+    if (!group.isExpired) this.expiries.move(group.key, this.expiryOf(group), Infinity);
   }
 
   private rowOf({ group, fields, accumulators, rows }: Variant): unknown {
@@ -252,6 +255,7 @@ export class GroupBy extends Operator implements Sink {
 const byFields = (one: Variant, other: Variant): number =>
   JSON.stringify(one.fields) > JSON.stringify(other.fields) ? -1 : 1;
 
-/** Most lists of a partial aggregate have one input or none, and need no array of their own. */
-const unwrapped = (inputs: Input | readonly Input[]): Input | readonly Input[] =>
-  typeof inputs !== 'object' || inputs.length > 1 ? inputs : (inputs[0] ?? NO_INPUTS);
+const accumulate = (accumulator: Accumulator, input: Input, sign: 1 | -1): void =>
+  sign > 0 ? accumulator.add(input) : accumulator.remove(input);
+
+const printOf = ({ fields, pane, inputs }: Contribution): unknown => [fields, pane, inputs];

@@ -1,15 +1,31 @@
 import { ownCopy } from '../boundary/copies.js';
 import { settled } from '../boundary/json-changes.js';
+import { LargeMap } from '../memory/large-map.js';
 import type { StepFailures } from './dead-rows.js';
+import { Fingerprints } from './fingerprints.js';
 import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';
 import type { RowFunction, RowStep } from './steps.js';
+
+/*
+ * Operators keep no rows where their input can give them again. A change then comes with the key's former row, and the user's functions run
+ * on that once more, with its time. An operator that relies on such a result has a fingerprint of the first one, and throws a `Drift` if
+ * the two differ. The view is then built again, with inputs that give no former rows.
+ */
 
 /** The log time of the entries that a row is made of; null behind an aggregate. Functions get it from the clock. */
 export type RowTime = number | null;
 
-/** Takes the changes of a table: a key's new row, or undefined if it has none. A repeated change has no effect. */
+export interface TimedRow {
+  readonly row: unknown;
+  readonly time: RowTime;
+}
+
+/** Takes the changes of a table: a key's new row, or undefined if it has none. */
 export interface Sink {
-  put(key: string, row: unknown, time: RowTime): void;
+  /** Whether `put` needs `former`. It is set only if the input gives former rows. */
+  readonly wantsFormer?: boolean;
+  /** `former` is the row that the key has had until now, if it had one. */
+  put(key: string, row: unknown, time: RowTime, former?: TimedRow): void;
 }
 
 /** Work that pauses at each `yield`, so that a host can spread it over turns of the event loop. */
@@ -18,15 +34,28 @@ export type Work = Generator<void, void, undefined>;
 /** One step of a running chain. */
 export class Operator {
   readonly sinks: Sink[] = [];
+  /** Whether its changes can come with former rows. */
+  givesFormer = false;
+  /** Whether it answers `get`. */
+  canGet = false;
+  /** A running estimate for `heapBytes`. */
+  protected bytes = 0;
+  private isFormerWanted: boolean | null = null;
+
+  /** `inputs` are the operators that it reads. */
+  constructor(readonly inputs: readonly Operator[] = []) {}
+
   /** An estimate of the heap that the operator holds. */
-  bytes = 0;
+  get heapBytes(): number {
+    return this.bytes;
+  }
 
   /** The bytes that it holds outside the heap. */
   get bufferBytes(): number {
     return 0;
   }
 
-  /** The entries of its largest map. */
+  /** The entries of its largest map on the heap. */
   get rows(): number {
     return 0;
   }
@@ -36,26 +65,73 @@ export class Operator {
     return false;
   }
 
+  /** Whether its changes must come with former rows. It may be asked once all operators are connected. */
+  get passesFormer(): boolean {
+    return (this.isFormerWanted ??= this.givesFormer && this.sinks.some(({ wantsFormer }) => wantsFormer));
+  }
+
+  /** Decides what the operator keeps and gives. It is called once, when the chain is whole, and after its inputs' call. */
+  connect(): void {}
+
+  /** Returns the row that it has last passed on for the key, as a value of the caller's own. It must not be called while a change passes. */
+  get(_key: string): TimedRow | undefined {
+    return undefined;
+  }
+
   /** Passes on the changes that it has held back. */
   *flush(): Work {}
 
-  emit(key: string, row: unknown, time: RowTime): void {
+  emit(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
     const { sinks } = this;
-    for (let i = 0; i < sinks.length; i++) sinks[i].put(key, i < sinks.length - 1 ? ownCopy(row) : row, time);
+    const last = sinks.length - 1;
+    for (let i = 0; i < last; i++)
+      sinks[i].put(key, ownCopy(row), time, former && timed(ownCopy(former.row), former.time));
+    sinks[last]?.put(key, row, time, former);
   }
 }
 
+/** Returns undefined if there is no row. */
+export const timed = (row: unknown, time: RowTime): TimedRow | undefined =>
+  row === undefined ? undefined : { row, time };
+
 /** Changes each row by a function, which returns undefined to leave it out. */
 export class MapRows extends Operator implements Sink {
+  /** The keys that it has left out. Later operators never see those, and cannot tell if another key's former row is left out wrongly. */
+  private readonly leftOut = new Fingerprints();
+
   constructor(
+    private readonly input: Operator,
     private readonly change: (row: unknown, key: string) => unknown,
     private readonly failures: StepFailures,
   ) {
-    super();
+    super([input]);
   }
 
-  put(key: string, row: unknown, time: RowTime): void {
-    this.emit(key, this.failures.attempt(key, row, time, this.change), time);
+  override get bufferBytes(): number {
+    return this.leftOut.bufferBytes;
+  }
+
+  get wantsFormer(): boolean {
+    return this.passesFormer;
+  }
+
+  override connect(): void {
+    ({ givesFormer: this.givesFormer, canGet: this.canGet } = this.input);
+  }
+
+  override get(key: string): TimedRow | undefined {
+    const given = this.input.get(key);
+    return given && timed(this.failures.repeat(key, given, this.change), given.time);
+  }
+
+  put(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
+    const { failures, leftOut } = this;
+    if (!this.passesFormer) return this.emit(key, failures.attempt(key, row, time, this.change), time);
+    const before = former && timed(failures.repeat(key, former, this.change), former.time);
+    if (former !== undefined && before === undefined && !leftOut.remove(key)) throw failures.driftOf(key);
+    const next = failures.attempt(key, row, time, this.change);
+    if (row !== undefined && next === undefined) leftOut.add(key);
+    this.emit(key, next, time, before);
   }
 }
 
@@ -66,35 +142,71 @@ export const returned = (row: unknown, call: string): unknown => {
 };
 
 export const FLAT_ITEMS_MAX = 100_000;
+/** The items of a row that are passed on without a pause. */
+const FLAT_ITEMS_AT_ONCE = 64;
+const NO_ITEMS: readonly unknown[] = [];
 
 export class FlatMapRows extends Operator implements Sink {
-  /** The number of items that each row has given. */
-  private readonly counts = new Map<string, number>();
+  /** The number of items that each row has given, if the input gives no former rows. */
+  private readonly counts = new LargeMap<number>();
+  private readonly prints = new Fingerprints();
 
+  /** `leftovers` gets the work for a row with many items. It must be done before the next change enters the chain. */
   constructor(
+    private readonly input: Operator,
     private readonly itemsOf: RowFunction,
     private readonly failures: StepFailures,
+    private readonly leftovers: Work[],
   ) {
-    super();
+    super([input]);
   }
 
   override get rows(): number {
     return this.counts.size;
   }
 
+  override get bufferBytes(): number {
+    return this.prints.bufferBytes;
+  }
+
+  get wantsFormer(): boolean {
+    return this.givesFormer;
+  }
+
+  override connect(): void {
+    this.givesFormer = this.input.givesFormer;
+  }
+
   private readonly checkedItemsOf = (row: unknown, key: string): readonly unknown[] =>
     separateItems(this.itemsOf(row, key));
 
-  put(key: string, row: unknown, time: RowTime): void {
-    const items = this.failures.attempt(key, row, time, this.checkedItemsOf) ?? [];
-    const before = this.counts.get(key) ?? 0;
-    if (items.length > 0) this.counts.set(key, items.length);
-    else this.counts.delete(key);
-    this.bytes += (Math.sign(items.length) - Math.sign(before)) * MAP_ENTRY_BYTES;
-    // The operators below keep the keys of the items.
-    this.bytes += (items.length - before) * 2 * textBytes(key);
-    for (let i = 0; i < Math.max(before, items.length); i++) this.emit(`${key}/${i}`, items[i], time);
+  put(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
+    const { failures, prints, givesFormer } = this;
+    const before = (givesFormer && former && failures.repeat(key, former, this.checkedItemsOf)) || NO_ITEMS;
+    if (givesFormer && former !== undefined && !prints.remove(key, before.length)) throw failures.driftOf(key);
+    const items = failures.attempt(key, row, time, this.checkedItemsOf) ?? NO_ITEMS;
+    if (givesFormer && row !== undefined) prints.add(key, items.length);
+    const count = Math.max(items.length, givesFormer ? before.length : this.recount(key, items.length));
+    const emitItem = (i: number): void =>
+      this.emit(`${key}/${i}`, items[i], time, former && timed(before[i], former.time));
+    if (count > FLAT_ITEMS_AT_ONCE) this.leftovers.push(eachBelow(count, emitItem));
+    else for (let i = 0; i < count; i++) emitItem(i);
   }
+
+  /** Returns the row's former number of items. */
+  private recount(key: string, count: number): number {
+    const before = this.counts.get(key) ?? 0;
+    if (count > 0) this.counts.set(key, count);
+    else this.counts.delete(key);
+    this.bytes += (Math.sign(count) - Math.sign(before)) * MAP_ENTRY_BYTES;
+    // The operators below keep the keys of the items.
+    this.bytes += (count - before) * 2 * textBytes(key);
+    return before;
+  }
+}
+
+function* eachBelow(count: number, step: (i: number) => void): Work {
+  for (let i = 0; i < count; i++) yield step(i);
 }
 
 /** Returns the checked result of `flatMap`. Its items may have parts in common, so all but the last are copied. */

@@ -1,11 +1,15 @@
 import { expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
 import type { FeedChange } from '#wire';
+import { MapView } from '../map/map-view.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { Dataflow } from './dataflow.js';
+import { InPlacePartition } from './in-place-partition.js';
+import type { Work } from './operator.js';
 import { isSelected } from './partials.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
+import type { FedPartition } from './source-partition.js';
 import { events, table } from './sources.js';
 import { avg, count, countDistinct, max, min, sum, top, type Groups, type Table } from './table.js';
 
@@ -139,10 +143,22 @@ const play = (seed: number): number => {
   const partitioned = below(2) === 0;
   const planned = new PlannedViews([viewDefinitionOf(chain.rows.view({ name: 'v', version: 1, partitioned }))]);
   const [plan] = planned.derived.get('v')!;
-  const sources = plan.sources.map(() => ({ partitions: PARTITIONS, isScattered: false }));
-  const hosts = (partitioned ? [[0, 2], [1]] : [[0]]).map(
-    (owned) => new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources }),
-  );
+  const hostsOf = (inPlace: () => boolean, isImpure = false): Dataflow[] =>
+    (partitioned ? [[0, 2], [1]] : [[0]]).map((owned) => {
+      const sources = plan.sources.map(
+        () => ({ partitions: PARTITIONS, isScattered: false, inPlace: inPlace() ? 'all' : 'none' }) as const,
+      );
+      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure });
+    });
+  /** Each has the whole view. They keep all rows, keep none, and read some sources in place. Some begin when the sources have rows. */
+  const clusters = [hostsOf(() => false, true), hostsOf(() => true), hostsOf(() => below(2) === 0)].map((hosts, i) => ({
+    hosts,
+    firstRound: i === 0 ? 1 : 1 + below(8),
+    work: null as Work | null,
+  }));
+  const maps = new Map<string, MapView>();
+  const mapOf = (view: string, partition: number): MapView =>
+    maps.get(view + partition) ?? maps.set(view + partition, new MapView()).get(view + partition)!;
   /** The entries of each source partition. Deleted ones stay, without a value. */
   const stores = new Map<string, Map<string, FeedChange>>();
   const storeOf = (view: string, partition: number): Map<string, FeedChange> =>
@@ -150,6 +166,7 @@ const play = (seed: number): number => {
   const appended: Row[] = [];
   let now = 0;
   let compared = 0;
+  let writes = 0;
   const isLive = (entry?: FeedChange): boolean =>
     typeof entry?.value === 'string' && (entry.expiresAt ?? Infinity) > now;
   for (let round = 1; round <= 25; round++) {
@@ -165,6 +182,8 @@ const play = (seed: number): number => {
       };
       changed.add(change);
       storeOf(view, partition).set(change.key, change);
+      const made = value === null ? null : { value: Buffer.from(value), ttlMs, contentType: '', isComputed: true };
+      mapOf(view, partition).set(key, made, { offset: asOffset(++writes), logTime });
     };
     for (let left = below(6); left > 0; left--) {
       const row = { g: KEYS[below(KEYS.length)], n: below(60) - 20 };
@@ -192,33 +211,9 @@ const play = (seed: number): number => {
           if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
       }
     }
-    const got: Rows = new Map();
-    for (const host of hosts) {
-      for (const input of host.inputs) {
-        const { planned: source, selection } = input.source;
-        const all = [...storeOf(source.view, input.partition).values()].filter(
-          ({ key }) => selection === null || isSelected(key, selection),
-        );
-        const end = { view: source.view, offset: asOffset(round), commitOffset: asOffset(round), logTime };
-        // A feed may be lost and send all entries again, and may break off while it does.
-        const isFirst = round === 1 || below(6) === 0;
-        const changes = all.filter((change) => (isFirst ? isLive(change) : changed.has(change)));
-        if (isFirst && below(2) === 0) Array.from(input.apply({ isFirst, changes: changes.slice(1, 2), end: null }));
-        Array.from(input.apply({ isFirst, changes, end }));
-      }
-      Array.from(host.publish());
-      for (const rows of host.result.partitions.values()) {
-        const request = {
-          prefix: Buffer.alloc(0),
-          after: null,
-          limit: 1e6,
-          bytesMax: 1e9,
-          values: true,
-          time: logTime,
-        };
-        for (const { key, value } of rows.map.scan(request).entries)
-          got.set(key.toString(), JSON.parse(value.toString()));
-      }
+    for (const map of maps.values()) {
+      map.moveTime(now);
+      if (below(3) === 0) map.expire({ until: logTime, max: 10 });
     }
     const [a, b] = ['a', 'b'].map((view): Rows => {
       const entries = [0, 1, 2].flatMap((partition) => [...storeOf(view, partition).values()]);
@@ -230,14 +225,68 @@ const play = (seed: number): number => {
         .map((row) => JSON.stringify(row))
         .sort()
         .join()}`;
-    expect(textOf(got)).toBe(textOf(chain.plain({ a, b, events: appended, now })));
-    compared += got.size;
+    const expected = textOf(chain.plain({ a, b, events: appended, now }));
+    const endOf = (view: string) => ({ view, offset: asOffset(round), commitOffset: asOffset(round), logTime });
+    const chunksOf = ({ source: { planned: source, selection }, partition, isLoaded }: FedPartition) => {
+      const all = [...storeOf(source.view, partition).values()].filter(
+        ({ key }) => selection === null || isSelected(key, selection),
+      );
+      // A feed may be lost and send all entries again, and may break off while it does.
+      const isFirst = !isLoaded || below(6) === 0;
+      const changes = all.filter((change) => (isFirst ? isLive(change) : changed.has(change)));
+      const broken = isFirst && below(2) === 0 ? [{ isFirst, changes: changes.slice(1, 2), end: null }] : [];
+      return [...broken, { isFirst, changes, end: endOf(source.view) }];
+    };
+    const load = function* (hosts: Dataflow[]): Work {
+      for (const host of hosts)
+        for (const input of host.inputs.toSorted(() => below(3) - 1)) {
+          if (!(input instanceof InPlacePartition)) continue;
+          input.attach(mapOf(input.source.planned.view, input.partition), {
+            isProjection: false,
+            memory: { bytes: 0 },
+          });
+          while (input.hasWork) yield* host.apply(input.applyNext());
+        }
+    };
+    const publishAndCompare = function* (hosts: Dataflow[], runs: Work[][]): Work {
+      const got: Rows = new Map();
+      for (const [i, host] of hosts.entries()) {
+        for (const run of runs[i]) yield* host.apply(run);
+        yield* host.publish();
+        for (const { map } of host.result.partitions.values()) {
+          const page = map.scanStored({ from: 0, limit: 1e6, time: logTime }, ({ key, valueText }) => [
+            key.toString(),
+            JSON.parse(valueText),
+          ]);
+          for (const [key, row] of page.items) got.set(key, row);
+        }
+      }
+      expect(textOf(got)).toBe(expected);
+      compared += got.size;
+    };
+    const runsOf = ({ inputs }: Dataflow): Work[] =>
+      inputs
+        .toSorted(() => below(3) - 1)
+        .flatMap((input) => {
+          if (!(input instanceof InPlacePartition))
+            return chunksOf(input as FedPartition).map((chunk) => (input as FedPartition).apply(chunk));
+          input.cut(endOf(input.source.planned.view));
+          return input.applyNext();
+        });
+    for (const cluster of clusters) {
+      const { hosts, firstRound } = cluster;
+      if (round < firstRound) continue;
+      Array.from(cluster.work ?? []);
+      cluster.work = round === firstRound ? load(hosts) : publishAndCompare(hosts, hosts.map(runsOf));
+      // The reader lags: the next round's writes come in the middle of this work.
+      for (let steps = below(12); steps > 0; steps--) cluster.work.next();
+    }
   }
   return compared;
 };
 
-test('random chains equal a plain recomputation, whole or partitioned, through expiry, bad rows and lost feeds', () => {
+test('random chains equal a plain recomputation, with kept rows or without, through lag, expiry, bad rows and lost feeds', () => {
   let compared = 0;
   for (let seed = 1; seed <= 50; seed++) compared += play(seed);
-  expect(compared).toBeGreaterThan(2000);
+  expect(compared).toBeGreaterThan(5000);
 }, 60_000);

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
 import { Dataflow } from './dataflow.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
+import type { FedPartition } from './source-partition.js';
 import { table } from './sources.js';
 
 test('a host that reads only its own partitions lists a key of another one as a dead letter, until it is deleted', () => {
@@ -17,7 +18,11 @@ test('a host that reads only its own partitions lists a key of another one as a 
     const [offset, logTime] = [asOffset(1), asLogTime(1)];
     const changes = [{ key: 'k', value, expiresAt: null, logTime }];
     Array.from(
-      dataflow.inputs[0].apply({ isFirst: false, changes, end: { view: 't', offset, commitOffset: offset, logTime } }),
+      (dataflow.inputs[0] as FedPartition).apply({
+        isFirst: false,
+        changes,
+        end: { view: 't', offset, commitOffset: offset, logTime },
+      }),
     );
     return dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 10 }).events.map(({ error }) => error);
   };

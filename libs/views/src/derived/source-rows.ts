@@ -1,57 +1,53 @@
-import { NO_OFFSET, partitionOf, type Offset } from '#kernel';
-import type { FeedChange, FeedChunk, FeedSelection } from '#wire';
-import { slowTicks } from '../boundary/running-call.js';
-import { textOfKey } from '../projection/key-text.js';
+import { partitionOf } from '#kernel';
+import type { FeedChange, FeedSelection } from '#wire';
+import { ownCopy } from '../boundary/copies.js';
+import { LargeMap } from '../memory/large-map.js';
+import { isAscii } from '../memory/text-bytes.js';
+import { bytesOfKey, scratchOf, textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
-import { Expiries } from './expiries.js';
-import { Operator, type Work } from './operator.js';
+import { InPlacePartition } from './in-place-partition.js';
+import { Operator, timed, type TimedRow } from './operator.js';
 import { LATE_KEY } from './partials.js';
 import type { PlannedSource } from './plan.js';
-import { MAP_ENTRY_BYTES, parseRow, textBytes } from './rows.js';
+import { parseRow, textBytes } from './rows.js';
+import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';
+import type { ScannedEntry } from './source-scan.js';
 
-/** Changes applied between two pauses. */
-const STEP_CHANGES = 16;
-const NEVER = 0;
-const NOT_ASCII = /[\u0080-\u00ff]/;
 const CANDIDATE_BYTES = 300;
 
 /** Returns the key of a row, from the key in a feed, which has one character per byte. */
-const keyOf = (bytes: string): string => (NOT_ASCII.test(bytes) ? textOfKey(Buffer.from(bytes, 'latin1')) : bytes);
+const keyOf = (bytes: string): string => (isAscii(bytes) ? bytes : textOfKey(Buffer.from(bytes, 'latin1')));
 
-const shortKey = new Uint8Array(64);
+const partitionOfFed = (bytes: string, partitions: number): number =>
+  partitions === 1 ? 0 : partitionOf(scratchOf(bytes), partitions);
 
-/** Returns the partition of a key in a feed. A buffer for each key would cost more than its hash. */
-const partitionOfFed = (bytes: string, partitions: number): number => {
-  if (bytes.length > shortKey.length) return partitionOf(Buffer.from(bytes, 'latin1'), partitions);
-  for (let i = 0; i < bytes.length; i++) shortKey[i] = bytes.charCodeAt(i);
-  return partitionOf(shortKey, partitions, 0, bytes.length);
+/** Parses the entry's text, unless another view has. The last view takes the row itself, and the others copies. @throws as `parseRow` */
+const rowOf = (entry: FeedChange & Partial<ScannedEntry>): unknown => {
+  if (entry.row === undefined && (entry.readers ?? 1) === 1) return parseRow(entry.value!);
+  entry.row ??= parseRow(entry.value!);
+  return --entry.readers! === 0 ? entry.row : ownCopy(entry.row);
 };
 
 export interface SourceLayout {
   readonly partitions: number;
   /** Whether a key may have entries in several partitions, since producers choose partitions in other ways. */
   readonly isScattered: boolean;
-}
-
-/** The receiver of the changes that feeds deliver. */
-export interface FeedSource {
-  readonly planned: PlannedSource;
-  readonly selection: FeedSelection | null;
-  /** Whether a tombstone is taken as an entry without a value. */
-  readonly keepsTombstones: boolean;
-  /** `change` is null if the key has no entry in the partition any more. */
-  take(from: SourcePartition, key: string, change: FeedChange | null): void;
+  /** The partitions that can be read in place: all, or those that the view owns. Default: none. */
+  readonly inPlace?: 'all' | 'owned' | 'none';
 }
 
 /** The rows of one source, from the feeds of its partitions. */
 export class SourceRows extends Operator implements FeedSource {
   readonly partitions: SourcePartition[] = [];
+  /** The numbers of the partitions that are read. */
+  readonly needed = new Set<number>();
   /** The partial aggregates that this host needs; null: all. */
   selection: FeedSelection | null = null;
   /** Set when all partitions are read and a key is outside its own, which the layout does not allow for. The rows may then be wrong. */
   isLayoutOutdated = false;
   /** A scattered source may have a key in several partitions, so each key's entries are kept by partition. */
-  private readonly candidates = new Map<string, Map<number, FeedChange>>();
+  private readonly candidates = new LargeMap<Map<number, FeedChange>>();
+  private readonly inPlace: InPlacePartition[] = [];
 
   constructor(
     readonly planned: PlannedSource,
@@ -74,23 +70,36 @@ export class SourceRows extends Operator implements FeedSource {
     return this.partitions.reduce((latest, { time }) => Math.max(latest, time), 0);
   }
 
-  /** Makes the partition one of those that are read. */
-  need(partition: number): void {
-    if (!this.partitions.some((each) => each.partition === partition))
-      this.partitions.push(new SourcePartition(this, partition));
+  /** Makes the needed partitions. They are read in place only if all of them can be. */
+  open(owned: readonly number[]): void {
+    const { needed, layout } = this;
+    const isHere =
+      layout.inPlace === 'all' || (layout.inPlace === 'owned' && [...needed].every((each) => owned.includes(each)));
+    this.givesFormer = this.canGet = isHere && !layout.isScattered && this.planned.partials === null;
+    for (const number of needed) {
+      if (this.canGet) this.inPlace[number] = new InPlacePartition(this, number);
+      this.partitions.push(this.inPlace[number] ?? new FedPartition(this, number));
+    }
   }
 
-  take(from: SourcePartition, key: string, change: FeedChange | null): void {
-    if (this.planned.partials === null) this.takeEntry(from.partition, key, change);
+  override get(key: string): TimedRow | undefined {
+    const bytes = isAscii(key) ? key : bytesOfKey(key).toString('latin1');
+    // Several texts stand for these bytes, and only one of them is the key of their row.
+    if (bytes !== key && keyOf(bytes) !== key) return undefined;
+    return this.timedRowOf(key, this.inPlace[partitionOfFed(bytes, this.layout.partitions)].appliedEntry(bytes));
+  }
+
+  take(from: SourcePartition, key: string, change: FeedChange | null, former?: FeedChange | null): void {
+    if (this.planned.partials === null) this.takeEntry(from.partition, key, change, former);
     else if (key === LATE_KEY) from.lateEvents = Number(change?.value ?? 0);
     else this.emit(`${from.partition}${key}`, change === null ? undefined : JSON.parse(change.value!), null);
   }
 
-  private takeEntry(partition: number, key: string, change: FeedChange | null): void {
+  private takeEntry(partition: number, key: string, change: FeedChange | null, former?: FeedChange | null): void {
     const { partitions, isScattered } = this.layout;
     if (isScattered) return this.emitEntry(key, this.latestOf(partition, key, change));
-    const usual = partitions === 1 ? 0 : partitionOfFed(key, partitions);
-    if (partition === usual) this.emitEntry(key, change);
+    const usual = partitionOfFed(key, partitions);
+    if (partition === usual) this.emitEntry(key, change, former);
     else if (this.partitions.length === partitions) this.isLayoutOutdated = true;
     else if (change === null) this.failures.misplaced.clear(keyOf(key));
     else {
@@ -118,113 +127,21 @@ export class SourceRows extends Operator implements FeedSource {
     return latest[1];
   }
 
-  private emitEntry(bytes: string, entry: FeedChange | null): void {
-    const text = entry?.value ?? null;
+  /** An entry that cannot be parsed is listed, and is no row. */
+  private emitEntry(bytes: string, entry: FeedChange | null, former: FeedChange | null = null): void {
     const key = keyOf(bytes);
+    const before = this.passesFormer ? this.timedRowOf(key, former) : undefined;
     let row: unknown;
     this.failures.unread.clear(key);
     try {
-      if (text !== null) row = parseRow(text);
+      if (entry !== null && entry.value !== null) row = rowOf(entry);
     } catch (thrown) {
-      this.failures.unread.add(key, thrown, { text: text! });
+      this.failures.unread.add(key, thrown, { text: entry!.value! });
     }
-    this.emit(key, row, entry?.logTime ?? null);
-  }
-}
-
-/** The keys that one feed has delivered, with their expiries, and the position that they reflect. */
-export class SourcePartition {
-  /** The end of the last whole run. */
-  offset: Offset = NO_OFFSET;
-  /** The name and version of the source that gave the last whole run. */
-  sourceId = '';
-  /** The name and version of the source whose rows were published last. */
-  publishedSourceId = '';
-  /** Rows that have expired by this log time are retracted before the view is published. */
-  time = 0;
-  /** Whether a run has begun and not ended. Nothing may be published meanwhile. */
-  isWithinRun = false;
-  /** Whether all entries have been read at least once. */
-  isLoaded = false;
-  /** Events that came after their last window had expired. */
-  lateEvents = 0;
-  private keyBytes = 0;
-  /** The expiry of each key, or NEVER. */
-  private keys = new Map<string, number>();
-  /** While all entries are read again: the keys of earlier feeds that have not appeared yet. */
-  private unseen: Map<string, number>[] = [];
-  private readonly expiries = new Expiries();
-
-  constructor(
-    readonly source: FeedSource,
-    readonly partition: number,
-  ) {}
-
-  get rows(): number {
-    return this.keys.size;
+    this.emit(key, row, entry?.logTime ?? null, before);
   }
 
-  get bytes(): number {
-    return this.keyBytes + this.expiries.bytes;
-  }
-
-  get nextExpiry(): number {
-    return this.expiries.next;
-  }
-
-  *apply({ isFirst, changes, end }: FeedChunk): Work {
-    this.isWithinRun = true;
-    if (isFirst && this.keys.size > 0) {
-      this.unseen.push(this.keys);
-      this.keys = new Map();
-    }
-    for (let i = 0, ticks = slowTicks(); i < changes.length; i++) {
-      const change = changes[i];
-      const isKept = change.value !== null || (change.logTime > 0 && this.source.keepsTombstones);
-      this.set(change.key, isKept ? change : null);
-      if (i % STEP_CHANGES === STEP_CHANGES - 1 || ticks !== slowTicks()) yield;
-    }
-    if (end === null) return;
-    for (const keys of this.unseen) for (const key of keys.keys()) yield this.set(key, null);
-    this.unseen = [];
-    this.offset = end.offset;
-    this.sourceId = end.view;
-    this.advance(end.logTime);
-    this.isWithinRun = false;
-    this.isLoaded = true;
-  }
-
-  /** Sets the time of a barrier whose offset is reached. Only records of an open transaction may follow with an earlier time. */
-  advance(time: number): void {
-    this.time = Math.max(this.time, time);
-  }
-
-  /** Retracts the rows that have expired, which the source removes only later. */
-  *expire(): Work {
-    while (this.nextExpiry <= this.time) yield this.set(this.expiries.nextKey, null);
-  }
-
-  private set(key: string, change: FeedChange | null): void {
-    const known = this.keys.get(key);
-    const before = known ?? this.takeUnseen(key);
-    if (before === undefined && change === null) return;
-    const after = change === null ? undefined : (change.expiresAt ?? NEVER);
-    if (before !== after) {
-      if (before !== undefined && before !== NEVER) this.expiries.remove(key, before);
-      if (after !== undefined && after !== NEVER) this.expiries.add(key, after);
-      this.keyBytes +=
-        (Number(before === undefined) - Number(after === undefined)) * (MAP_ENTRY_BYTES + textBytes(key));
-    }
-    if (after === undefined) this.keys.delete(key);
-    else if (after !== known) this.keys.set(key, after);
-    this.source.take(this, key, change);
-  }
-
-  private takeUnseen(key: string): number | undefined {
-    for (const keys of this.unseen) {
-      const expiry = keys.get(key);
-      if (keys.delete(key)) return expiry;
-    }
-    return undefined;
+  private timedRowOf(key: string, entry: FeedChange | null): TimedRow | undefined {
+    return entry === null || this.failures.unread.has(key) ? undefined : timed(parseRow(entry.value!), entry.logTime);
   }
 }

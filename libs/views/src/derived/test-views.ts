@@ -30,6 +30,7 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from './plan.js';
+import type { FedPartition } from './source-partition.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 
 export type { TestDeadLetter };
@@ -144,7 +145,7 @@ export class TestViews {
     ].map((projection) => ({ ...projection, states: new Map(), deadLetters: [] }));
     this.dataflows = [...planned.derived.values()].flat().map((plan) => {
       const sources = plan.sources.map(() => ({ partitions: 1, isScattered: false }));
-      return new Dataflow(plan, { partitions: 1, owned: [0], sources });
+      return new Dataflow(plan, { partitions: 1, owned: [0], sources, isImpure: true });
     });
     for (const [newest] of planned.derived.values()) {
       const { publishTo: topic } = newest;
@@ -313,7 +314,8 @@ export class TestViews {
       for (const input of dataflow.inputs) {
         const { view } = input.source.planned;
         const end = { view, offset, commitOffset: offset, logTime: asLogTime(this.now) };
-        Array.from(input.apply({ isFirst: false, changes: changes.get(view) ?? [], end }));
+        const chunk = { isFirst: false, changes: changes.get(view) ?? [], end };
+        Array.from(dataflow.apply((input as FedPartition).apply(chunk)));
       }
       Array.from(dataflow.publish());
     }

@@ -1,11 +1,12 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE } from '#kernel';
 import type { FeedChange, RecordInput } from '#wire';
+import { LargeMap } from '../memory/large-map.js';
 import type { IndexedTable } from '../projection/indexed-table.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { Entry } from '../state/view-query.js';
 import type { PlannedSource } from './plan.js';
 import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
-import { SourcePartition, type FeedSource } from './source-rows.js';
+import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';
 import type { UnfitRows } from './unfit-rows.js';
 
 const BATCH_RECORDS_MAX = 1000;
@@ -24,11 +25,11 @@ export class TopicDifferences implements FeedSource {
   readonly planned: PlannedSource;
   readonly selection = null;
   readonly keepsTombstones = false;
-  readonly input: SourcePartition;
+  readonly input: FedPartition;
   /** The keys of the spared entries. */
   readonly spared = new Set<string>();
   private readonly keys = new Set<string>();
-  private readonly hashes = new Map<string, number>();
+  private readonly hashes = new LargeMap<number>();
 
   constructor(
     private readonly rows: IndexedTable,
@@ -37,7 +38,7 @@ export class TopicDifferences implements FeedSource {
     private readonly unfit: UnfitRows,
   ) {
     this.planned = { view: topic, topic: null, partials: null, versionMin: 0 };
-    this.input = new SourcePartition(this, partition);
+    this.input = new FedPartition(this, partition);
   }
 
   get size(): number {
@@ -52,7 +53,7 @@ export class TopicDifferences implements FeedSource {
   get bytes(): number {
     const { input, hashes, keys, spared } = this;
     return (
-      input.bytes +
+      input.heapBytes +
       hashes.size * (MAP_ENTRY_BYTES + HASH_BYTES) +
       (keys.size + spared.size) * (MAP_ENTRY_BYTES + textBytes(''))
     );

@@ -535,6 +535,10 @@ export class MapView {
     return { keys, next };
   }
 
+  contentTypeOf(entry: StoredEntry): string | null {
+    return this.state.contentTypeOf(entry);
+  }
+
   /** Scans like `scanHashes`. `itemOf` must keep no part of its entry, and must not use the view. */
   scanStored<Item>(
     request: HashScanRequest,

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { SeededRng, randomBelow } from '#kernel';
-import { SortedBytes } from './sorted-bytes.js';
+import { SortedBytes, type TextVisitor } from './sorted-bytes.js';
 
-const textsOf = (walk) => {
-  const seen = [];
+const textsOf = (walk: (visit: TextVisitor) => void) => {
+  const seen: unknown[] = [];
   walk((text, count) => seen.push([text, count]) < 300);
   return seen;
 };
@@ -16,8 +16,8 @@ test.each([
 ])('a set has what a sorted list has while it grows and shrinks: %j', ({ isCounted, seed, long }) => {
   const rng = new SeededRng(seed);
   const set = new SortedBytes({ isCounted });
-  const model = new Map();
-  const textOf = (n) =>
+  const model = new Map<string, number>();
+  const textOf = (n: number) =>
     n === 0 ? '' : `\xff\0${n}`.slice(n % 3) + 'x'.repeat(n % 40 === 1 ? (n * 7919) % (long + 1) : n % 9);
   for (const addedShare of [90, 60, 20, 80, 0, 0, 0]) {
     for (let i = 0; i < 6000; i++) {
@@ -43,7 +43,7 @@ test.each([
 });
 
 test('the bytes follow the items, whether they arrive in order or not, and are given back', () => {
-  const idOf = (n) => (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(20, '0');
+  const idOf = (n: number) => (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(20, '0');
   const [ordered, mixed] = [new SortedBytes(), new SortedBytes()];
   for (let n = 0; n < 50_000; n++) {
     ordered.add(String(n).padStart(20, '0'));

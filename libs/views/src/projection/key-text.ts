@@ -35,3 +35,14 @@ export const bytesOfKey = (key: string): Buffer => {
     parts.map((part, i) => (i % 2 ? Buffer.of(part.charCodeAt(0) - ESCAPE_BASE) : Buffer.from(part))),
   );
 };
+
+const SCRATCH_BYTES_MAX = 128;
+const scratches: Uint8Array[] = [];
+
+/** Returns the bytes of a key that has one character per byte. They are valid until the next call. A new buffer would cost more than their hash. */
+export const scratchOf = (key: string): Uint8Array => {
+  if (key.length > SCRATCH_BYTES_MAX) return Buffer.from(key, 'latin1');
+  const bytes = (scratches[key.length] ??= Buffer.alloc(key.length));
+  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
+  return bytes;
+};

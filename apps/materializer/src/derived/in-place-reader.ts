@@ -1,0 +1,67 @@
+import { NO_OFFSET, TidelineError, toTidelineError } from '#kernel';
+import type { InPlacePartition, Work } from '#views';
+import { Observable, retry } from 'rxjs';
+import type { HostedPartition } from '../partition/hosted-partition.js';
+import { isOverflowing, runEndOf } from './partition-feed.js';
+import { SourceReader } from './source-reader.js';
+
+/**
+ * Lets an input read a partition of this host in place. It cuts the input's runs, between the source's transactions. The input is lost when
+ * the partition is closed or replaced, and when the changes that wait take too much memory.
+ */
+export class InPlaceReader extends SourceReader<InPlacePartition> {
+  private hosted: HostedPartition | null = null;
+
+  get hasWork(): boolean {
+    return this.input.hasWork;
+  }
+
+  read(): Observable<unknown> {
+    const { input } = this;
+    const { derived } = this.parts.hosts.local;
+    const reading = new Observable<void>((subscriber) => {
+      const hosted = derived.sourceOf(this.requestFrom(NO_OFFSET));
+      const memory = derived.feedMemory;
+      const lose = (why: TidelineError): void => {
+        [this.isLost, this.problem] = [true, why];
+        subscriber.next();
+      };
+      const follow = (): void => {
+        if (isOverflowing(memory, input.waitingBytes))
+          return lose(new TidelineError('not-ready', 'too many of its changes have waited for the view'));
+        this.cut();
+        if (this.hasWork) subscriber.next();
+      };
+      this.hosted = hosted;
+      hosted.watches.add(lose);
+      subscriber.add(() => hosted.watches.delete(lose));
+      subscriber.add(input.attach(hosted.view, { isProjection: hosted.projection !== null, memory }));
+      subscriber.add(hosted.applied.subscribe(follow));
+      follow();
+    });
+    const delay = (thrown: unknown, failures: number): Observable<unknown> => {
+      this.problem = toTidelineError(thrown);
+      return this.pauseAfter(failures);
+    };
+    return reading.pipe(retry({ delay }));
+  }
+
+  *applyNext(): Work {
+    if (this.isLost) return;
+    yield* this.input.applyNext();
+    this.cut();
+  }
+
+  /** The source may have resumed after a halt, or have removed expired entries, without applying anything. */
+  override maintain(): void {
+    this.cut();
+  }
+
+  private cut(): void {
+    const { hosted } = this;
+    if (hosted === null || this.isLost) return;
+    this.problem = hosted.projection?.halt ? hosted.haltedError : null;
+    this.committed(hosted.backlog.commitOffset);
+    if (this.problem === null && !hosted.backlog.isWithinStep) this.input.cut(runEndOf(hosted));
+  }
+}

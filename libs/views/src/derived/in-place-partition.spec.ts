@@ -1,0 +1,275 @@
+import { expect, jest, test } from '@jest/globals';
+import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
+import { MapView } from '../map/map-view.js';
+import { Dataflow } from './dataflow.js';
+import { Drift } from './dead-rows.js';
+import type { InPlacePartition } from './in-place-partition.js';
+import type { Work } from './operator.js';
+import { PlannedViews, viewDefinitionOf } from './plan.js';
+import { table } from './sources.js';
+import { count, countDistinct, max, min, sum, top, type Table } from './table.js';
+
+interface Row {
+  readonly n: number;
+  readonly to?: string | null;
+}
+
+/** Tables of one partition, and views that read them in place. */
+const shop = () => {
+  const maps = new Map<string, MapView>();
+  const mapOf = (name: string): MapView => maps.get(name) ?? maps.set(name, new MapView()).get(name)!;
+  const memory = { bytes: 0 };
+  let [offset, now] = [0, 1];
+  const put = (name: string, key: string, row: unknown, ttlMs: number | null = null): void => {
+    const made =
+      row === undefined ? null : { value: Buffer.from(JSON.stringify(row)), ttlMs, contentType: '', isComputed: true };
+    mapOf(name).set(Buffer.from(key), made, { offset: asOffset(++offset), logTime: asLogTime(now) });
+  };
+  const open = (chain: Table<unknown>) => {
+    const [plan] = new PlannedViews([viewDefinitionOf(chain.view({ name: 'v', version: 1 }))]).derived.get('v')!;
+    const sources = plan.sources.map(() => ({ partitions: 1, isScattered: false, inPlace: 'all' as const }));
+    const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources });
+    const inputs = (dataflow.inputs as InPlacePartition[]).toReversed();
+    for (const input of inputs) input.attach(mapOf(input.source.planned.view), { isProjection: false, memory });
+    const catchUp = function* (): Work {
+      const end = { view: '', offset: asOffset(++offset), commitOffset: asOffset(offset), logTime: asLogTime(now) };
+      for (const input of inputs) {
+        while (input.hasWork) yield* dataflow.apply(input.applyNext());
+        input.cut(end);
+        yield* dataflow.apply(input.applyNext());
+      }
+      yield* dataflow.publish();
+    };
+    const rows = (): Record<string, unknown> => {
+      Array.from(catchUp());
+      const all = { from: 0, limit: 1e6, time: asLogTime(0) };
+      const { map } = dataflow.result.partitions.get(0)!;
+      return Object.fromEntries(
+        map.scanStored(all, ({ key, valueText }) => [String(key), JSON.parse(valueText)]).items,
+      );
+    };
+    const turn = (): void => void Array.from(dataflow.apply(inputs[0].applyNext()));
+    return { dataflow, rows, catchUp, turn, input: inputs[0], mistakes: plan.definition.result.boundary.mistakes };
+  };
+  return { put, open, memory, mapOf, pass: (ms: number) => (now += ms) };
+};
+
+const a = table<Row>('a');
+const b = table<Row>('b');
+const totalOf = (rows: Table<Row>) => rows.aggregate({ rows: count(), total: sum(({ n }) => n) });
+
+test('views that are built at different speeds and times are exact, while rows of any size are written', () => {
+  const { put, open, memory } = shop();
+  const rng = new SeededRng(5);
+  const model = new Map<string, number>();
+  const write = (): void => {
+    const [key, n] = [`k${randomBelow(rng, 20_000)}`, randomBelow(rng, 1000)];
+    put('a', key, n < 100 ? undefined : { n, text: 'x'.repeat(n === 999 ? 300_000 : 0) });
+    if (n < 100) model.delete(key);
+    else model.set(key, n);
+  };
+  for (let i = 0; i < 12_000; i++) write();
+  const views = [open(totalOf(a)), open(totalOf(a))];
+  for (let turn = 0; turn < 140; turn++) {
+    if (turn === 3 || turn === 70) views.push(open(totalOf(a)));
+    // The second view stops for so long that the others go on without it.
+    for (const [i, view] of views.entries()) if (i !== 1 || turn < 2 || turn > 100) view.turn();
+    for (let left = turn % 60 < 8 ? 900 : 5; left > 0; left--) write();
+  }
+  const all = { rows: model.size, total: [...model.values()].reduce((x, y) => x + y) };
+  for (const { rows } of views) expect(rows()).toEqual({ all });
+  expect(memory.bytes).toBe(0);
+});
+
+test('views of one source parse each row once at a start, and none sees what another has done to it', () => {
+  const { put, open } = shop();
+  for (let n = 0; n < 6000; n++) put('a', `k${n}`, { n: 1 });
+  const doubled = a.map((row) => Object.assign(row, { n: 2 * row.n }));
+  const views = [0, 1, 2].map(() => open(totalOf(doubled)));
+  const parse = jest.spyOn(JSON, 'parse');
+  for (let turn = 0; turn < 20; turn++) for (const view of views) view.turn();
+  const calls = parse.mock.calls.length;
+  parse.mockRestore();
+  expect(calls).toBe(6000);
+  for (const { rows } of views) expect(rows()).toEqual({ all: { rows: 6000, total: 12_000 } });
+});
+
+test('a view keeps nothing of a row on the heap, and a count at most eight bytes elsewhere', () => {
+  const { put, open } = shop();
+  for (let n = 0; n < 10_000; n++) put('a', `key-${n}`, { n, to: `b${n % 100}` });
+  for (let n = 0; n < 100; n++) put('b', `b${n}`, { n });
+  const joined = a.join(
+    b,
+    (row) => row.to,
+    (row, other) => ({ n: row.n + other.n }),
+  );
+  const [counted, ...others] = [totalOf(a), a.aggregate({ most: max(({ n }) => n) }), totalOf(joined)].map(open);
+  for (const { rows, dataflow } of [counted, ...others]) {
+    rows();
+    expect(dataflow.heapBytes / 10_000).toBeLessThan(3);
+  }
+  expect(counted.dataflow.bufferBytes / 10_000).toBeLessThan(8);
+  for (let n = 0; n < 10_000; n++) put('a', `key-${n}`, undefined);
+  for (const { rows, dataflow } of [counted, ...others]) {
+    expect(rows()).toEqual({});
+    expect(dataflow.bufferBytes).toBeLessThan(5000);
+  }
+});
+
+let isChanged = false;
+const orThrow = (row: Row): Row => (isChanged ? JSON.parse('') : row);
+const partnerOf = (on: (row: Row) => string | null, rights = b) => a.join(rights, on, (_, other) => other);
+
+test.each<[string, Table<unknown>, string?]>([
+  ['another summand', totalOf(a.map(({ n }) => ({ n: n + Number(isChanged) })))],
+  ['another group', a.groupBy(() => ({ isChanged })).aggregate({ rows: count() })],
+  ['another field', a.groupBy(() => ({ [isChanged ? 'x' : 'y']: 1 })).aggregate({ rows: count() })],
+  ['another maximum', a.aggregate({ most: max(() => Number(isChanged)) })],
+  ['another window', a.window({ sizeMs: 1, at: () => Number(isChanged) }).aggregate({ rows: count() })],
+  ['a filter that drops the row', totalOf(a.filter(() => !isChanged))],
+  ['a filter that keeps the row', totalOf(a.filter(() => isChanged))],
+  ['a function that throws', totalOf(a.map(orThrow))],
+  ['fewer items', a.flatMap((row) => (isChanged ? [] : [row]))],
+  ['another foreign key', partnerOf(() => (isChanged ? 'other' : 'k'))],
+  ['no foreign key', partnerOf(() => (isChanged ? null : 'k'))],
+  ['a foreign key in place of none', partnerOf(() => (isChanged ? 'k' : null))],
+  [
+    'a partner that is dropped',
+    totalOf(
+      partnerOf(
+        () => 'k',
+        b.filter(() => !isChanged),
+      ),
+    ),
+  ],
+  [
+    'a partner that appears',
+    totalOf(
+      partnerOf(
+        () => 'k',
+        b.filter(() => isChanged),
+      ),
+    ),
+  ],
+  [
+    'another combination',
+    totalOf(
+      a.join(
+        b,
+        () => 'k',
+        () => ({ n: Number(isChanged) }),
+      ),
+    ),
+    'b',
+  ],
+  [
+    'a left row that is dropped',
+    a
+      .filter(() => !isChanged)
+      .join(
+        b,
+        () => 'k',
+        (row) => row,
+      ),
+    'b',
+  ],
+])('an impure function is found at the first change of its row: %s', (_, chain, changed = 'a') => {
+  const { put, open } = shop();
+  isChanged = false;
+  for (const name of ['a', 'b']) put(name, 'k', { n: 1 });
+  const { rows, mistakes } = open(chain);
+  rows();
+  put(changed, 'k', { n: 2 });
+  rows();
+  expect(mistakes.size).toBe(0);
+  isChanged = true;
+  put(changed, 'k', undefined);
+  expect(rows).toThrow(Drift);
+  expect(mistakes.get('impure')).toMatchObject({ key: 'k' });
+});
+
+test('a former row gets its own time and random numbers, and functions may change their arguments', () => {
+  const { put, open, pass } = shop();
+  const noisy = (row: Row): Row => Object.assign(row, { n: row.n + Date.now() + Math.random() });
+  const joined = a.map(noisy).join(
+    b.map(noisy),
+    (row) => noisy(row).to,
+    (row, other) => noisy({ n: noisy(other).n + row.n }),
+  );
+  const { rows, mistakes } = open(totalOf(joined));
+  for (const name of ['a', 'b', 'a', 'b', 'a']) {
+    pass(10);
+    put(name, 'k', { n: 1, to: 'k' });
+    rows();
+  }
+  expect(rows()).toEqual(open(totalOf(joined)).rows());
+  put('a', 'k', undefined);
+  expect([rows(), mistakes.size]).toEqual([{}, 0]);
+});
+
+test('a row that fails is listed once, and has contributed nothing when it is corrected', () => {
+  const { put, open } = shop();
+  const seen: unknown[] = [];
+  const { rows, dataflow } = open(a.aggregate({ total: sum(({ n }) => (seen.push(n), n)) }));
+  put('a', 'good', { n: 1 });
+  put('a', 'bad', { n: 'x' });
+  expect([rows(), dataflow.deadRows.size]).toEqual([{ all: { total: 1 } }, 1]);
+  put('a', 'bad', { n: 10 });
+  expect([rows(), dataflow.deadRows.size]).toEqual([{ all: { total: 11 } }, 0]);
+  expect(seen.filter((n) => n === 'x')).toHaveLength(1);
+});
+
+test('an expired row is subtracted once, whether the view or its source is first', () => {
+  const { put, open, pass, mapOf, memory } = shop();
+  const { rows } = open(totalOf(a));
+  const remove = (until: number): number => {
+    mapOf('a').moveTime(until);
+    return mapOf('a').expire({ until: asLogTime(until), max: 10 });
+  };
+  for (const [n, ttlMs] of [
+    [1, null],
+    [10, 5],
+    [100, 15],
+  ] as const)
+    put('a', `k${n}`, { n }, ttlMs);
+  rows();
+  const time = pass(10);
+  expect(rows()).toEqual({ all: { rows: 2, total: 101 } });
+  expect([remove(time), memory.bytes, remove(pass(10))]).toEqual([1, 0, 1]);
+  expect([rows(), memory.bytes]).toEqual([{ all: { rows: 1, total: 1 } }, 0]);
+});
+
+test('texts keep the order and the identity that JavaScript gives them', () => {
+  const { put, open } = shop();
+  const texts = ['', '\0', 'a\0b', 'é', '\u00ff', '\u{1f600}', '\uffff', '\ud83d'];
+  for (const [i, to] of texts.entries()) put('a', `é${i}`, { n: 1, to });
+  const to = (row: Row): string => row.to!;
+  const { rows } = open(
+    a.aggregate({ least: min(to), most: max(to), kinds: countDistinct(to), best: top(1, () => 0) }),
+  );
+  expect(rows()).toEqual({ all: { least: '', most: '\uffff', kinds: 8, best: [{ n: 1, to: '' }] } });
+  const joined = open(partnerOf(to));
+  joined.rows();
+  // A lone surrogate is written as U+FFFD, and must not find that key.
+  for (const [n, key] of ['a', 'a\0b', 'é', '\ufffd'].entries()) put('b', key, { n });
+  expect(joined.rows()).toEqual({ é2: { n: 1 }, é3: { n: 2 } });
+  expect(open(partnerOf(to)).rows()).toEqual(joined.rows());
+});
+
+test('the many items of one row, and the many partners of one, are passed on in steps', () => {
+  const { put, open } = shop();
+  let calls = 0;
+  const counted = (rows: Table<Row>) => totalOf(rows.filter(() => ++calls));
+  const items = a.flatMap(({ n }) => Array.from({ length: n }, () => ({ n: 1 })));
+  const views = [counted(items), counted(partnerOf(() => 'k'))].map(open);
+  for (let n = 0; n < 1000; n++) put('a', `k${n}`, { n: 0 });
+  for (const { rows } of views) rows();
+  put('a', 'k0', { n: 1000 });
+  put('b', 'k', { n: 1 });
+  for (const { catchUp, rows } of views) {
+    let most = 0;
+    calls = 0;
+    for (const _ of catchUp()) [most, calls] = [Math.max(most, calls), 0];
+    expect([most, rows()]).toEqual([1, { all: { rows: 1000, total: 1000 } }]);
+  }
+});
