@@ -16,6 +16,8 @@ export interface View {
   readonly kind: 'map' | 'projection';
   readonly entries?: number;
   readonly bytes?: number;
+  /** The parts of `bytes`. They are absent while a host of the view runs a release before 0.5.0. */
+  readonly memory?: { readonly entries: number; readonly indexes: number; readonly workingState: number };
   readonly lag?: number;
   /** The partitions that a host serves, each with the last offset that it has applied. */
   readonly partitions?: readonly {

@@ -1,8 +1,8 @@
-import type { DeadLetter, DeadLetterPage, ViewList } from '#api';
+import type { DeadLetter, DeadLetterPage, View, ViewList } from '#api';
 import type { ViewDescription } from '#client';
 import type { Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
-import { printObject, printRows, timeText } from '../output.js';
+import { printObject, printRows, sizeText, timeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
 import { viewsOfOneNode } from '../views-of-node.js';
@@ -91,9 +91,13 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
     ...(projection?.sorted && { sorted: projection.sorted }),
     ...(projection?.derived && { derived: projection.derived }),
     ...(projection?.stream && { stream: projection.stream }),
+    ...(stats?.memory && { memory: stats.memory }),
     partitions: stats?.partitions ?? [],
   };
 };
+
+const memoryText = ({ entries, indexes, workingState }: NonNullable<View['memory']>): string =>
+  `entries ${sizeText(entries)}, indexes ${sizeText(indexes)}, working state ${sizeText(workingState)}`;
 
 const flowText = (name: string, { lag, problem }: { readonly lag: number | null; readonly problem: string }): string =>
   `${name} (lag ${lag ?? 'unknown'}${problem && `: ${problem}`})`;
@@ -278,6 +282,7 @@ export const registerViewCommands = (program: Command): void => {
         const { projection, stats } = found;
         printObject(format, {
           ...rowOf(found, (await loadingTexts(command, { withReasons: true })).get(name)),
+          ...(stats?.memory && { memory: memoryText(stats.memory) }),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),

@@ -9,6 +9,7 @@ import { ViewState } from './projections';
 import { Sources } from './view-sources';
 
 const LINE_VALUES_MIN = 15;
+const MEMORY_PARTS = ['entries', 'indexes', 'workingState'] as const;
 
 /** The line of a view that has not lagged, or that has few samples, would look like a minus sign before the number. */
 const RecentLags = ({ of: values }: { of: readonly number[] }): JSX.Element | null =>
@@ -30,6 +31,9 @@ export const Views = (): JSX.Element => (
         'Made from',
         { number: 'Entries' },
         { number: 'Memory' },
+        { number: 'In entries' },
+        { number: 'In indexes' },
+        { number: 'Working state' },
         { number: 'Lag' },
         { number: 'Left out' },
         'State',
@@ -48,6 +52,11 @@ export const Views = (): JSX.Element => (
           </td>
           <td class="number">{countText(view.entries ?? 0)}</td>
           <td class="number">{sizeText(view.bytes ?? 0)}</td>
+          {MEMORY_PARTS.map((part) => (
+            <td key={part} class="number muted">
+              {view.memory ? sizeText(view.memory[part]) : '–'}
+            </td>
+          ))}
           <td class="number">
             <RecentLags of={lags.value.get(view.view) ?? []} /> {countText(view.lag ?? 0)}
           </td>

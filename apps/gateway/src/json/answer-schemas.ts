@@ -23,6 +23,10 @@ export const ref = (name: string) => Type.Ref(`#/components/schemas/${name}`);
 /** A page of a list. */
 export const pageOf = (content: TProperties) => object({ ...content, cursor: orNull(string) });
 
+const memory = Type.Optional({
+  ...object(integers('entries', 'indexes', 'workingState')),
+  description: 'The parts of `bytes`; absent while a host of the view runs a release before 0.5.0',
+});
 const viewSettings = {
   archive: boolean,
   ...all(orNull(integer), 'defaultTtlMs', 'maxIdleMs', 'maxEntries', 'maxBytes'),
@@ -170,7 +174,10 @@ export const components = {
     ...integers('slots', 'entries', 'bytes', 'lag'),
     restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
     settings: orNull(object(viewSettings)),
-    partitions: array(object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string })),
+    memory,
+    partitions: array(
+      object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string, memory }),
+    ),
   }),
   Projection: object(
     {
@@ -191,6 +198,7 @@ export const components = {
       halted: array(object({ ...integers('partition', 'offset'), reason: string })),
     },
     {
+      memory,
       eventsSince: {
         ...integer,
         description: "Present if it lacks the topic's earlier events: the log time from which it has them all",
