@@ -215,7 +215,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: tideline }
             exp_annotations:
-              summary: The views of a node are at --memory-max, so writes to its partitions are refused
+              summary: The views of a node are at --memory-max, or its heap is full, so writes to its partitions are refused
       - eval_time: 3m
         alertname: TidelineViewStopped
         exp_alerts:

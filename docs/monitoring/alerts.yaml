@@ -51,7 +51,7 @@ groups:
         expr: max by (job) (tideline_cluster_problems{code="memory-full"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: The views of a node are at --memory-max, so writes to its partitions are refused
+          summary: The views of a node are at --memory-max, or its heap is full, so writes to its partitions are refused
 
       - alert: TidelineViewStopped
         expr: max by (job, view, code) (tideline_view_problems{code!="view-code-changed"}) > 0

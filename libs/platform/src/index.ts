@@ -5,7 +5,7 @@ export { ProblemFilter } from './http/problem-filter.js';
 export { TidelineLogger, type LoggerOptions, type LogSink } from './logger.js';
 export { joinSecretOf, makeJoinSecret } from './join-secret.js';
 export { machineMemory, memoryForViews, viewBytesMaxOf } from './machine-room.js';
-export type { Heap } from './heap.js';
+export { systemHeap, type Heap } from './heap.js';
 export { systemMachine, type Machine } from './machine.js';
 export * from './metrics.js';
 export * from './metrics-history.js';

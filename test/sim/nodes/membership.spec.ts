@@ -135,6 +135,24 @@ test(
 );
 
 test(
+  'other nodes refuse growing writes while the heap of one host is full, and the status says why',
+  onSeededNodes(async (cluster) => {
+    const [first, full] = await cluster.start();
+    const write = (value: number) =>
+      ask(first, '/v1/topics/default/records', { body: { records: [{ key: 'k', value }] } });
+    full.heapBytes = 1.9 * 1024 ** 3;
+    await untilTrue('a refusal', async () => (await write(1)).json.code === 'storage-full');
+    expect((await write(1)).json.detail).toMatch(/^Node's heap on node \d has 1946MiB in use.*--max-old-space-size/);
+    await (await connect(first)).del('default', 'k');
+    await untilTrue('the problem', async () =>
+      (await statusOf(first)).problems.some(({ code, detail }) => code === 'memory-full' && detail.includes('heap')),
+    );
+    full.heapBytes = 0;
+    await untilTrue('a write', async () => (await write(2)).status < 300);
+  }),
+);
+
+test(
   'a small node gets no more views than it can hold, and the status says what stays for that reason',
   onSeededNodes(async (cluster) => {
     const [large] = await cluster.start({ nodes: 1, args: ['--memory-max=128MiB', '--durability=os'] });

@@ -42,6 +42,8 @@ export class SeededNode {
   process: SimulatedProcess | null = null;
   /** True from SIGTERM until the next start. */
   isStopping = false;
+  /** The bytes in use of its heap of 2 GiB. */
+  heapBytes = 0;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
   private log: LogProcess | null = null;
@@ -145,6 +147,7 @@ export class SeededNode {
       fs: this.disk,
       files: { max: Infinity, count: () => this.disk.openFiles },
       memory: { bytesMax: () => 4 * GIB, heapBytesMax: () => 2 * GIB, residentBytes: () => null },
+      heap: { usedBytes: () => this.heapBytes, collect: () => this.heapBytes, onCollected: () => () => undefined },
       hasSockets: false,
       hasThreads: false,
       transportWith: () => transport,

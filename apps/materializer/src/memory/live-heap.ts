@@ -79,7 +79,7 @@ export class LiveHeap {
     const [wasFull, startMs] = [this.isFull, clock.monotonicMs()];
     this.bytes = this.heap.collect();
     const [hasGrown, endMs] = [this.isGrowth(this.bytes), clock.monotonicMs()];
-    this.forced = { endMs, durationMs: endMs - startMs, wasInVain: this.isFull && !hasGrown };
+    this.forced = { endMs, durationMs: endMs - startMs, wasInVain: wasFull && this.isFull && !hasGrown };
     // Growth in small steps adds up.
     if (hasGrown || this.bytes < this.bytesBefore) this.bytesBefore = this.bytes;
     if (this.isFull !== wasFull) this.waitMs = WAIT_MS.first;

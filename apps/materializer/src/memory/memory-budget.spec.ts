@@ -50,6 +50,14 @@ const groups = table<number>('numbers')
   .aggregate({ rows: count() })
   .view({ name: 'groups', version: 1 });
 const events = topic('events', { events: { set: z.number() }, view: { kind: 'none' } });
+const statesOf = (name: string, tags: number): ViewDeclaration =>
+  fold(events, {
+    name,
+    version: 1,
+    initial: 0,
+    on: { set: (_, number) => number },
+    indexes: { tag: (number) => Array.from({ length: tags }, (_, i) => `${'tag'.repeat(20)}-${number}-${i}`) },
+  });
 
 const closing: (() => unknown)[] = [];
 afterEach(async () => {
@@ -169,3 +177,44 @@ test.each(['numbers', 'events'])(
     expect(heap.usedBytes()).toBeLessThan(HEAP_BYTES);
   },
 );
+
+test('indexes that do not fit into --memory halt their projection, until there is room', async () => {
+  const { time, halts, start, write, get } = open();
+  await write('events', 2000);
+  await write('numbers', 20, () => Buffer.alloc(MIB / 2));
+  const host = await start([statesOf('small', 1), statesOf('large', 30)], { memoryBytes: 10 * MIB });
+  expect(await get('large')).toMatch(/^view-halted: .* its indexes took .* --memory allows 10MiB/);
+  expect(host.hosted.problems).toEqual([
+    { code: 'view-halted', view: 'large', detail: expect.stringContaining('--memory') },
+  ]);
+  expect([await get('small'), host.hosted.lagRecords]).toEqual(['1', 0]);
+  await write('numbers', 20, () => null);
+  await time.advance(30_000);
+  expect([await get('large', '1999'), halts, host.hosted.problems]).toEqual(['1999', ['large'], []]);
+});
+
+test('a host that was filled a little beyond --memory starts with its indexes', async () => {
+  const { halts, start, write, get } = open();
+  await write('events', 2000);
+  const { bytes } = (await start([statesOf('large', 30)])).memory;
+  await start([statesOf('large', 30)], { memoryBytes: Math.round(bytes / 1.15) });
+  expect([await get('large', '1999'), halts]).toEqual(['1999', []]);
+});
+
+test('the figures of each view divide its bytes by purpose, and add up to the budget', async () => {
+  const { start, write } = open();
+  for (const name of ['numbers', 'events']) await write(name, 1000);
+  const host = await start([groups, statesOf('states', 3)]);
+  const stats = await host.reader.stats();
+  const used = stats.map(({ view, memory }) => [
+    view,
+    Object.entries(memory!).flatMap(([name, bytes]) => (bytes > 20_000 ? name : [])),
+  ]);
+  expect(Object.fromEntries(used)).toEqual({
+    numbers: ['entries'],
+    states: ['entries', 'indexes'],
+    groups: ['entries', 'workingState'],
+  });
+  for (const { bytes, memory } of stats) expect(memory!.entries + memory!.indexes + memory!.workingState).toBe(bytes);
+  expect(stats.reduce((all, { bytes }) => all + bytes, 0)).toBe(host.memory.bytes);
+});
