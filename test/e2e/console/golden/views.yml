@@ -4,17 +4,20 @@
   - region "Views":
     - table:
       - rowgroup:
-        - row "View Kind Made from Entries Memory Lag Left out State":
+        - row "View Kind Made from Entries Memory In entries In indexes Working state Lag Left out State":
           - columnheader "View"
           - columnheader "Kind"
           - columnheader "Made from"
           - columnheader "Entries"
           - columnheader "Memory"
+          - columnheader "In entries"
+          - columnheader "In indexes"
+          - columnheader "Working state"
           - columnheader "Lag"
           - columnheader "Left out"
           - columnheader "State"
       - rowgroup:
-        - row "default map default # # # – live":
+        - row "default map default # # # # # # – live":
           - rowheader "default":
             - link "default":
               - /url: "#/views/default"
@@ -25,9 +28,12 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "#"
+          - cell "#"
+          - cell "#"
           - cell "–"
           - cell "live"
-        - row "orders map orders # # # – live":
+        - row "orders map orders # # # # # # – live":
           - rowheader "orders":
             - link "orders":
               - /url: "#/views/orders"
@@ -38,9 +44,12 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "#"
+          - cell "#"
+          - cell "#"
           - cell "–"
           - cell "live"
-        - row "sessions map sessions # # # – live":
+        - row "sessions map sessions # # # # # # – live":
           - rowheader "sessions":
             - link "sessions":
               - /url: "#/views/sessions"
@@ -51,9 +60,12 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "#"
+          - cell "#"
+          - cell "#"
           - cell "–"
           - cell "live"
-        - row "pieces projection orders # # # # live":
+        - row "pieces projection orders # # # # # # # live":
           - rowheader "pieces":
             - link "pieces":
               - /url: "#/views/pieces"
@@ -61,6 +73,9 @@
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
+          - cell "#"
+          - cell "#"
+          - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"
