@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { revealed, withheld } from '#kernel';
-import { count, events } from '#views';
+import { STATE_BYTES_MAX, count, events } from '#views';
 import { encodeBatch, type NodeProblem } from '#wire';
 import { StreamProblemLog, streamProblems } from './stream-problems.js';
 import { World, event } from './testing/projection-world.js';
@@ -59,6 +59,21 @@ test('a stream has one problem for an hour, with its last late event, whose key 
   expect([await world.problemsOf(host), (await world.described(host)).stream]).toMatchObject([
     [],
     { lateEvents: 2, lastLate: { partition: 1, isRecent: false } },
+  ]);
+});
+
+test('a key at its limit is a problem while its event is listed, and the description counts its other events', async () => {
+  const world = new LateWorld();
+  const hoard = events('events')
+    .fold({ initial: '', on: () => 'x'.repeat(STATE_BYTES_MAX) })
+    .to('out', { name: 'hoard', version: 1 });
+  const host = world.host([hoard]);
+  await world.passMinutes(2);
+  await world.appendLate(0, 'ann');
+  await world.appendLate(1, 'bob');
+  expect([await world.problemsOf(host), (await world.described(host)).stream!.fullKeys]).toMatchObject([
+    [{ code: 'view-key-full', detail: expect.stringContaining('tideline view dead-letters stream.hoard') }],
+    { keys: 2, events: 4 },
   ]);
 });
 

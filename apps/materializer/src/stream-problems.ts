@@ -18,6 +18,15 @@ const lateProblems = ({ view, topic, stream }: ProjectionDescription): NodeProbl
   return [{ code: 'view-late-events', view, detail }];
 };
 
+/** The problem lasts until the listed events are replayed or discarded. */
+const fullKeyProblems = ({ view, stream }: ProjectionDescription): NodeProblem[] => {
+  if (!stream?.fullKeys?.keys) return [];
+  const detail =
+    `view ${view} has skipped events of keys that are at a limit. The first of each key is listed with the limit, and the others are only ` +
+    `counted and cannot be replayed: tideline view dead-letters ${view}. Filter such keys out, divide them, or keep less for them`;
+  return [{ code: 'view-key-full', view, detail }];
+};
+
 /** Returns the stream with all streams before it. */
 const upstreamOf = (input: string, topic: string, writers: TopicWriters): string[] => {
   const streams = new Set(writers.graph.into(topic).filter(({ name }) => name === input));
@@ -34,9 +43,9 @@ const waitProblems = ({ view, topic, stream }: ProjectionDescription, writers: T
   return [{ code: 'view-waiting', view, detail, causes: upstreamOf(input!, topic, writers) }];
 };
 
-/** Returns the streams that have counted late events, or have waited for long. Neither is a fault of the node, or of the stream's code. */
+/** Returns the streams that have counted late events, have keys at a limit, or have waited for long. None of that is a fault of the node. */
 export const streamProblems = (views: readonly ProjectionDescription[], writers: TopicWriters): NodeProblem[] =>
-  views.flatMap((view) => [...lateProblems(view), ...waitProblems(view, writers)]);
+  views.flatMap((view) => [...lateProblems(view), ...fullKeyProblems(view), ...waitProblems(view, writers)]);
 
 /** Logs each problem when it begins. */
 export class StreamProblemLog {

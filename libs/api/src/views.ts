@@ -66,6 +66,8 @@ export interface View {
       readonly countedAt: number;
       readonly isRecent: boolean;
     };
+    /** Present once events were skipped because their key was at a limit. `keys` have one of them in the list of skipped events. */
+    readonly fullKeys?: { readonly keys: number; readonly events: number };
     /** Present if the stream keeps its own time. `time` is the least of its partitions, and null before the first event. */
     readonly clock?: { readonly time: number | null; readonly isHistory: boolean; readonly waitingEvents: number };
     /** The input that has held the time back for seconds. Its name is null for a user who may not know it. */

@@ -123,6 +123,8 @@ export const LEVEL_OF = {
   streamTime: 7,
   /** 0.5.0: the figures of a view divide its bytes by purpose, and hosts tell gateways of a full heap. */
   memoryBudget: 7,
+  /** 0.5.0: a stream with its own time keeps large states as tables, and counts the events of keys that are at a limit. */
+  largeStates: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

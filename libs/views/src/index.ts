@@ -52,7 +52,7 @@ export {
 export { fold, type Fold, type FoldHandlers, type FoldOptions, type StateOf } from './projection/fold.js';
 export type { IndexName, IndexNames } from './projection/index-names.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
-export { migrateStates, type Reshape } from './projection/migration.js';
+export { migrateStates, type Reshape, type StateForms } from './projection/migration.js';
 export type { StepRule } from './projection/step-rule.js';
 export { hasRemedyInLog, isHaltForRoom, type Halt } from './projection/halt.js';
 export { stoppedCallOf, type SkippedCall } from './projection/skips.js';
@@ -101,6 +101,7 @@ export type { Lookups, WantedRows } from './streams/stream-chain.js';
 export * from './streams/history-end.js';
 export { OLD_MS, clockNoteOf, type StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
+export { STATE_SIZES } from './streams/state-table.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';
 export { columnMover } from './streams/stream-columns.js';
 export { StreamDefinition } from './streams/stream-definition.js';

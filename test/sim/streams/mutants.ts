@@ -78,6 +78,17 @@ export const STREAM_MUTANTS = {
   'waiting-lost-in-version': [
     { file: 'libs/views/src/streams/stream-definition.js', find: ' || note === WAITING_NOTE', replace: '' },
   ],
+  /** A large state does not store that a waiting event has found a partner. */
+  'tables-forget-changes': [
+    {
+      file: 'libs/views/src/streams/large-states.js',
+      find: 'table.set(old.field, JSON.stringify(member));',
+      replace: ';',
+    },
+  ],
+  'tables-lost-in-version': [
+    { file: 'libs/views/src/projection/migration.js', find: 'map.set(key, unchanged,', replace: 'map.set(key, null,' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 export const STREAM_SCENARIO_OF: Readonly<Record<string, string>> = {
@@ -87,6 +98,8 @@ export const STREAM_SCENARIO_OF: Readonly<Record<string, string>> = {
   'mark-before-its-records': 'chain-lags',
   'greatest-mark': 'chain-lags',
   'senders-never-pause': 'chain-lags',
+  'tables-forget-changes': 'chain-lags',
+  'tables-lost-in-version': 'chain-changes',
   'waiting-lost-in-split': 'chain-changes',
   'waiting-lost-in-version': 'chain-changes',
 };

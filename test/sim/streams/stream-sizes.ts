@@ -1,5 +1,5 @@
 import type { Rng } from '#kernel';
-import { STREAM_SIZES } from '#views';
+import { STATE_SIZES, STREAM_SIZES } from '#views';
 import { oneOf, type Swarm } from '../swarm.js';
 
 export const REAL_SIZES = { ...STREAM_SIZES };
@@ -12,7 +12,13 @@ export const SMALL_SIZES = {
   aheadBytesMax: 512,
 };
 
-export const drawSizes = (rng: Rng): void => void Object.assign(STREAM_SIZES, oneOf(rng, [REAL_SIZES, SMALL_SIZES]));
+/** A join's state becomes a table with its second event, and one of windows with its second window. This holds for a whole run. */
+const SMALL_STATES = { jsonBytesMax: 170, dueMembersMax: 2 };
+
+export const drawSizes = (rng: Rng): void => {
+  Object.assign(STREAM_SIZES, oneOf(rng, [REAL_SIZES, SMALL_SIZES]));
+  Object.assign(STATE_SIZES, SMALL_STATES);
+};
 
 /** With two records for each round trip between regions, a healthy stream is too slow for the backlog of the faults. */
 export const sizesAfterFaults = ({ regions }: Swarm): void => {

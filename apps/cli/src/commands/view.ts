@@ -116,7 +116,15 @@ const lateText = ({ partition, offset, key, countedAt }: NonNullable<Stream['las
 const waitText = ({ stream, partition, reason, seconds }: NonNullable<Stream['waitsFor']>): string =>
   `${stream ?? 'another stream'}, partition ${partition}, for ${seconds} s${reason && `: ${reason}`}`;
 
-const streamLinesOf = ({ to, clock, waitsFor, lateEvents, lastLate, ...flow }: Stream): Record<string, unknown> => ({
+const streamLinesOf = ({
+  to,
+  clock,
+  waitsFor,
+  lateEvents,
+  lastLate,
+  fullKeys,
+  ...flow
+}: Stream): Record<string, unknown> => ({
   to: flowText(to, flow),
   ...(clock && {
     time: `${clock.time === null ? 'none yet' : timeText(clock.time)}${clock.isHistory ? ' (reads history)' : ''}`,
@@ -125,6 +133,7 @@ const streamLinesOf = ({ to, clock, waitsFor, lateEvents, lastLate, ...flow }: S
   ...(waitsFor && { waitsFor: waitText(waitsFor) }),
   lateEvents,
   ...(lastLate && { lastLate: lateText(lastLate) }),
+  ...(fullKeys && { skippedAtKeyLimit: fullKeys.events }),
 });
 
 const pathOf = (view: string, rest: string): string => `/v1/views/${encodeURIComponent(view)}/${rest}`;

@@ -55,6 +55,10 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
   }
   if (stream?.lastLate?.isRecent)
     troubles.push(bad(countOf(stream.lateEvents, 'late event'), lateText(stream.lastLate, view.topic)));
+  if (stream?.fullKeys?.keys)
+    troubles.push(
+      bad(`${countOf(stream.fullKeys.keys, 'key')} at a limit`, `${countOf(stream.fullKeys.events, 'event')} skipped`),
+    );
   for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
     if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
   if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));

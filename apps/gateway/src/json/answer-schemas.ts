@@ -227,6 +227,7 @@ export const components = {
           lastLate: Type.Optional(
             object({ ...integers('partition', 'offset', 'countedAt'), key: orNull(string), isRecent: boolean }),
           ),
+          fullKeys: Type.Optional(object(integers('keys', 'events'))),
           clock: Type.Optional(object({ time: orNull(integer), isHistory: boolean, waitingEvents: integer })),
           waitsFor: Type.Optional(
             object({ stream: orNull(string), ...integers('partition', 'seconds'), reason: string }),

@@ -12,6 +12,7 @@ import {
   type MapViewOptions,
   type ProjectionDefinition,
   type Reshape,
+  type StateForms,
   type VersionStart,
 } from '#views';
 import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
@@ -97,17 +98,18 @@ export interface CarriedOver extends Pick<StateMigrationOptions, 'host' | 'view'
   readonly start: Omit<VersionStart, 'since'>;
   /** See `migrateStates`. */
   readonly reshape?: Reshape | undefined;
+  readonly forms?: StateForms;
 }
 
 /** Returns the new version's view with the states of `old`, or null if the request is cancelled. @throws (rejects) a `versionRejection` */
 export const migratedView = async (carried: CarriedOver, request: StartRequest): Promise<MapView | null> => {
-  const { host, mapOptions, partition, fromVersion, old, start, reshape } = carried;
+  const { host, mapOptions, partition, fromVersion, old, start, reshape, forms } = carried;
   const definition = carried.view.definition!;
   const state = new ViewState({ ...mapOptions, partitions: old.partitions });
   state.isSplit = old.isSplit;
   const view = new MapView(mapOptions, state);
   const { level } = host.cluster?.describe() ?? THIS_PROGRAM;
-  const steps = migrateStates(definition, old, view, { isLenient: level < LEVEL_OF.boundary, reshape });
+  const steps = migrateStates(definition, old, view, { isLenient: level < LEVEL_OF.boundary, reshape, forms });
   let step = steps.next();
   while (step.done !== true) {
     repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);

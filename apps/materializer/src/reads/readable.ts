@@ -46,7 +46,7 @@ export const answersAt = (
 ): { results: readonly ApplyResult[]; position: Position } => {
   if (content.isComputed && commands.some(({ key, args }) => [key, ...args].some((each) => content.hides(each))))
     throw new TidelineError('bad-request', `the key is one of view ${name}'s own`);
-  return { results: view.readCommands(commands, timeAt(view, at)), position };
+  return { results: content.readCommands(commands, timeAt(view, at)), position };
 };
 
 export const copiesAt = (

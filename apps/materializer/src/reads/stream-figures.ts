@@ -48,6 +48,8 @@ export const streamFiguresOf = (
     const { partition, stream, forwardError, handover, lateEvents } = hosted;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
     const lastLate = lateEvents.last;
+    const { keys, events } = stream!.fullKeys;
+    const fullKeys = keys + events > 0 && { keys, events };
     return {
       ...none,
       lag,
@@ -55,6 +57,7 @@ export const streamFiguresOf = (
       problem: forwardError === null ? '' : `partition ${partition}: ${forwardError.message}`,
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),
+      ...(fullKeys && { fullKeys }),
       ...(clock && { clock }),
       ...(waitsFor && { waitsFor }),
     };

@@ -223,10 +223,12 @@ export class StreamBeginning extends VersionBeginning {
     if (found === null) return this.recomputed(start, from, search);
     const { view: old, version: fromVersion } = found;
     const hasStates = new Projection(stream, old, options.partition).entries > waitingEntriesOf(old);
-    const taken = stream.takeOver(fromVersion, formOfStatesIn(old));
+    const form = formOfStatesIn(old);
+    const taken = stream.takeOver(fromVersion, form);
     if (typeof taken === 'string' && hasStates) throw versionRejection(`version ${stream.version} ${taken}`);
     const reshape = taken === null || typeof taken === 'string' ? undefined : columnMover(taken);
-    const view = await migratedView({ ...options, fromVersion, old, start, reshape }, search.request);
+    const forms = stream.formsAfter({ hasOwnTime: form.isKnownToAll === true });
+    const view = await migratedView({ ...options, fromVersion, old, start, reshape, forms }, search.request);
     return view && { view, name: `the states of version ${fromVersion}`, archiveIncomplete: false, isNew: true };
   }
 

@@ -73,7 +73,9 @@ type Functions<Of> = Of extends unknown
 type StepFunctions<Step = ChainStep> = Step extends { kind: string }
   ? `${Step['kind']}.${Functions<Step> & string}`
   : never;
-type Needed = Exclude<StepFunctions, 'fold.delaysAfter'> | Functions<ViewOptions | DerivedViewOptions | WindowOptions>;
+type Needed =
+  | Exclude<StepFunctions, 'fold.delaysAfter' | 'fold.openTable'>
+  | Functions<ViewOptions | DerivedViewOptions | WindowOptions>;
 
 const PLACES = {
   handler: (act) => projected({ on: () => act({ n: 1 }) }),

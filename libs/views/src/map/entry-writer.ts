@@ -1,6 +1,7 @@
 import { asLogTime, assert, isHiddenKey, slotOf, type LogTime, type Offset } from '#kernel';
 import type { RecordCursor } from '#wire';
 import type { SizeLimit } from '../memory/size-limit.js';
+import type { BlockedValue } from '../memory/blocked-value.js';
 import type { Slot } from '../memory/slot.js';
 import { EntryDraft, type StoredEntry } from '../memory/stored-entry.js';
 import { Removals } from '../removal/removals.js';
@@ -69,7 +70,7 @@ export class EntryWriter {
 
   /** Bytes of the use order, of the archive queue, and of what is kept for readers of the compacted log. */
   get bytes(): number {
-    return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes + this.compacted.bytes;
+    return (this.limit?.order.bytes ?? 0) + this.removals.bytes + this.compacted.bytes;
   }
 
   /** Returns the time to live of the record's entry if the record states none; −1: none. */
@@ -142,6 +143,15 @@ export class EntryWriter {
     const now = slot.put(bucket, draft);
     draft.logTime = logTime;
     if (this.changes.any) this.changes.put(slot.load(now));
+  }
+
+  /** Replaces the value of an entry with the same bytes in blocks. No reader, digest or snapshot can tell. */
+  keepInBlocks(slot: Slot, bucket: number, hash: number, blocks: BlockedValue): void {
+    const { draft } = this;
+    const old = slot.load(bucket);
+    draft.copy(hash, old, blocks);
+    draft.logTime = old.logTime;
+    slot.put(bucket, draft);
   }
 
   /** Removes a live entry whose record is deleted, so that it leaves no tombstone. */

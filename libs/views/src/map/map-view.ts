@@ -32,6 +32,7 @@ import {
   type EntryToArchive,
   type RecordInput,
 } from '#wire';
+import type { BlockedValue } from '../memory/blocked-value.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import { isErasureIn, type Erasure } from '../removal/erasure.js';
 import type { ArchiveBatchLimits, Removals } from '../removal/removals.js';
@@ -65,7 +66,8 @@ export type MapViewOptions = ViewStateOptions &
 
 /** The value of an entry that a projection made of a record. */
 export interface MadeValue {
-  readonly value: Buffer;
+  /** A value in blocks must be computed. */
+  readonly value: Buffer | BlockedValue;
   readonly ttlMs?: number | null;
   readonly contentType?: string;
   /** True if the value was computed, not copied from a record. The digest then covers its bytes, since hosts could compute differently. */
@@ -194,7 +196,7 @@ export class MapView {
 
   /** An estimate of the part of `bytes` that is on the heap. */
   get heapBytes(): number {
-    return this.indexMemory.heapBytes + this.scans.heapBytes;
+    return this.indexMemory.heapBytes + this.scans.heapBytes + this.writer.removals.heapBytes;
   }
 
   /** Time to live of entries that are written without one; null: none. */
@@ -333,7 +335,8 @@ export class MapView {
     const bucket = slot.find(hash, key, 0, key.length);
     if (made !== null) {
       const { value, ttlMs = null, contentType = '', isComputed } = made;
-      draft.valueBytes = value;
+      if (Buffer.isBuffer(value)) draft.valueBytes = value;
+      else draft.blocks = value;
       draft.valueStart = 0;
       draft.valueEnd = value.length;
       draft.expiresAt = ttlMs === null ? -1 : time + ttlMs;
@@ -346,6 +349,13 @@ export class MapView {
       this.bytesSinceReclaim += draft.storedBytes;
     } else if (bucket >= 0) writer.remove(slot, bucket, offset);
     this.afterApplying();
+  }
+
+  /** See `EntryWriter.keepInBlocks`. The key must have an entry. */
+  keepInBlocks(key: Buffer, blocks: BlockedValue): void {
+    const hash = hashKey(key);
+    const slot = this.state.slot(slotOf(hash));
+    this.writer.keepInBlocks(slot, slot.find(hash, key, 0, key.length), hash, blocks);
   }
 
   /** Marks the log as applied up to `offset`. If a batch ends there, `before` is the offset before that batch; otherwise it is null. */
@@ -570,7 +580,7 @@ export class MapView {
   /** For the host that forwards removed entries to another topic, and for the timers of a stream. */
   get removals(): Pick<
     Removals,
-    'openOutbox' | 'closeOutbox' | 'dropForwarded' | 'removableUntil' | 'isForwarding' | 'firstToExpire'
+    'openOutbox' | 'closeOutbox' | 'dropForwarded' | 'removableUntil' | 'isForwarding' | 'due'
   > {
     return this.writer.removals;
   }

@@ -364,7 +364,7 @@ export class ProjectionDefinition {
   ): Step {
     return this.guarded({ key: key.toString(), logTime, offset }, () => {
       const next = this.migrated(JSON.parse(value.toString()) as object, key.toString());
-      return next === null ? { effect: 'none' } : this.putOf(key, next, ttlMs);
+      return next === null ? { effect: 'none' } : this.putOf(key, next, ttlMs, this.migrationLimit);
     });
   }
 
@@ -375,6 +375,11 @@ export class ProjectionDefinition {
     } catch (thrown) {
       return { effect: 'error', ...this.boundary.failureOf(thrown) };
     }
+  }
+
+  /** The limit of a state that `migrate` returns. */
+  protected get migrationLimit(): JsonLimit {
+    return OF_STATE;
   }
 
   /** Whether a note of the version before is carried over with its states. */
@@ -422,12 +427,12 @@ export class ProjectionDefinition {
   }
 
   /** Returns the step that stores a method's result. @throws TypeError or RangeError for a state that cannot be stored */
-  putOf(key: Buffer, next: unknown, defaultTtlMs: number | null): Step {
+  putOf(key: Buffer, next: unknown, defaultTtlMs: number | null, limit = OF_STATE): Step {
     const expires = isExpiring(next);
     const after: unknown = expires ? next.state : next;
     const ttlMs = expires ? next.ttlMs : defaultTtlMs;
     if (ttlMs !== null && !isTtl(ttlMs)) throw new RangeError(`a lifetime of ${String(ttlMs)} ms`);
-    const value = encodeState(after);
+    const value = encodeState(after, limit);
     checkStored(after, 'state');
     // Indexes see the state as parsed from its text, as after a restart: a Date is a string, and undefined fields are absent.
     const indexed = this.indexes.length === 0 ? [] : this.indexedBy(key, JSON.parse(value.toString()));
@@ -505,6 +510,17 @@ export interface JsonLimit {
   readonly what: string;
   readonly bytesMax: number;
 }
+
+/** The error for a result beyond a limit. */
+export class TooLarge extends RangeError {
+  constructor(
+    readonly what: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
 const OF_STATE: JsonLimit = { what: 'state', bytesMax: STATE_BYTES_MAX };
 
 /** Returns the JSON text of a state. @throws TypeError or RangeError for a state that cannot be stored */
@@ -520,7 +536,7 @@ export const textOfState = (state: unknown, { what } = OF_STATE): string => {
 export const bytesOfState = (text: string, { what, bytesMax } = OF_STATE): Buffer => {
   const value = Buffer.from(text);
   if (value.length > bytesMax)
-    throw new RangeError(`the ${what} would have ${value.length} bytes, the limit is ${bytesMax}`);
+    throw new TooLarge(what, `the ${what} would have ${value.length} bytes, the limit is ${bytesMax}`);
   if (isTooDeep(value)) throw new RangeError(`the ${what} is nested deeper than ${JSON_DEPTH_MAX}`);
   return value;
 };

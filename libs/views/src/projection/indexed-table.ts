@@ -6,7 +6,15 @@ import type { HashScanRequest } from '../map/hash-scan.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import type { MapView, MapViewOptions } from '../map/map-view.js';
 import { latin1Of } from '../memory/sorted-page.js';
-import type { Entry, HashScanPage, Position, ScanPage, Selection } from '../state/view-query.js';
+import type {
+  ApplyResult,
+  Entry,
+  HashScanPage,
+  KeyCommand,
+  Position,
+  ScanPage,
+  Selection,
+} from '../state/view-query.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { keyStartOf, prefixOf } from './index-items.js';
@@ -88,6 +96,11 @@ export class IndexedTable {
       if (writer.position >= end) writeNotAnswered(writer);
       else writeFound(writer, this.get(key, time));
     }
+  }
+
+  /** See `MapView.readCommands`. */
+  readCommands(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
+    return this.map.readCommands(commands, time);
   }
 
   /** See `MapView.awaitingArchive`. */

@@ -1,16 +1,36 @@
 import { JSON_TYPE } from '#kernel';
 import { textOfFailure, type Failure } from '../boundary/boundary.js';
-import type { MapView } from '../map/map-view.js';
+import type { MadeValue, MapView } from '../map/map-view.js';
+import type { Entry } from '../state/view-query.js';
 import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 
 /** Keys that are carried over in one step. */
 const STEP_KEYS = 100;
+/** A larger state has steps of its own. */
+const STEP_STATE_BYTES = 64 * 1024;
 const KEY_CHARS_SHOWN = 100;
 
 /** Returns the last form of an entry, or why it has none. `converted` is the result of the user's `migrate`, or else `stored`. */
 export type Reshape = (key: Buffer, stored: Buffer, converted: Buffer) => Buffer | string;
 
+/** The forms in which a stream stores its states, beside JSON. */
+export interface StateForms {
+  /** Returns the value of an entry that is carried over without being read, or null. */
+  unchanged(entry: Entry, ttlMs: number | null): MadeValue | null;
+  jsonOf(entry: Entry): Buffer;
+  /** Returns the value for a state, or why it has none, in steps. */
+  madeOf(json: Buffer, ttlMs: number | null): Generator<void, MadeValue | string>;
+}
+
+export const madeJson = (value: Buffer, ttlMs: number | null): MadeValue => ({
+  value,
+  ttlMs,
+  contentType: JSON_TYPE,
+  isComputed: true,
+});
+
 interface MigrationOptions {
+  readonly forms?: StateForms | undefined;
   readonly isLenient?: boolean;
   readonly reshape?: Reshape | undefined;
 }
@@ -24,7 +44,7 @@ export function* migrateStates(
   definition: ProjectionDefinition,
   old: MapView,
   map: MapView,
-  { isLenient = false, reshape }: MigrationOptions = {},
+  { isLenient = false, reshape, forms }: MigrationOptions = {},
 ): Generator<void, string | null, undefined> {
   const { logTime } = old;
   const migrated = (entry: Parameters<ProjectionDefinition['migrate']>[0], ttlMs: number | null): Step => {
@@ -36,21 +56,31 @@ export function* migrateStates(
   for (let from: number | null = 0; from !== null;) {
     const page = old.scanHashes({ from, limit: STEP_KEYS, time: logTime });
     for (const { key } of page.keys) {
-      const { value: stored, offset, expiresAt } = old.get(key, logTime)!;
+      const entry = old.get(key, logTime)!;
+      const { offset, expiresAt } = entry;
       const problemOf = (failure: Failure): string => {
         const message = `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${failure.message}`;
         return textOfFailure([definition.topic], null, { ...failure, message });
       };
       const ttlMs = expiresAt === null ? null : expiresAt - logTime;
+      const unchanged = reshape === undefined ? forms?.unchanged(entry, ttlMs) : null;
+      if (unchanged) {
+        map.set(key, unchanged, { offset, logTime });
+        continue;
+      }
+      const stored = forms?.jsonOf(entry) ?? entry.value;
+      if (stored.length > STEP_STATE_BYTES) yield;
       const step = isReservedKey(key) ? null : migrated({ key, value: stored, offset }, ttlMs);
       if (step?.effect === 'error') return problemOf(step);
       if (step !== null && step.effect !== 'put') continue;
       const converted = step?.value ?? stored;
+      if (stored.length > STEP_STATE_BYTES) yield;
       const value = reshape?.(key, stored, converted) ?? converted;
       if (typeof value === 'string') return problemOf({ message: value });
-      const made =
-        step === null ? { isComputed: false } : { ttlMs: step.ttlMs, contentType: JSON_TYPE, isComputed: true };
-      map.set(key, { value, ...made }, { offset, logTime });
+      const formed = step && forms && (yield* forms.madeOf(value, step.ttlMs));
+      const made = formed ?? (step === null ? { value, isComputed: false } : madeJson(value, step.ttlMs));
+      if (typeof made === 'string') return problemOf({ message: made });
+      map.set(key, made, { offset, logTime });
     }
     from = page.next;
     yield;

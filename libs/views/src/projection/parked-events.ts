@@ -73,6 +73,12 @@ export class ParkedEvents {
     this.remove(done, at);
   }
 
+  /** Returns the key of the event that is listed under this offset; null if there is none. */
+  keyAt(offset: Offset): Buffer | null {
+    const entry = this.map.get(parkedKey(offset), this.map.logTime);
+    return entry && cursorAt(entry.value, this.cursor).key;
+  }
+
   offsetsOf(key: Buffer): Offset[] {
     return this.offsets.filter((offset) => cursorAt(this.valueOf(offset), this.cursor).key?.equals(key));
   }

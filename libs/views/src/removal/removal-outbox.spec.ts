@@ -3,7 +3,7 @@ import { describe, expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow, randomChance } from '#kernel';
 import { encodeOp, type EntryToArchive, type RecordInput } from '#wire';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
-import { BatchSource } from '../testing/batch-source.js';
+import { BatchSource, keysOfSlot } from '../testing/batch-source.js';
 import { restoreMapView, snapshotOf } from '../testing/snapshot-bytes.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { expiryRecordOf } from '../map/expiry-record.js';
@@ -53,6 +53,24 @@ const start = (options: MapViewOptions = {}, since = 0) => {
 };
 
 describe('an outbox', () => {
+  test('sorts the many entries of one millisecond in steps, and counts their list as memory', () => {
+    const { view, outbox, apply } = start();
+    const keys = keysOfSlot(0, 200).concat(Array.from({ length: 20_000 }, (_, i) => Buffer.from(`k${i}`)));
+    apply(1000, ...keys.map((key) => put(String(key), '', 10)));
+    apply(1010);
+    let [steps, heapBytes] = [0, 0];
+    const removals = forward(view, outbox, () => {
+      [steps, heapBytes] = [steps + 1, view.heapBytes];
+      // An entry that moves to the queue meanwhile is found twice.
+      if (steps === 1) apply(1010, put(String(keys[0]), 'again'));
+    });
+    deepStrictEqual(
+      removals.map(({ entry }) => String(entry.key)),
+      keys.map(String),
+    );
+    expect([steps > 256 + 15, heapBytes > 20_000 * 50, view.heapBytes]).toEqual([true, true, 0]);
+  });
+
   test('keeps expired entries in memory until they are forwarded, in the order of their writes', () => {
     const { view, apply, expire, next } = start();
     apply(

@@ -8,6 +8,11 @@ import { EVICTION_RANK_MIN, comparePlaces, type RemovalPlace } from './removal-p
 /** Expiries that a round takes from one slot, unless more have the same time. */
 const ROUND_EXPIRIES_PER_SLOT = 64;
 
+/** Removals that a round sorts between two pauses. */
+const SORT_STEP_REMOVALS = 4_096;
+/** The heap of one removal, with its places in two lists. */
+const REMOVAL_BYTES = 96;
+
 export interface Removal extends RemovalPlace {
   readonly hash: number;
   /** The entry, if it was in the queue when its round was collected. */
@@ -21,6 +26,25 @@ export interface RemovalRound {
   readonly end: RemovalPlace;
 }
 
+/** Returns the removals up to a time in their order, each one once. A merge sort can pause, which a million of one millisecond need. */
+function* inOrder(removals: readonly Removal[], until: number): Generator<void, Removal[]> {
+  if (removals.length <= SORT_STEP_REMOVALS) {
+    const sorted = removals.filter(({ time }) => time <= until).sort(comparePlaces);
+    return sorted.filter((removal, at) => at === 0 || comparePlaces(sorted[at - 1], removal) < 0);
+  }
+  const lower = yield* inOrder(removals.slice(0, removals.length >>> 1), until);
+  yield;
+  const upper = yield* inOrder(removals.slice(removals.length >>> 1), until);
+  const merged: Removal[] = [];
+  for (let i = 0, k = 0; i < lower.length || k < upper.length;) {
+    if (merged.length % SORT_STEP_REMOVALS === 0) yield;
+    const order = i === lower.length ? 1 : k === upper.length ? -1 : comparePlaces(lower[i], upper[k]);
+    merged.push(order <= 0 ? lower[i++] : upper[k]);
+    if (order >= 0) k++;
+  }
+  return merged;
+}
+
 /**
  * Lists a view's expired and evicted entries in the order of `RemovalPlace`, a round at a time, and holds them in memory until their round
  * is forwarded. An entry that was written with an expiry in the past was never alive, and is not listed. Neither is a hidden one.
@@ -28,6 +52,8 @@ export interface RemovalRound {
 export class RemovalOutbox {
   /** The end of the last round that was forwarded. */
   forwarded: RemovalPlace;
+  /** An estimate of the heap that the present round takes. */
+  bytes = 0;
 
   /** Removals before the log time `since` are not listed. */
   constructor(
@@ -55,9 +81,11 @@ export class RemovalOutbox {
     const found = new Map<number, Removal[]>();
     const add = (key: Buffer, removal: Removal): void => {
       const partition = partitionOf(key, partitions);
+      this.bytes += REMOVAL_BYTES;
       if (found.get(partition)?.push(removal) === undefined) found.set(partition, [removal]);
     };
     let until: number = state.logTime;
+    this.bytes = 0;
     for (const slot of state.slots) {
       if (slot === null || slot.expiries.earliest > until) continue;
       until = this.collectExpired(slot, until, add);
@@ -74,11 +102,7 @@ export class RemovalOutbox {
     const byPartition = new Map<number, Removal[]>();
     for (const [partition, removals] of found) {
       yield;
-      const sorted = removals.filter(({ time }) => time <= until).sort(comparePlaces);
-      byPartition.set(
-        partition,
-        sorted.filter((removal, at) => at === 0 || comparePlaces(sorted[at - 1], removal) < 0),
-      );
+      byPartition.set(partition, yield* inOrder(removals, until));
     }
     return { byPartition, end };
   }
@@ -114,6 +138,7 @@ export class RemovalOutbox {
 
   /** Lets the round's entries leave memory. */
   release({ end }: RemovalRound): void {
+    this.bytes = 0;
     if (comparePlaces(end, this.forwarded) > 0) this.forwarded = end;
   }
 }

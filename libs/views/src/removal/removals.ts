@@ -1,6 +1,7 @@
 import { asLogTime, assert, hashKey, isHiddenKey, slotOf, type LogTime } from '#kernel';
 import type { EntryToArchive } from '#wire';
 import { ArchiveQueue, copyOfEntry, sizeOfEntry, type Eviction } from './archive-queue.js';
+import { DueEntries } from './due-entries.js';
 import { RemovalOutbox } from './removal-outbox.js';
 import { LAST_PLACE, comparePlaces, type RemovalPlace } from './removal-place.js';
 import type { Slot } from '../memory/slot.js';
@@ -31,13 +32,17 @@ interface Due {
 export class Removals {
   private readonly queue = new ArchiveQueue();
   private outbox: RemovalOutbox | null = null;
+  /** The timers of a stream. */
+  readonly due: DueEntries;
 
   constructor(
     private readonly state: ViewState,
     readonly archives: boolean,
     /** Takes an expired entry out of the index, and notifies the listeners. */
     private readonly remove: (slot: Slot, bucket: number) => void,
-  ) {}
+  ) {
+    this.due = new DueEntries(state);
+  }
 
   /** Whether an entry that leaves the index must be queued. */
   get keeps(): boolean {
@@ -79,6 +84,16 @@ export class Removals {
 
   get queueBytes(): number {
     return this.queue.bytes;
+  }
+
+  /** The memory of the queue, and of the lists of entries that are due. */
+  get bytes(): number {
+    return this.queue.bytes + this.due.places.bufferBytes + this.heapBytes;
+  }
+
+  /** The part of those lists that is on the heap. */
+  get heapBytes(): number {
+    return this.due.places.heapBytes + (this.outbox?.bytes ?? 0);
   }
 
   /** Queues an entry that is about to leave the index. `eviction` is given for an entry that is evicted while alive. */
@@ -125,22 +140,6 @@ export class Removals {
       this.remove(due.slot, due.bucket);
     }
     return removed;
-  }
-
-  /** Returns copies of the entries that expire first, all at one time, if that is by `until`. They stay in the view. */
-  firstToExpire(until: number): Entry[] {
-    const { state } = this;
-    const found: Due[] = [];
-    const places = new Set<number>();
-    while (state.earliestExpiries.earliest <= (found[0]?.expiresAt ?? until)) {
-      const due = this.nextDue(places);
-      if (due.bucket < 0) continue;
-      found.push(due);
-      places.add(due.slot.placeOfBucket(due.bucket));
-    }
-    const entries = found.map(({ slot, bucket }) => copyOfEntry(state.viewOf(slot.load(bucket))));
-    for (const { slot, expiresAt, hash } of found) slot.expiries.push(expiresAt, hash);
-    return entries;
   }
 
   /** Removes one expired entry to make room. Returns false if none has expired. */

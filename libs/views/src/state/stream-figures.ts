@@ -15,6 +15,10 @@ export const mergeStreamFigures = (one: StreamFigures, other: StreamFigures): St
   lag: one.lag === null || other.lag === null ? null : one.lag + other.lag,
   lateEvents: one.lateEvents + other.lateEvents,
   problem: one.problem || other.problem,
+  ...(one.fullKeys &&
+    other.fullKeys && {
+      fullKeys: { keys: one.fullKeys.keys + other.fullKeys.keys, events: one.fullKeys.events + other.fullKeys.events },
+    }),
   ...(one.clock && other.clock && { clock: mergeClocks(one.clock, other.clock) }),
   ...(one.lastLate &&
     other.lastLate &&

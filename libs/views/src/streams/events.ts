@@ -96,8 +96,8 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   }
 
   /**
-   * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of the stream's time. The state lists a key's ids,
-   * so it is for keys with tens of them.
+   * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of the stream's time. A key has room for
+   * about 130,000 UUIDs.
    */
   deduplicate(ms: number, id?: (value: Value, event: ViewEvent) => string | number): Events<Value> {
     return folded(this.step, deduplicating(ms, id as RowFunction | undefined));
@@ -126,7 +126,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
 
   /**
    * One event for each pair of events that have the same key and are at most `ms` apart. Both sides read the same topic. An event waits for
-   * partners for `ms + graceMs` of the stream's time. The state lists a key's events, so it is for keys with tens of them.
+   * partners for `ms + graceMs` of the stream's time. A key has room for 16 MiB of them, and an event for 15,000 partners.
    */
   joinWithin<Other, Out, Unmatched = never>(
     other: Events<Other>,

@@ -5,10 +5,12 @@ import { columnsProblem, functionProblem } from '../derived/chain-checks.js';
 import { shown } from '../derived/rows.js';
 import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps.js';
 import { checkedTime, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
-import { expiring, isTtl } from '../projection/definition.js';
+import { TooLarge, expiring, isTtl } from '../projection/definition.js';
+import { LargeList, LargeSpans, type ListLayout, type Span, type Spans } from './large-states.js';
+import { STATE_SIZES, fieldOfNumber, fieldOfText, type StateTable } from './state-table.js';
 import { AHEAD_MS_MAX, PUNCTUAL_MS } from './stream-clock.js';
 import type { FoldContext, FoldEvent, FoldTimer, Folding, Sided } from './stream-steps.js';
-import { Summaries, type Summary } from './summaries.js';
+import { Summaries } from './summaries.js';
 
 /* The folds that streams offer by name. Their states are in snapshots, so a fold whose states change their form needs another `shape`. */
 
@@ -18,6 +20,8 @@ const GRACE_MS = 1_000;
 const AT_AHEAD_MS_MAX = 30 * 86_400_000;
 /** The default of a final window's `keepMs`. */
 const KEEP_MS = 3_600_000;
+/** The partners that one event of a join may have. No state of 0.4.0 has room for more. */
+export const PARTNERS_MAX = 15_000;
 
 export interface TimeOptions<Value> {
   /**
@@ -80,39 +84,44 @@ const clocksOf = (
 const graceOf = (graceMs: number, { minMs, maxMs }: Delays): number =>
   Math.max(graceMs, maxMs - minMs + Math.min(graceMs, GRACE_MS));
 
-/** The state lists the ids that have passed, each with the stream time at which it may pass again. */
+/** An id that has passed, with the stream time at which it may pass again. */
+type Passed = readonly [id: string, until: number];
+
+const PASSED: ListLayout<Passed> = {
+  placeOf: ([id]) => fieldOfText(id),
+  deadlineOf: ([, until]) => until,
+  endsAtFirst: false,
+};
+
 export const deduplicating = (ms: number, by?: RowFunction): Folding => ({
   call: 'deduplicate',
   shape: 'deduplicate',
   problem: durationProblem('deduplicate', ms) ?? (by === undefined ? null : functionProblem('deduplicate', by)),
   code: [ms, by],
   initial: [],
-  on: (passed: [string, number][], value: unknown, event: FoldEvent, { now, delays }: FoldContext) => {
+  openTable: (table) => new LargeList(table, PASSED),
+  on: (state: Passed[] | LargeList<Passed>, value: unknown, event: FoldEvent, { now, delays }: FoldContext) => {
     const given = by === undefined ? '' : by(value, event);
     if (typeof given !== 'string' && !Number.isFinite(given))
       throw new TypeError(`the id of an event is a text or a number, not ${shown(given)}`);
+    const place = state instanceof LargeList ? fieldOfText(String(given)) : '';
+    const passed = state instanceof LargeList ? state.between(place, place)! : state;
     const recent = passed.filter(([, until]) => until > now);
     if (recent.some(([id]) => id === String(given))) return undefined;
     // An earlier event with this id may be forgotten by now.
     if (event.timestamp + ms + GRACE_MS < now - delays.maxMs) event.late();
     event.emit(value);
+    // Members that are taken and not returned leave the state.
+    if (state instanceof LargeList) state.due(now);
     return expiring([...recent, [String(given), now + ms]], ms);
   },
 });
 
-/** A session or a window, with the times of its first and last millisecond. */
-interface Span extends Summary {
-  start: number;
-  end: number;
-}
+/** `isPart` is set if the spans are only some of a large state's. */
+type PartOfSpans = Spans & { readonly isPart?: boolean | undefined };
 
-/** A key's open spans in the order of their ends. `clock` is the latest time of its events, or that of the last timer. */
-interface Spans {
-  readonly clock: number;
-  readonly open: Span[];
-  /** The spans that end by this time are closed. It is absent while that follows from the clock and the declared grace. */
-  readonly closed?: number;
-}
+const partOf = (state: Spans | LargeSpans, wanted: Parameters<LargeSpans['around']>[0]): PartOfSpans =>
+  state instanceof LargeSpans ? { ...state.around(wanted), isPart: true } : state;
 
 interface ClosingOptions {
   /** The time from a span's end to its closing, without the grace. */
@@ -120,6 +129,7 @@ interface ClosingOptions {
   readonly graceMs: number;
   readonly keepMs: number;
   readonly hasAt: boolean;
+  readonly summaries: Summaries;
   readonly resultOf: (span: Span, context: FoldContext) => object;
 }
 
@@ -127,20 +137,21 @@ interface ClosingOptions {
  * Returns the parts that sessions and windows share. A span closes when its key's clock is the gap and the grace beyond its end. A later
  * event of the key moves the clock, and so does a timer once the key has been silent for the time that was missing.
  */
-const closing = ({ gapMs, graceMs, keepMs, hasAt, resultOf }: ClosingOptions) => {
+const closing = ({ gapMs, graceMs, keepMs, hasAt, summaries, resultOf }: ClosingOptions) => {
   const afterMsOf = (delays: Delays): number => gapMs + graceOf(graceMs, delays);
   // The grace grows when a release adds a join before the fold, and must not open again what has been sent.
   const closedOf = ({ clock, closed }: Omit<Spans, 'open'>): number => closed ?? clock - gapMs - graceMs;
-  const closeUntil = (clock: number, spans: Spans, cause: FoldTimer, context: FoldContext): unknown => {
+  const closeUntil = (clock: number, spans: PartOfSpans, cause: FoldTimer, context: FoldContext): unknown => {
     const { key, emit, logTime } = cause;
     const afterMs = afterMsOf(context.delays);
     const sorted = spans.open.toSorted((a, b) => a.end - b.end);
-    const open = sorted.filter(({ end }) => end + afterMs > clock);
-    for (const span of sorted.slice(0, sorted.length - open.length))
-      emit({ key, ...resultOf(span, context) }, { timestamp: span.end });
+    const due = sorted.findLastIndex(({ end }) => end + afterMs <= clock) + 1;
+    const closes = spans.isPart === true ? Math.min(due, STATE_SIZES.dueMembersMax) : due;
+    const open = sorted.slice(closes);
+    for (const span of sorted.slice(0, closes)) emit({ key, ...resultOf(span, context) }, { timestamp: span.end });
     // A clock that goes by log time is ahead of a history, and no silence in that history moves it.
     const leadMs = hasAt ? Math.max(0, Math.min(clock, logTime) - context.now) : 0;
-    const ttlMs = open.length > 0 ? open[0].end + afterMs - clock + leadMs : keepMs;
+    const ttlMs = closes < due ? 1 : open.length > 0 ? open[0].end + afterMs - clock + leadMs : keepMs;
     if (ttlMs === 0) return null;
     const closed = Math.max(closedOf(spans), clock - afterMs);
     return expiring(
@@ -148,18 +159,27 @@ const closing = ({ gapMs, graceMs, keepMs, hasAt, resultOf }: ClosingOptions) =>
       ttlMs,
     );
   };
-  const expired = (spans: Spans, timer: FoldTimer, context: FoldContext): unknown =>
-    spans.open.length === 0 ? null : closeUntil(spans.open[0].end + afterMsOf(context.delays), spans, timer, context);
+  const expired = (state: Spans | LargeSpans, timer: FoldTimer, context: FoldContext): unknown => {
+    const firstEnd = state instanceof LargeSpans ? state.firstEnd : state.open[0]?.end;
+    if (firstEnd === undefined) return null;
+    const afterMs = afterMsOf(context.delays);
+    // The clock is beyond the first span if more were due than one call closes.
+    const clock = Math.max(firstEnd + afterMs, context.hasOwnTime ? state.clock : -Infinity);
+    return closeUntil(clock, partOf(state, { closesBy: clock - afterMs }), timer, context);
+  };
   const delaysAfter = (delays: Delays): Delays => ({
     minMs: delays.minMs + afterMsOf(delays),
     maxMs: delays.maxMs + afterMsOf(delays),
   });
   const initial: Spans = { clock: 0, open: [] };
-  return { afterMsOf, closedOf, closeUntil, parts: { initial, expired, delaysAfter } };
+  const { keepsAll } = summaries;
+  const openTable = (table: StateTable): LargeSpans => new LargeSpans(table, keepsAll);
+  return { afterMsOf, closedOf, closeUntil, parts: { initial, expired, delaysAfter, openTable } };
 };
 
 /** Returns the state with the clock that counts for an event. */
-const withClock = (spans: Spans, clock: number): Spans => (clock === spans.clock ? spans : { clock, open: spans.open });
+const withClock = (spans: PartOfSpans, clock: number): PartOfSpans =>
+  clock === spans.clock ? spans : { clock, open: spans.open, isPart: spans.isPart };
 
 export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions<unknown>): Folding => {
   const problem = durationProblem('sessions', gapMs) ?? columnsProblem(columns) ?? timeProblem(options);
@@ -174,13 +194,16 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     graceMs,
     keepMs: 0,
     hasAt: options.at !== undefined,
+    summaries,
     resultOf,
   });
-  const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
+  const on = (state: Spans | LargeSpans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
     const at = timeOf(options, value, event, context);
-    const [clock, nextClock] = clocksOf(options, stored.clock, at, context);
-    const { open } = stored;
+    const [clock, nextClock] = clocksOf(options, state.clock, at, context);
     const afterMs = afterMsOf(context.delays);
+    const stored = partOf(state, { endsFrom: at - gapMs + 1, beginsBy: at + gapMs - 1, closesBy: nextClock - afterMs });
+    const { open } = stored;
+    const hasOverdue = context.hasOwnTime && open.length > 0 && open[0].end + afterMs <= clock;
     const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
     const near = open.filter(({ start, end }) => isNear(start, end));
     if (near.length === 0 && at + afterMs <= (clock || context.now - context.delays.maxMs)) event.late();
@@ -190,16 +213,17 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
       if (sent.length > 0) event.late();
       if (sent.some(([start, end]) => at >= start && at <= end)) return undefined;
     }
-    // An event between two sessions makes them one.
-    const [session = { start: at, end: at, ...summaries.empty() }, bridged] = near;
+    // An event between two sessions makes them one. It is near more if a version has raised the gap, and the rule of 0.4.0 loses those.
+    const [session = { start: at, end: at, ...summaries.empty() }, ...rest] = near;
+    const bridged = context.hasOwnTime ? rest : rest.slice(0, 1);
     const others = open.filter((span) => !near.includes(span));
     summaries.add(session, summaries.of(value, event));
-    if (bridged !== undefined) summaries.add(session, bridged);
+    for (const other of bridged) summaries.add(session, other);
     session.start = Math.min(session.start, at);
-    session.end = Math.max((bridged ?? session).end, at);
+    session.end = Math.max((bridged.at(-1) ?? session).end, at);
     const next = closeUntil(nextClock, { ...withClock(stored, clock), open: [...others, session] }, event, context);
     // A late event is a session of its own, and does not delay the timer of the others.
-    return session.end + afterMs <= clock ? undefined : next;
+    return session.end + afterMs <= clock && !hasOverdue ? undefined : next;
   };
   const code = [gapMs, graceMs, options.at, ...summaries.code];
   return {
@@ -219,10 +243,12 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
   const { graceMs = GRACE_MS, keepMs = KEEP_MS, sizeMs, everyMs, at: atOf } = { ...options };
   const shape = shapeOf({ sizeMs, everyMs: everyMs ?? sizeMs });
   const resultOf = (span: Span): object => ({ windowStart: startText(span.start), ...summaries.resultOf(span) });
-  const { closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, hasAt: atOf !== undefined, resultOf });
-  const on = (stored: Spans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
+  const hasAt = atOf !== undefined;
+  const { afterMsOf, closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, hasAt, summaries, resultOf });
+  const on = (state: Spans | LargeSpans, value: unknown, event: FoldEvent, context: FoldContext): unknown => {
     const at = timeOf(options, value, event, context);
-    const [clock, nextClock] = clocksOf(options, stored.clock, at, context);
+    const [clock, nextClock] = clocksOf(options, state.clock, at, context);
+    const stored = partOf(state, { endsFrom: at, beginsBy: at, closesBy: nextClock - afterMsOf(context.delays) });
     const spans = withClock(stored, clock);
     const { open } = spans;
     const starts = windowsOf(paneOf(at, shape), shape);
@@ -254,6 +280,15 @@ interface Buffered extends Sided {
   isMatched: boolean;
 }
 
+const placeOfSide = (isLeft: boolean, at: number): string => (isLeft ? 'l' : 'r') + fieldOfNumber(at);
+
+const BUFFERED: ListLayout<Buffered> = {
+  placeOf: ({ isLeft, at }) => placeOfSide(isLeft, at),
+  deadlineOf: ({ until }) => until,
+  variablePartOf: ({ isMatched }) => isMatched,
+  endsAtFirst: true,
+};
+
 export const joining = (
   ms: number,
   combine: (left: unknown, right: unknown, key: string) => unknown,
@@ -262,7 +297,9 @@ export const joining = (
   const { graceMs = GRACE_MS, unmatched } = options;
   const waitMsOf = (delays: Delays): number => ms + graceOf(graceMs, delays) + 1;
   const kept = (buffer: readonly Buffered[], now: number): unknown =>
-    buffer.length === 0 ? null : expiring(buffer, Math.min(...buffer.map(({ until }) => until)) - now);
+    buffer.length === 0
+      ? null
+      : expiring(buffer, buffer.reduce((first, { until }) => Math.min(first, until), Infinity) - now);
   return {
     call: 'joinWithin',
     shape: 'joinWithin',
@@ -273,13 +310,19 @@ export const joining = (
     code: [ms, graceMs, combine, unmatched, options.at],
     initial: [],
     delaysAfter: (delays) => (unmatched ? { ...delays, maxMs: delays.maxMs + waitMsOf(delays) } : delays),
-    on: (buffer: Buffered[], { isLeft, value }: Sided, event: FoldEvent, context: FoldContext) => {
+    openTable: (table) => new LargeList(table, BUFFERED),
+    on: (state: Buffered[] | LargeList<Buffered>, { isLeft, value }: Sided, event: FoldEvent, context: FoldContext) => {
       const [{ key, emit }, { now, delays }] = [event, context];
       const at = timeOf(options, value, event, context);
       // Both sides pass through JSON, so that `combine` gets the same values whichever has come first.
       const stored: unknown = JSON.parse(JSON.stringify(value));
       checkStored(value, 'value that waits for its partner');
       const own = { isLeft, value: stored, at, until: now + waitMsOf(delays), isMatched: false };
+      const buffer =
+        state instanceof LargeList
+          ? state.between(placeOfSide(!isLeft, at - ms), placeOfSide(!isLeft, at + ms), PARTNERS_MAX)
+          : state;
+      if (buffer === null) throw new TooLarge('output', `the event has more than ${PARTNERS_MAX} partners`);
       const partners = buffer.filter((each) => each.isLeft !== isLeft && Math.abs(each.at - at) <= ms);
       // The partner of a right event has usually come before it, and may have left as soon as the grace is over.
       if (partners.length === 0 && at + graceMs + (isLeft ? ms : 0) < now - delays.maxMs) event.late();
@@ -290,8 +333,13 @@ export const joining = (
       }
       return kept([...buffer, own], now);
     },
-    expired: (buffer: Buffered[], { key, logTime, emit }: FoldTimer) => {
-      for (const { isLeft, isMatched, until, value, at } of buffer)
+    expired: (
+      state: Buffered[] | LargeList<Buffered>,
+      { key, logTime, emit }: FoldTimer,
+      { isSilent }: FoldContext,
+    ) => {
+      const buffer = state instanceof LargeList ? state.due(logTime) : state;
+      for (const { isLeft, isMatched, until, value, at } of isSilent ? [] : buffer)
         if (until <= logTime && isLeft && !isMatched && unmatched) emit(unmatched(value, key), { timestamp: at });
       return kept(
         buffer.filter(({ until }) => until > logTime),

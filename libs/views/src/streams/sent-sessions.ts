@@ -1,6 +1,5 @@
 import { hiddenKey, type Offset } from '#kernel';
 import type { MapView } from '../map/map-view.js';
-import type { Entry } from '../state/view-query.js';
 import type { Extent } from './stream-steps.js';
 
 /** The stream time for which a key's sessions are remembered after the last one was sent, and their number. */
@@ -29,11 +28,5 @@ export class SentSessions {
 
   forget(key: Buffer, offset: Offset): void {
     this.map.set(keyOf(key), null, { offset, logTime: this.map.logTime });
-  }
-
-  /** Removes an entry that is due, unless another timer of the same millisecond has renewed it. */
-  expire({ key, offset, expiresAt }: Entry): void {
-    const { map } = this;
-    if (map.read(key, expiresAt!) === null) map.set(key, null, { offset, logTime: map.logTime });
   }
 }

@@ -7,9 +7,12 @@ import { flowThrough, resultsOf, returned, type Flow } from '../derived/operator
 import { parseRow } from '../derived/rows.js';
 import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { checkedTime } from '../derived/windows.js';
-import { checkedKey, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import { TooLarge, checkedKey, isExpiring, type ProjectionDefinition, type Step } from '../projection/definition.js';
 import { handlersOf, type Handler } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
+import { limitOfTables, type LargeState } from './large-states.js';
+import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';
+import { checkedTable, tableOfJson, type StoredState } from './stored-states.js';
 import { NO_DELAYS, PUNCTUAL_MS } from './stream-clock.js';
 import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
@@ -28,9 +31,19 @@ export interface Output {
   readonly waiting: Waiting | null;
 }
 
+/** A step of a stream. A table whose `ttlMs` is 0 has more members that are due at once. */
+export type StreamStateStep =
+  | Step
+  | { readonly effect: 'table'; readonly key: Buffer; readonly value: TableValue; readonly ttlMs: number | null };
+
+/** The failure of an event whose key is at a limit, so that its next events will fail too. */
+export interface FullKeyFailure extends Failure {
+  readonly isKeyFull?: true;
+}
+
 /** The result of an event or a timer. If `step` is an error, there are no outputs. */
 export interface Outcome {
-  readonly step: Step;
+  readonly step: StreamStateStep;
   readonly outputs: readonly Output[];
   readonly isLate: boolean;
   /** The sessions that the outputs stand for. */
@@ -40,7 +53,7 @@ export interface Outcome {
 /** The end of a state's lifetime. */
 export interface DueState {
   readonly key: Buffer;
-  readonly text: string;
+  readonly state: StoredState;
   readonly logTime: number;
   readonly partition: number;
   readonly offset: Offset;
@@ -64,14 +77,14 @@ interface Lookup {
   readonly next: Flow<StreamEvent>;
 }
 
-type Read = (key: Buffer) => string | null;
+type Read = (key: Buffer) => StoredState | null;
 
-const NOTHING: Step = { effect: 'none' };
+const NOTHING: StreamStateStep = { effect: 'none' };
 const NO_STATES: Read = () => null;
 const NO_SESSIONS: readonly Extent[] = [];
 const NO_HEADERS = Object.freeze({});
 
-export const failedWith = (step: Extract<Step, Failure>): Outcome => ({
+export const failedWith = (step: Extract<Step, Failure> & FullKeyFailure): Outcome => ({
   step,
   outputs: [],
   isLate: false,
@@ -101,8 +114,15 @@ export class StreamChain {
   private outputs: Output[] = [];
   private outputBytes = 0;
   private isLate = false;
+  private isKeyFull = false;
   private sessions = NO_SESSIONS;
-  private time: FoldTime = { now: 0, delays: NO_DELAYS, doubtsClocks: false, sentSessions: () => NO_SESSIONS };
+  private time: FoldTime = {
+    now: 0,
+    delays: NO_DELAYS,
+    hasOwnTime: false,
+    doubtsClocks: false,
+    sentSessions: () => NO_SESSIONS,
+  };
 
   constructor(
     stream: StreamStep,
@@ -121,23 +141,55 @@ export class StreamChain {
     return this.lookups.length > 0;
   }
 
-  /** `read` gives the JSON text of the live state under a key. */
+  /** `read` gives the live state under a key. */
   apply(event: StreamEvent, read: Read, time: FoldTime): Outcome {
     this.time = time;
     return this.run(event, read, () => this.first(event.value, event));
   }
 
   /** Calls the fold's `expired`. A state that it does not replace is deleted. */
-  expire({ key, text, logTime, partition, offset }: DueState, time: FoldTime): Outcome {
+  expire({ key, state, logTime, partition, offset }: DueState, time: FoldTime): Outcome {
     this.time = time;
-    const own = { key: textOfKey(key), keyBytes: key, partition, offset, logTime: asLogTime(logTime) };
+    const own = {
+      type: null,
+      key: textOfKey(key),
+      keyBytes: key,
+      value: undefined,
+      bytes: null,
+      headers: NO_HEADERS,
+      ttlMs: null,
+      partition,
+      offset,
+      logTime: asLogTime(logTime),
+      timestamp: logTime,
+      recordHeaders: [],
+    };
     return this.run(own, NO_STATES, () => {
       const { step, next } = this.fold ?? {};
-      const none = { type: null, value: undefined, bytes: null, ttlMs: null, headers: NO_HEADERS, recordHeaders: [] };
-      const emit = emitter(next!, { ...own, ...none, timestamp: logTime });
-      const timer = { key: own.key, logTime, emit };
-      this.change(key, step?.expired?.(JSON.parse(text) as never, timer, this.contextOf(step, key)) ?? null);
+      const timer = { key: own.key, logTime, emit: emitter(next!, own) };
+      if (step?.expired === undefined) return this.change(key, null);
+      const context = this.contextOf(step, key);
+      this.callOn(key, state, 'timer', (given) => step.expired!(given as never, timer, context) ?? null);
     });
+  }
+
+  /**
+   * Returns what becomes of a state whose timer has failed, and the state for its dead letter. A small state ends. A large one loses only the
+   * members that were due, since the list has no room for all.
+   */
+  abandon(
+    { key, state, logTime }: DueState,
+    time: FoldTime,
+  ): { readonly step: StreamStateStep; readonly listed: string } {
+    this.time = time;
+    const { expired, openTable } = this.fold?.step ?? {};
+    if (typeof state === 'string' || expired === undefined)
+      return { step: { effect: 'delete', key }, listed: typeof state === 'string' ? state : '[]' };
+    const table = new StateTable(state);
+    const large = openTable!(table);
+    const context = { ...this.contextOf(this.fold!.step, key), isSilent: true };
+    const next = expired(large as never, { key: textOfKey(key), logTime, emit: () => undefined }, context);
+    return { step: this.stepOfTable(key, table, large, next, 0), listed: large.droppedState };
   }
 
   /** Takes up a value again that has failed at the sender, before a lookup or as a complete record. */
@@ -227,9 +279,10 @@ export class StreamChain {
     this.step = NOTHING;
     this.outputs = [];
     this.outputBytes = 0;
-    this.isLate = false;
+    this.isLate = this.isKeyFull = false;
     this.sessions = NO_SESSIONS;
     const failure = this.definition.guarded(subject, work);
+    if (failure !== undefined && this.isKeyFull) return failedWith({ ...failure, isKeyFull: true });
     if (failure !== undefined) return failedWith(failure);
     return { step: this.step, outputs: this.outputs, isLate: this.isLate, sessions: this.sessions };
   }
@@ -241,7 +294,9 @@ export class StreamChain {
     return {
       now: time.now,
       delays: time.delays,
+      hasOwnTime: time.hasOwnTime,
       doubtsClocks: time.doubtsClocks,
+      isSilent: false,
       sentSessions: () => time.sentSessions(key),
       noteSent: (session) => void (this.sessions = [...this.sessions, session]),
     };
@@ -255,7 +310,43 @@ export class StreamChain {
   private change(key: Buffer, next: unknown): void {
     const { definition } = this;
     if (next === undefined) return;
-    this.step = next === null ? { effect: 'delete', key } : definition.putOf(key, next, definition.ttlMs);
+    if (next === null) return void (this.step = { effect: 'delete', key });
+    const open = this.time.hasOwnTime ? this.fold!.step.openTable : undefined;
+    const step = (this.step = definition.putOf(key, next, definition.ttlMs, open && limitOfTables()));
+    if (open === undefined || step.effect !== 'put' || step.value.length <= STATE_SIZES.jsonBytesMax) return;
+    const steps = tableOfJson(step.value, open);
+    let made = steps.next();
+    while (made.done !== true) made = steps.next();
+    this.step = { effect: 'table', key, value: made.value, ttlMs: step.ttlMs };
+  }
+
+  /** Gives a handler the state, and takes its result. */
+  private callOn(
+    key: Buffer,
+    state: StoredState,
+    cause: 'event' | 'timer',
+    handler: (state: unknown) => unknown,
+  ): void {
+    if (typeof state === 'string') return this.change(key, handler(JSON.parse(state)));
+    const table = new StateTable(state);
+    const large = this.fold!.step.openTable!(table);
+    const next = handler(large);
+    if (next === undefined) return;
+    this.step = this.stepOfTable(key, table, large, next, cause === 'timer' ? 0 : 1);
+    if (cause === 'event' && table.value.length > state.length) checkedTable(table);
+  }
+
+  private stepOfTable(
+    key: Buffer,
+    table: StateTable,
+    large: LargeState,
+    next: unknown,
+    ttlMsMin: number,
+  ): StreamStateStep {
+    const { now } = this.time;
+    const endsAt = isExpiring(next) ? large.put(next.state, now + next.ttlMs!) : large.put(null, null);
+    if (endsAt === null) return { effect: 'delete', key };
+    return { effect: 'table', key, value: table.value, ttlMs: Math.max(ttlMsMin, endsAt - now) };
   }
 
   /** Returns the flow that takes the source's events through all steps up to this one, and then to `next`. */
@@ -310,16 +401,27 @@ export class StreamChain {
       const key = checkedKey(event.keyBytes);
       // After flatMap, an earlier value of the event may have changed the state.
       const { step } = this;
-      const text = step.effect === 'none' ? this.read(key) : step.effect === 'put' ? step.value.toString() : null;
-      if (text === null) reportInitial();
+      const state = step.effect === 'none' ? this.read(key) : stateAfter(step);
+      if (state === null) reportInitial();
       const { now, delays } = this.time;
       // The lifetime that this event renews may have ended before it came.
-      if (text === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
+      if (state === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
       const seen = foldEventOf(event, now, emitter(next, event), late);
-      this.change(key, handler(JSON.parse(text ?? initialText), value, seen, this.contextOf(fold, key)));
+      try {
+        this.callOn(key, state ?? initialText, 'event', (given) =>
+          handler(given, value, seen, this.contextOf(fold, key)),
+        );
+      } catch (thrown) {
+        const what = thrown instanceof TooLarge ? thrown.what : null;
+        this.isKeyFull = what === 'state' || (what === 'output' && fold.call === 'joinWithin');
+        throw thrown;
+      }
     };
   }
 }
+
+const stateAfter = (step: StreamStateStep): StoredState | null =>
+  step.effect === 'table' ? step.value : step.effect === 'put' ? step.value.toString() : null;
 
 /** A user's fold may emit a part of its state, which the calls after it must not change. */
 const withOwnCopy =

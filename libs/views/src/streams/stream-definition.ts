@@ -1,15 +1,20 @@
 import { viewOfStream } from '#kernel';
 import type { Delays } from '#wire';
+import { messageOf } from '../boundary/boundary.js';
 import { DECLARED_AT } from '../boundary/places.js';
 import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
-import { ProjectionDefinition, emptyView } from '../projection/definition.js';
+import { ProjectionDefinition, STATE_BYTES_MAX, emptyView, type JsonLimit } from '../projection/definition.js';
+import { madeJson, type StateForms } from '../projection/migration.js';
 import { nameOfTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
+import { FULL_KEYS_NOTE } from './full-keys.js';
+import { limitOfTables } from './large-states.js';
+import { STATE_SIZES } from './state-table.js';
+import { isTable, madeTable, shownEntry, tableOfJson, tableValueOf } from './stored-states.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
 import { isClockNote } from './stream-clock.js';
 import { earlierPositionsOf, likelyPositionsOf, type Column } from './stream-columns.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
-
 import { WAITING_NOTE } from './waiting-events.js';
 
 /** The shape of a stream that has no fold. */
@@ -54,6 +59,7 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly chain: StreamChain;
   /** Returns the delays of the stream's records, given those of its events. */
   readonly delaysAfter: (delays: Delays) => Delays;
+  private readonly openTable: FoldStep['openTable'];
 
   /** `stream` has passed `checkStream`. For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
   constructor(
@@ -78,6 +84,7 @@ export class StreamDefinition extends ProjectionDefinition {
     this.target = nameOfTopic(stream.target);
     this.shape = fold?.shape ?? STATELESS;
     this.columns = fold?.columns ?? null;
+    this.openTable = fold?.openTable;
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
     this.delaysAfter = fold?.delaysAfter ?? ofUsers;
@@ -121,7 +128,32 @@ export class StreamDefinition extends ProjectionDefinition {
   }
 
   override inherits(note: string): boolean {
-    return isClockNote(note) || note === WAITING_NOTE;
+    return isClockNote(note) || note === WAITING_NOTE || note === FULL_KEYS_NOTE;
+  }
+
+  protected override get migrationLimit(): JsonLimit {
+    return this.openTable === undefined ? super.migrationLimit : limitOfTables();
+  }
+
+  /** Returns the forms for `migrateStates`. `hasOwnTime` is true of the earlier version only if all hosts know tables. */
+  formsAfter({ hasOwnTime }: { readonly hasOwnTime: boolean }): StateForms {
+    const { openTable, stream } = this;
+    return {
+      unchanged: (entry, ttlMs) =>
+        isTable(entry) && stream.options.migrate === undefined ? madeTable(tableValueOf(entry), ttlMs) : null,
+      jsonOf: (entry) => shownEntry(entry).value,
+      *madeOf(json, ttlMs) {
+        if (hasOwnTime && openTable !== undefined && json.length > STATE_SIZES.jsonBytesMax) {
+          try {
+            return madeTable(yield* tableOfJson(json, openTable), ttlMs);
+          } catch (thrown) {
+            return `the fold cannot keep this state: ${messageOf(thrown)}`;
+          }
+        }
+        if (json.length <= STATE_BYTES_MAX || openTable === undefined) return madeJson(json, ttlMs);
+        return `the state would have ${json.length} bytes, the limit is ${STATE_BYTES_MAX} until all nodes run 0.5.0`;
+      },
+    };
   }
 
   protected override migrated(old: object, key: string): unknown {

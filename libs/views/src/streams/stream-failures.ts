@@ -1,5 +1,6 @@
 import { encodeBatch, type RecordCursor, type RecordHeader } from '#wire';
 import type { Entry } from '../state/view-query.js';
+import type { StoredState } from './stored-states.js';
 import type { Outcome, StreamChain } from './stream-chain.js';
 import { FAILED_IN, JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
 import type { OutboxItem } from './stream-outbox.js';
@@ -20,13 +21,15 @@ export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
   );
 
 /** Returns the dead letter for a state whose timer has failed. */
-export const batchOfTimer = ({ key, value, expiresAt }: Entry): Buffer =>
-  encodeBatch([{ key, value, headers: [JSON_HEADER, failedIn('timer')] }], { createTime: expiresAt! });
+export const batchOfTimer = ({ key, expiresAt }: Entry, state: string): Buffer =>
+  encodeBatch([{ key, value: Buffer.from(state), headers: [JSON_HEADER, failedIn('timer')] }], {
+    createTime: expiresAt!,
+  });
 
 /** The partition in which a failure is replayed. */
 export interface Replaying extends FoldTime {
   readonly definition: { readonly chain: StreamChain };
-  stateOf(key: Buffer): string | null;
+  stateOf(key: Buffer): StoredState | null;
 }
 
 /** Replays a dead letter of a timer or of the sender. The cursor is at its first record, whose event is `first`. */
@@ -35,7 +38,7 @@ export const retried = (first: StreamEvent, cursor: RecordCursor, stream: Replay
   const { keyBytes, bytes, partition, offset, logTime, headers } = first;
   if (headers[FAILED_IN] === 'timer') {
     const outcome = chain.expire(
-      { key: keyBytes!, text: String(bytes), logTime: stream.now, partition, offset },
+      { key: keyBytes!, state: String(bytes), logTime: stream.now, partition, offset },
       stream,
     );
     // The key may have a new state by now, which its old timer must not replace.

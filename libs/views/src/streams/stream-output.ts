@@ -2,6 +2,7 @@ import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } fro
 import type { RecordHeader, RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
+import { TooLarge } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
@@ -78,9 +79,10 @@ export const bytesOfRecord = ({ key, value, headers, type = '' }: StreamRecord):
 
 /** @throws RangeError if the records of one event are too many for a batch */
 export const checkOutput = (count: number, bytes: number): void => {
-  if (count > RECORDS_PER_EVENT_MAX) throw new RangeError(`one event gives more than ${RECORDS_PER_EVENT_MAX} records`);
+  if (count > RECORDS_PER_EVENT_MAX)
+    throw new TooLarge('output', `one event gives more than ${RECORDS_PER_EVENT_MAX} records`);
   if (count > 1 && bytes > RECORD_BYTES_MAX)
-    throw new RangeError(`the records of one event have more than ${RECORD_BYTES_MAX} bytes`);
+    throw new TooLarge('output', `the records of one event have more than ${RECORD_BYTES_MAX} bytes`);
 };
 
 /** Makes the records for a stream's topic. No gateway checks them, so a declared topic's schema is checked here. */

@@ -1,4 +1,4 @@
-import { NO_OFFSET, asLogTime, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
+import { NO_OFFSET, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
 import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength } from '#wire';
 import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
@@ -11,8 +11,11 @@ import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
 import type { Entry, Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
+import { FullKeys } from './full-keys.js';
 import { SentSessions } from './sent-sessions.js';
-import { failedWith, type Outcome } from './stream-chain.js';
+import { ShownStates } from './shown-states.js';
+import { isTable, madeTable, storedStateOf, type StoredState } from './stored-states.js';
+import { failedWith, type FullKeyFailure, type Outcome, type StreamStateStep } from './stream-chain.js';
 import { NO_DELAYS, StreamClock } from './stream-clock.js';
 import { columnsNoteOf, haveMoved, noteColumns } from './stream-columns.js';
 import { StreamDefinition } from './stream-definition.js';
@@ -46,8 +49,8 @@ export class StreamProjection extends Projection implements FoldTime {
   successor: number | null = null;
   /** The number of failed lookups that were listed since the stream was opened. */
   listedFailures = 0;
-  /** The states of one millisecond whose timers have not run yet, the last one first. */
-  private due: Entry[] = [];
+  readonly fullKeys: FullKeys;
+  override readonly table: ShownStates;
   private readonly sent: SentSessions;
   /** The batch that is being applied, and its send times if the stream passes them on. */
   private batch: Buffer | null = null;
@@ -71,7 +74,9 @@ export class StreamProjection extends Projection implements FoldTime {
     this.clock = StreamClock.of(map);
     if (this.clock !== null) this.outbox.last = this.clock.place;
     this.waiting = new WaitingEvents(map);
+    this.table = new ShownStates(map, definition);
     this.sent = new SentSessions(map);
+    this.fullKeys = new FullKeys(map, this.parked, partition);
     this.note = { sendsFrom: NO_OFFSET, shape, lateEvents: 0, ...before, target, partition, ...counted };
     const cannotRead = (this.note.shape !== shape || haveMoved(columnsNoteOf(map), columns)) && this.entries > 0;
     this.changeNote(cannotRead ? {} : { shape });
@@ -124,6 +129,10 @@ export class StreamProjection extends Projection implements FoldTime {
     return this.clock?.delays ?? NO_DELAYS;
   }
 
+  get hasOwnTime(): boolean {
+    return this.clock !== null;
+  }
+
   get doubtsClocks(): boolean {
     return this.clock !== null && !this.believesClocks;
   }
@@ -170,6 +179,7 @@ export class StreamProjection extends Projection implements FoldTime {
       this.batch = null;
       this.clock?.save(this.outbox.last);
       this.waiting.save();
+      this.table.endTurn();
     }
   }
 
@@ -296,34 +306,33 @@ export class StreamProjection extends Projection implements FoldTime {
 
   private runTimers(until: number, overdue: () => boolean): boolean {
     for (;;) {
-      if (this.due.length === 0 && (this.map.nextExpiry() ?? Infinity) <= until) {
-        const first = this.map.removals.firstToExpire(until);
-        this.due = first.sort((a, b) => b.offset - a.offset || Buffer.compare(b.key, a.key));
-      }
-      const state = this.due.at(-1);
-      this.isWithinTimers = state !== undefined;
-      if (state === undefined) return true;
-      if (isHiddenKey(state.key)) this.sent.expire(state);
-      else this.runTimer(state);
-      if (this.halt !== null) return false;
-      this.due.pop();
-      if (overdue()) return false;
+      const state = this.map.removals.due.first(until);
+      this.isWithinTimers = state !== null;
+      if (state === null) return true;
+      if (state !== undefined) this.runTimer(state);
+      if (this.halt !== null || overdue()) return false;
     }
   }
 
   /** The map's time stays before that of the timer, so that nothing else removes the states that are due. */
-  private runTimer(state: Entry): void {
-    const { key, value, offset, expiresAt } = state;
+  private runTimer(entry: Entry): void {
+    const { key, offset, expiresAt } = entry;
     const { map, partition, clock } = this;
+    if (isHiddenKey(key)) return map.set(key, null, { offset, logTime: map.logTime });
     const time = (this.timerTime = expiresAt!);
-    const outcome = this.skips.takes(this.at.offset, offset)
-      ? SKIPPED_TIMER
-      : this.definition.chain.expire({ key, text: value.toString(), logTime: time, partition, offset }, this);
-    const { step } = outcome;
-    if (step.effect === 'error') this.park(batchOfTimer(state), { ...step, key }, offset);
+    const { chain } = this.definition;
+    const state = isTable(entry) ? storedStateOf(map, key, time - 1)! : entry.value.toString();
+    const due = { key, state, logTime: time, partition, offset };
+    const outcome = this.skips.takes(this.at.offset, offset) ? SKIPPED_TIMER : chain.expire(due, this);
+    let { step } = outcome;
+    if (step.effect === 'error') {
+      const abandoned = chain.abandon(due, this);
+      this.park(batchOfTimer(entry, abandoned.listed), { ...step, key }, offset);
+      ({ step } = abandoned);
+    }
     if (this.halt === null) {
-      const ttlMs = step.effect === 'put' && step.ttlMs !== null ? step.ttlMs + time - map.logTime : null;
-      this.store(step.effect === 'put' ? { ...step, ttlMs } : { effect: 'delete', key }, offset, map.logTime);
+      if ('ttlMs' in step && step.ttlMs !== null) step = { ...step, ttlMs: step.ttlMs + time - map.logTime };
+      this.store(step, offset, map.logTime);
       const place = clock === null ? this.outbox.nextPlace('timer', time, offset) : this.nextPlace();
       this.send(outcome, place, { key, offset, sendTime: clock?.sendAt(time) ?? time });
     }
@@ -336,6 +345,24 @@ export class StreamProjection extends Projection implements FoldTime {
     while (failure.overrun === undefined && this.parked.offsets.includes(listed)) listed = asOffset(listed - 1);
     // Under the first rule, the log time would become the map's time before all timers have run.
     this.parkOrHalt(batch, failure, this.clock === null ? { ...this.at, logTime: this.map.logTime } : this.at, listed);
+  }
+
+  protected override parkOrHalt(
+    batch: Buffer,
+    failure: FullKeyFailure & { readonly key: Buffer | null },
+    at: Position,
+    offset = at.offset,
+  ): void {
+    const isCounted = failure.isKeyFull === true && this.clock !== null;
+    const isListed = isCounted && this.definition.onError !== 'halt' && this.fullKeys.isListed(failure.key!);
+    if (!isListed) super.parkOrHalt(batch, failure, at, offset);
+    if (isCounted && this.halt === null) this.fullKeys.count(isListed ? null : offset);
+  }
+
+  override store(step: StreamStateStep, offset: Offset, logTime: LogTime): Failure | null {
+    if (step.effect !== 'table') return super.store(step, offset, logTime);
+    this.map.set(step.key, madeTable(step.value, step.ttlMs), { offset, logTime });
+    return null;
   }
 
   private nextPlace(): RemovalPlace {
@@ -358,7 +385,7 @@ export class StreamProjection extends Projection implements FoldTime {
     return null;
   }
 
-  readonly stateOf = (key: Buffer): string | null => this.map.read(key, asLogTime(this.now))?.valueText ?? null;
+  readonly stateOf = (key: Buffer): StoredState | null => storedStateOf(this.map, key, this.now);
 
   private sendTimeOf(cursor: RecordCursor): number {
     const { clock, releasedTime, sendTimes } = this;

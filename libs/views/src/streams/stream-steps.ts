@@ -4,6 +4,8 @@ import type { ChainStep, RowFunction } from '../derived/steps.js';
 import type { Expiring, Next, ViewStart } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { DeclaredTopic } from '../topics/topic.js';
+import type { LargeState } from './large-states.js';
+import type { StateTable } from './state-table.js';
 import type { Column } from './stream-columns.js';
 
 /** The steps that only streams have. Like those of derived views, they are plain data. */
@@ -44,6 +46,8 @@ export interface FoldTime {
   /** The stream time. */
   readonly now: number;
   readonly delays: Delays;
+  /** False under the rule of 0.4.0, by which all states are JSON. */
+  readonly hasOwnTime: boolean;
   /** False if every timestamp is believed, as under the rule of 0.4.0 and in a test that has no present. */
   readonly doubtsClocks: boolean;
   /** Returns the sessions that were sent lately for the key. */
@@ -54,6 +58,8 @@ export interface FoldTime {
 export interface FoldContext extends Omit<FoldTime, 'sentSessions'> {
   sentSessions(): readonly Extent[];
   noteSent(session: Extent): void;
+  /** True for a timer that has failed, and is run again only to find the members that were due. It must call no function of the user's. */
+  readonly isSilent: boolean;
 }
 
 /** A fold as a chain holds it. */
@@ -71,6 +77,8 @@ export interface Folding {
   readonly on: unknown;
   readonly expired?: ((state: never, timer: FoldTimer, context: FoldContext) => unknown) | undefined;
   readonly ttlMs?: number | undefined;
+  /** Returns what the handlers get in place of a state that is too large for JSON. A user's fold lacks it. */
+  readonly openTable?: (table: StateTable) => LargeState;
   /** Returns the delays of the fold's records, given those of its events. By default they are the same. */
   readonly delaysAfter?: (delays: Delays) => Delays;
   /** The user's functions and values, whose texts tell that the code has changed. */

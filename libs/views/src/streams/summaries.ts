@@ -5,10 +5,17 @@ import { codeHashOf } from '../projection/code-hash.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { Column } from './stream-columns.js';
 
+/** The different inputs of a column in a large state, in place of their list. */
+export interface InputSet {
+  readonly size: number;
+  add(input: Input): void;
+  absorb(other: this): void;
+}
+
 /** The aggregates of some events, as JSON: their number, and for each column a short list of inputs that stands for them all. */
 export interface Summary {
   rows: number;
-  readonly inputs: Input[][];
+  readonly inputs: (Input[] | InputSet)[];
 }
 
 type Addend = Pick<Contribution, 'rows' | 'inputs'>;
@@ -35,6 +42,11 @@ export class Summaries {
     return this.columns.map(({ kind }) => kind).join();
   }
 
+  /** Tells for each column whether it keeps all its different inputs. */
+  get keepsAll(): boolean[] {
+    return this.grouping.aggregators.map(({ condense }) => condense === null);
+  }
+
   get code(): unknown[] {
     return [...this.grouping.names, ...this.grouping.calls.map((call) => call.of)];
   }
@@ -48,13 +60,18 @@ export class Summaries {
     return this.grouping.contributionOf(value, event);
   }
 
-  add(summary: Summary, { rows, inputs }: Addend): void {
+  add(summary: Summary, { rows, inputs }: Addend | Summary): void {
     const { aggregators, calls } = this.grouping;
     summary.rows += rows;
     for (const [i, { condense }] of aggregators.entries()) {
       const [list, added] = [summary.inputs[i], inputs[i]];
+      if (typeof added === 'object' && 'size' in added) {
+        (list as InputSet).absorb(added);
+        continue;
+      }
       for (const input of typeof added === 'object' ? added : [added]) {
-        if (condense !== null) condense(list, input, calls[i]);
+        if (!Array.isArray(list)) list.add(input);
+        else if (condense !== null) condense(list, input, calls[i]);
         else if (!list.includes(input)) list.push(input);
       }
     }
@@ -63,8 +80,10 @@ export class Summaries {
   resultOf({ rows, inputs }: Summary): Record<string, unknown> {
     const { names, aggregators, calls } = this.grouping;
     const columns = names.map((name, i) => {
+      const list = inputs[i];
+      if (!Array.isArray(list)) return [name, list.size] as const;
       const accumulator = aggregators[i].accumulator(calls[i]);
-      for (const input of inputs[i]) accumulator.add(input);
+      for (const input of list) accumulator.add(input);
       return [name, accumulator.result(rows)] as const;
     });
     return Object.fromEntries(columns);

@@ -212,13 +212,16 @@ export class WaitingEvents {
   /** Drops the events of a key. */
   erase(key: Buffer, offset: Offset): void {
     const all = [...this.batches.values()];
-    for (const batch of all) this.forget(batch, offset);
-    [this.heap, this.events] = [[], 0];
-    for (const batch of all)
-      this.store(
-        batch.number,
-        batch.valueFor((each) => each?.equals(key) !== true, this.cursor),
-      );
+    // A search of the bytes is far quicker than reading each record.
+    const touched = new Set(all.filter(({ bytes }) => bytes.includes(key)));
+    for (const batch of touched) this.forget(batch, offset);
+    [this.heap, this.events, this.estimatedBytes] = [[], 0, 0];
+    this.batches.clear();
+    const isKept = (each: Buffer | null): boolean => each?.equals(key) !== true;
+    for (const batch of all) {
+      if (touched.has(batch)) this.store(batch.number, batch.valueFor(isKept, this.cursor));
+      else this.enter(batch, batch.done);
+    }
   }
 
   /** Gives each event to the share of its key. */

@@ -423,6 +423,10 @@ export const changedRow = (row: Row, head: Buffer, count: number, edits: readonl
   return new BlockedRow(kind, head, count, changedBlocks(row, edits), itemBytes, changedIndex(row, edits));
 };
 
+/** Returns the state of a row with the usual head. The arguments are as for `changedRow`. */
+export const editedRow = (row: Row, count: number, edits: readonly Edit[]): Buffer | BlockedValue =>
+  changedRow(row, headOf(count), count, edits);
+
 /** Returns the effect of these edits, which ascend and do not overlap. `count` is the row's new count; 0 deletes the entry. */
 export const changeRow = (
   state: CommandState | null,
@@ -430,9 +434,7 @@ export const changeRow = (
   row: Row,
   { count, edits, answer }: { readonly count: number; readonly edits: readonly Edit[]; readonly answer: Result },
 ): CommandEffect =>
-  count === 0
-    ? { effect: 'delete', result: answer }
-    : change(state, record, changedRow(row, headOf(count), count, edits), answer);
+  count === 0 ? { effect: 'delete', result: answer } : change(state, record, editedRow(row, count, edits), answer);
 
 /* ---- kinds ---- */
 

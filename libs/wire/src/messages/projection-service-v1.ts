@@ -151,6 +151,9 @@ const streamWait = message({
 });
 export type StreamWait = Decoded<typeof streamWait>;
 
+/** The events that were skipped because their keys were at a limit, and the keys that have one of them in the list of skipped events. */
+const fullKeys = message({ keys: varint, events: u64 });
+
 /** The form of one version's states, by which a client can tell whether another version will take them over. */
 const statesForm = message({
   version: varint,
@@ -170,7 +173,10 @@ const stream = joined(
       optionalField(LEVEL_OF.streamReports, 'clock', streamClock),
       joined(
         optionalField(LEVEL_OF.streamReports, 'waitsFor', streamWait),
-        optionalField(LEVEL_OF.streamReports, 'form', statesForm),
+        joined(
+          optionalField(LEVEL_OF.streamReports, 'form', statesForm),
+          optionalField(LEVEL_OF.largeStates, 'fullKeys', fullKeys),
+        ),
       ),
     ),
   ),
