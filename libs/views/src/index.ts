@@ -86,6 +86,7 @@ export { bytesOfKey, textOfKey } from './projection/key-text.js';
 export { type Work } from './derived/operator.js';
 export { isSelected } from './derived/partials.js';
 export * from './derived/plan.js';
+export { LargeMap } from './memory/large-map.js';
 export { Drift } from './derived/dead-rows.js';
 export { InPlacePartition } from './derived/in-place-partition.js';
 export { type SourceLayout } from './derived/source-rows.js';

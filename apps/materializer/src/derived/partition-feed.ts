@@ -4,6 +4,7 @@ import {
   consumedValueOf,
   isSelected,
   COLLECTION_TYPE_PREFIX,
+  LargeMap,
   type Entry,
   type HashScanItems,
   type StoredEntry,
@@ -115,7 +116,7 @@ function* entriesOf(hosted: HostedPartition, request: FeedRequest): Generator<Fe
 
 class PartitionFeed {
   /** The latest change of each key since the last run was cut. */
-  private waiting = new Map<string, FeedChange>();
+  private waiting = new LargeMap<FeedChange>();
   private waitingBytes = 0;
   private run: Run | null = null;
   private isFirst = true;
@@ -148,7 +149,7 @@ class PartitionFeed {
 
   private dropChanges(): void {
     this.host.memory.bytes -= this.waitingBytes + (this.run?.bytes ?? 0);
-    this.waiting = new Map();
+    this.waiting = new LargeMap();
     this.waitingBytes = 0;
     this.run = null;
   }
@@ -203,7 +204,7 @@ class PartitionFeed {
     const { position, backlog } = this.hosted;
     if (position.offset === this.cutOffset || backlog.isWithinStep) return null;
     const run = { changes: this.waiting.values(), end: runEndOf(this.hosted), bytes: this.waitingBytes };
-    this.waiting = new Map();
+    this.waiting = new LargeMap();
     this.waitingBytes = 0;
     this.cutOffset = position.offset;
     return run;

@@ -1,5 +1,6 @@
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
 import { MapView } from '../map/map-view.js';
+import { LargeMap } from '../memory/large-map.js';
 import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions, type Write } from '../projection/indexed-table.js';
 import { bytesOfKey } from '../projection/key-text.js';
@@ -41,7 +42,7 @@ export class DerivedMap extends Operator implements Sink {
   readonly partitions: ReadonlyMap<number, IndexedTable>;
   /** While this is null, changes are held back. Otherwise they are written at once, for this position. */
   writingAt: Position | null = { offset: NO_OFFSET, logTime: ALWAYS };
-  private readonly held = new Map<string, Write>();
+  private held = new LargeMap<Write>();
 
   constructor(
     private readonly definition: ProjectionDefinition,
@@ -110,7 +111,7 @@ export class DerivedMap extends Operator implements Sink {
 
   override *flush(): Work {
     for (const write of this.held.values()) yield this.store(this.partitionOf(write.key)!, write);
-    this.held.clear();
+    this.held = new LargeMap();
     this.bytes = 0;
   }
 

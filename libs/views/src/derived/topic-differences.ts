@@ -14,6 +14,35 @@ const BATCH_BYTES = 1024 * 1024;
 const HASH_BYTES = 16;
 const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
 
+/** V8 copies a full Set in one turn, so a long queue is made of several. */
+const QUEUE_PART_KEYS_MAX = 262_144;
+
+/** A set of keys in their order of arrival. */
+class KeyQueue {
+  size = 0;
+  private readonly parts = [new Set<string>()];
+
+  add(key: string): void {
+    const { parts } = this;
+    if (parts.some((part) => part.has(key))) return;
+    if (parts.at(-1)!.size >= QUEUE_PART_KEYS_MAX) parts.push(new Set());
+    parts.at(-1)!.add(key);
+    this.size++;
+  }
+
+  delete(key: string): void {
+    const { parts } = this;
+    const at = parts.findIndex((part) => part.delete(key));
+    if (at < 0) return;
+    if (parts[at].size === 0 && parts.length > 1) parts.splice(at, 1);
+    this.size--;
+  }
+
+  *[Symbol.iterator](): Generator<string, void, undefined> {
+    for (const part of this.parts) yield* part;
+  }
+}
+
 /**
  * The keys in which one partition of the topic of `publishTo` differs from the view's rows. A feed delivers the topic's entries, of which
  * only hashes are kept. Keys have one character per byte, as in a feed.
@@ -28,7 +57,7 @@ export class TopicDifferences implements FeedSource {
   readonly input: FedPartition;
   /** The keys of the spared entries. */
   readonly spared = new Set<string>();
-  private readonly keys = new Set<string>();
+  private readonly keys = new KeyQueue();
   private readonly hashes = new LargeMap<number>();
 
   constructor(
@@ -98,7 +127,10 @@ export class TopicDifferences implements FeedSource {
       taken.push(text);
     }
     // A key that changes again before its record is committed must not stay ahead of those that wait.
-    for (const text of taken) if (this.keys.delete(text)) this.keys.add(text);
+    for (const text of taken) {
+      this.keys.delete(text);
+      this.keys.add(text);
+    }
     return records;
   }
 }

@@ -43,6 +43,10 @@ export class LargeMap<Value> {
     for (const map of [this.first, ...(this.parts ?? [])]) yield* map;
   }
 
+  *values(): Generator<Value, void, undefined> {
+    for (const [, value] of this) yield value;
+  }
+
   private mapOf(key: string): Map<string, Value> {
     const { first, parts } = this;
     return parts === null || first.has(key) ? first : parts[partOf(key)];
