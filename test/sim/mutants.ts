@@ -89,8 +89,8 @@ export const MUTANTS = {
   'join-keeps-old-key': [
     {
       file: 'libs/views/src/derived/join.js',
-      find: 'before?.foreignKey !== left?.foreignKey',
-      replace: '!before !== !left',
+      find: 'from !== to && from !== null',
+      replace: 'to === null && from !== null',
     },
   ],
   /** A view that reads in place takes the source's present entry for the one that it has applied. */

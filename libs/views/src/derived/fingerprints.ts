@@ -33,57 +33,78 @@ const mix = (value: unknown): void => {
   } else if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) mix(value[i]);
     mixWord(value.length);
-  } else if (typeof value === 'object' && value !== null) {
+  } else if (isPlainObject(value)) {
     for (const name in value) {
       mixText(name);
-      mix((value as Record<string, unknown>)[name]);
+      mix(value[name]);
     }
-  } else mixWord(value === true ? 1 : value === false ? 2 : 3);
+  } else if (value instanceof Date) mix(value.getTime());
+  else mixWord(value === true ? 1 : value === false ? 2 : 3);
 };
 
-/** Sets `low` to the fingerprint, which is never 0, and returns the number of its table. */
-const hash = (key: string, result: unknown): number => {
-  [low, high] = [0x811c9dc5 | 0, 0x2545f491];
+/** An instance of a class may have counters and caches that say nothing about its value. */
+const isPlainObject = (value: unknown): value is Record<string, unknown> => {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  // In a test, the prototype of plain objects may be that of another realm.
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
+};
+
+/** Returns a hash of 38 bits: the number of a table, and then a cell, which is never 0. The result must not contain itself. */
+export const fingerprintOf = (key: string, result: unknown = null): number => {
+  low = 0x811c9dc5 | 0;
+  high = 0x2545f491;
   mixText(key);
   mix(result);
   mixWord(high);
-  low ||= 1;
-  return high >>> (32 - TABLE_BITS);
+  return (high >>> (32 - TABLE_BITS)) * 2 ** 32 + (low >>> 0 || 1);
 };
 
-const homeOf = (print: number, { length }: Uint32Array): number => Math.floor((print * length) / 2 ** 32);
+const tableOf = (print: number): number => Math.floor(print / 2 ** 32);
 
-const insert = (cells: Uint32Array, print: number): void => {
-  let at = homeOf(print, cells);
+/** Returns the place of the cell, or −1. */
+const search = (cells: Uint32Array, cell: number): number => {
+  if (cells.length === 0) return -1;
+  let at = homeOf(cell, cells);
+  for (; cells[at] !== cell; at = at + 1 === cells.length ? 0 : at + 1) if (cells[at] === 0) return -1;
+  return at;
+};
+
+const homeOf = (cell: number, { length }: Uint32Array): number => Math.floor((cell * length) / 2 ** 32);
+
+const insert = (cells: Uint32Array, cell: number): void => {
+  let at = homeOf(cell, cells);
   while (cells[at] !== 0) if (++at === cells.length) at = 0;
-  cells[at] = print;
+  cells[at] = cell;
 };
 
 /**
- * Shows whether a function gives a former row the result that it gave before, at about five bytes for each row. It is a multiset of 38-bit
- * hashes of key and result, in tables with linear probing. Among ten million rows, one wrong result in 27,000 meets the hash of another row.
+ * Shows whether a function gives a former row the result that it gave before, at about five bytes for each row. It is a multiset of
+ * the hashes of key and result, in tables with linear probing. Among ten million rows, one wrong result in 27,000 meets the hash of another row.
  */
 export class Fingerprints {
   bufferBytes = 0;
   private readonly tables: Uint32Array[] = Array.from({ length: 2 ** TABLE_BITS }, () => NO_CELLS);
   private readonly counts = new Uint32Array(2 ** TABLE_BITS);
 
-  /** `result` is made of texts, numbers, booleans, null, arrays and plain objects. */
-  add(key: string, result: unknown = null): void {
-    const number = hash(key, result);
+  add(print: number): void {
+    const number = tableOf(print);
     const { length } = this.tables[number];
     if (++this.counts[number] > length * LOAD_MAX) this.resize(number, Math.ceil(length * GROWTH));
-    insert(this.tables[number], low >>> 0);
+    insert(this.tables[number], print >>> 0);
   }
 
-  /** Returns false if the key was not added with this result. */
-  remove(key: string, result: unknown = null): boolean {
-    const number = hash(key, result);
-    const [cells, print] = [this.tables[number], low >>> 0];
+  has(print: number): boolean {
+    return search(this.tables[tableOf(print)], print >>> 0) >= 0;
+  }
+
+  /** Returns whether it was there. */
+  remove(print: number): boolean {
+    const number = tableOf(print);
+    const cells = this.tables[number];
     const { length } = cells;
-    if (length === 0) return false;
-    let gap = homeOf(print, cells);
-    for (; cells[gap] !== print; gap = gap + 1 === length ? 0 : gap + 1) if (cells[gap] === 0) return false;
+    let gap = search(cells, print >>> 0);
+    if (gap < 0) return false;
     // A later cell of the same cluster moves into the gap, unless its home is behind the gap.
     for (let at = (gap + 1) % length; cells[at] !== 0; at = at + 1 === length ? 0 : at + 1) {
       const home = homeOf(cells[at], cells);

@@ -3,7 +3,7 @@ import type { SortedBytes } from '../memory/sorted-bytes.js';
 import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
-import { Fingerprints } from './fingerprints.js';
+import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import {
   areSameFields,
   fieldsKeyOf,
@@ -123,7 +123,7 @@ export class GroupBy extends Operator implements Sink {
     const given = partials === null ? failures.attempt(key, row, time, this.contribute) : (row as Contribution);
     if (given === undefined) return;
     const addend = this.addendOf(given);
-    if (this.wantsFormer) this.prints.add(key, printOf(given));
+    if (this.wantsFormer) this.prints.add(printOf(key, given));
     else if (addend !== undefined) this.kept.set(key, addend);
     if (addend !== undefined) this.count(addend, 1);
   }
@@ -135,7 +135,7 @@ export class GroupBy extends Operator implements Sink {
   private recomputed(key: string, former: TimedRow): Addend<Variant> | undefined {
     const { failures } = this.options;
     const given = failures.repeat(key, former, this.contribute);
-    if (given !== undefined && !this.prints.remove(key, printOf(given))) throw failures.driftOf(key);
+    if (given !== undefined && !this.prints.remove(printOf(key, given))) throw failures.driftOf(key);
     return given && this.addendOf(given);
   }
 
@@ -258,4 +258,6 @@ const byFields = (one: Variant, other: Variant): number =>
 const accumulate = (accumulator: Accumulator, input: Input, sign: 1 | -1): void =>
   sign > 0 ? accumulator.add(input) : accumulator.remove(input);
 
-const printOf = ({ fields, pane, inputs }: Contribution): unknown => [fields, pane, inputs];
+/** The fields are copied, since they may be those of an instance. */
+const printOf = (key: string, { fields, pane, inputs }: Contribution): number =>
+  fingerprintOf(key, [{ ...fields }, pane, inputs]);

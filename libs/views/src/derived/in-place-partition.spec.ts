@@ -120,13 +120,42 @@ let isChanged = false;
 const orThrow = (row: Row): Row => (isChanged ? JSON.parse('') : row);
 const partnerOf = (on: (row: Row) => string | null, rights = b) => a.join(rights, on, (_, other) => other);
 
-test.each<[string, Table<unknown>, string?]>([
+test.each<[string, Table<unknown>, string?, Row?]>([
   ['another summand', totalOf(a.map(({ n }) => ({ n: n + Number(isChanged) })))],
   ['another group', a.groupBy(() => ({ isChanged })).aggregate({ rows: count() })],
   ['another field', a.groupBy(() => ({ [isChanged ? 'x' : 'y']: 1 })).aggregate({ rows: count() })],
   ['another maximum', a.aggregate({ most: max(() => Number(isChanged)) })],
   ['another window', a.window({ sizeMs: 1, at: () => Number(isChanged) }).aggregate({ rows: count() })],
   ['a filter that drops the row', totalOf(a.filter(() => !isChanged))],
+  [
+    'another left row',
+    a
+      .map(() => ({ isChanged }))
+      .join(
+        b,
+        () => 'k',
+        (row) => row,
+      ),
+    'b',
+  ],
+  [
+    'another partner',
+    partnerOf(
+      () => 'k',
+      b.map(() => ({ n: Number(isChanged) })),
+    ),
+    'a',
+    { n: 3 },
+  ],
+  [
+    'a partner that a new row lacks',
+    partnerOf(
+      () => 'k',
+      b.filter(() => !isChanged),
+    ),
+    'a',
+    { n: 3 },
+  ],
   ['a filter that keeps the row', totalOf(a.filter(() => isChanged))],
   ['a function that throws', totalOf(a.map(orThrow))],
   ['fewer items', a.flatMap((row) => (isChanged ? [] : [row]))],
@@ -173,7 +202,7 @@ test.each<[string, Table<unknown>, string?]>([
       ),
     'b',
   ],
-])('an impure function is found at the first change of its row: %s', (_, chain, changed = 'a') => {
+])('an impure function is found at the first change of its row: %s', (_, chain, changed = 'a', last = undefined) => {
   const { put, open } = shop();
   isChanged = false;
   for (const name of ['a', 'b']) put(name, 'k', { n: 1 });
@@ -183,7 +212,7 @@ test.each<[string, Table<unknown>, string?]>([
   rows();
   expect(mistakes.size).toBe(0);
   isChanged = true;
-  put(changed, 'k', undefined);
+  put(changed, 'k', last);
   expect(rows).toThrow(Drift);
   expect(mistakes.get('impure')).toMatchObject({ key: 'k' });
 });

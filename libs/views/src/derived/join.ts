@@ -3,28 +3,26 @@ import { LargeMap } from '../memory/large-map.js';
 import { SortedBytes } from '../memory/sorted-bytes.js';
 import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
 import type { StepFailures } from './dead-rows.js';
-import { Fingerprints } from './fingerprints.js';
+import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, heapBytesOf, shown, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
 /** The heap of a row's wrapper and its entry in a map. */
-const KEPT_BYTES = 56 + MAP_ENTRY_BYTES;
+const KEPT_BYTES = 64 + MAP_ENTRY_BYTES;
 /** A right row of this size is dear to parse for each partner. Such rows are kept, up to the second size for all of them. */
 const LARGE_ROW_BYTES = 4096;
 const LARGE_ROWS_BYTES_MAX = 32 * 1024 * 1024;
 /** The partners of a right row that are taken from the index at a time. */
 const PARTNERS_AT_ONCE = 256;
 
-/** The results of `unjoined`. */
-const NO_FOREIGN_KEY = 0;
-const NO_OUTPUT = 1;
-
 interface Measured {
   /** The key of a left row's partner; null if it has none. */
   readonly foreignKey: string | null;
   /** An estimate of the heap that the row takes. */
   readonly bytes: number;
+  /** The fingerprint of the row and its foreign key; 0 on a side that keeps its rows. */
+  readonly print: number;
 }
 
 type KeptRow = TimedRow & Measured;
@@ -47,21 +45,31 @@ class KeptRows {
 const bytesOf = (key: string, row: KeptRow | undefined): number =>
   row === undefined ? 0 : KEPT_BYTES + row.bytes + textBytes(key) + textBytes(row.foreignKey ?? '');
 
-const measureRight = (row: unknown): Measured => ({ foreignKey: null, bytes: heapBytesOf(row) });
+/** The estimate comes first, since it refuses a row that contains itself. @throws RangeError */
+const measured = (key: string, row: unknown, foreignKey: string | null, isKept: boolean): Measured => ({
+  foreignKey,
+  bytes: heapBytesOf(row),
+  print: isKept ? 0 : fingerprintOf(key, [row, foreignKey]),
+});
 
-const keptRowOf = (row: unknown, time: RowTime, measured: Measured | undefined): KeptRow | undefined =>
-  measured && { row, time, foreignKey: measured.foreignKey, bytes: measured.bytes };
+const keptRowOf = (given: TimedRow | undefined, measures: Measured | undefined): KeptRow | undefined => {
+  if (given === undefined || measures === undefined) return undefined;
+  const { foreignKey, bytes, print } = measures;
+  return { row: given.row, time: given.time, foreignKey, bytes, print };
+};
+
+type Side = 'left' | 'right';
 
 export interface JoinOptions {
   readonly step: JoinStep;
-  readonly failures: Readonly<Record<'left' | 'right' | 'combine', StepFailures>>;
+  readonly failures: Readonly<Record<Side | 'combine', StepFailures>>;
   /** Whether the functions may run on former rows. */
   readonly repeatsCalls: boolean;
 }
 
 /**
  * Joins two tables by a foreign key. A change of the left side is passed on at once, with its partner from the right input. A change of the
- * right side waits for the flush, which gets the partners from the left input. So the join keeps only an index:
+ * right side waits for the flush, which gets the partners from the left input. So the join keeps only fingerprints, and an index:
  *
  *     item     the foreign key, TEXT_END, and the key of the left row
  */
@@ -69,12 +77,12 @@ export class Join extends Operator {
   private readonly index = new SortedBytes();
   /** For each changed right key that has partners: the row that the output still reflects, or null. */
   private formerRights = new LargeMap<TimedRow | null>();
-  /** The left rows that the index lacks or the output lacks, where the join relies on finding that out again. */
-  private readonly unjoined = new Fingerprints();
+  /** The rows of each side that it does not keep, and the keys of the left rows that have no output, if a later step wants former rows. */
+  private readonly prints = { left: new Fingerprints(), right: new Fingerprints(), unjoined: new Fingerprints() };
   private readonly keptLefts = new KeptRows();
   private readonly keptRights = new KeptRows();
-  private keepsLefts = true;
-  private keepsRights = true;
+  /** Whether each side keeps all its rows. */
+  private readonly keeps = { left: true, right: true };
 
   constructor(
     private readonly lefts: Operator,
@@ -89,10 +97,10 @@ export class Join extends Operator {
   override connect(): void {
     const { lefts, rights } = this;
     const leftSources = sourcesOf(lefts);
-    this.keepsLefts = !lefts.canGet;
-    this.keepsRights = !rights.canGet || sourcesOf(rights).some((source) => leftSources.includes(source));
-    this.left.wantsFormer = !this.keepsLefts;
-    this.right.wantsFormer = !this.keepsRights;
+    this.keeps.left = !lefts.canGet;
+    this.keeps.right = !rights.canGet || sourcesOf(rights).some((source) => leftSources.includes(source));
+    this.left.wantsFormer = !this.keeps.left;
+    this.right.wantsFormer = !this.keeps.right;
   }
 
   override get rows(): number {
@@ -104,7 +112,7 @@ export class Join extends Operator {
   }
 
   override get bufferBytes(): number {
-    return this.index.bufferBytes + this.unjoined.bufferBytes;
+    return Object.values(this.prints).reduce((sum, { bufferBytes }) => sum + bufferBytes, this.index.bufferBytes);
   }
 
   override get isDirty(): boolean {
@@ -112,21 +120,22 @@ export class Join extends Operator {
   }
 
   /** The row goes on to `combine`, so `on` gets a copy. */
-  private readonly measureLeft = (row: unknown, key: string): Measured => ({
-    foreignKey: foreignKeyOf(this.options.step.on(ownCopy(row), key)),
-    bytes: heapBytesOf(row),
-  });
+  private readonly measure = {
+    left: (row: unknown, key: string): Measured =>
+      measured(key, row, foreignKeyOf(this.options.step.on(ownCopy(row), key)), this.keeps.left),
+    right: (row: unknown, key: string): Measured => measured(key, row, null, this.keeps.right),
+  };
 
   readonly left = {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
-      const recomputed = this.keepsLefts ? undefined : this.remeasured(key, former);
-      const left = keptRowOf(row, time, this.options.failures.left.attempt(key, row, time, this.measureLeft));
-      const before = this.keepsLefts ? this.keptLefts.swap(key, left) : recomputed;
-      const isMoved = before?.foreignKey !== left?.foreignKey;
-      if (isMoved) this.reindex(key, before, left);
-      const right = this.partnerOf(left);
-      const formerRight = isMoved && this.passesFormer ? this.partnerOf(before) : right;
+      const [repeated, left] = this.change('left', key, timed(row, time), former);
+      const before = this.keeps.left ? this.keptLefts.swap(key, left) : repeated;
+      const [from, to] = [before?.foreignKey ?? null, left?.foreignKey ?? null];
+      if (from !== to && from !== null) this.index.remove(prefixOf(from) + sortedBytesOf(key));
+      if (from !== to && to !== null) this.index.add(prefixOf(to) + sortedBytesOf(key));
+      const right = this.partnerOf(to);
+      const formerRight = from !== to && this.passesFormer ? this.partnerOf(from) : right;
       this.pass(key, left, right, this.formerOutput(key, before, formerRight));
     },
   } satisfies Sink;
@@ -135,31 +144,27 @@ export class Join extends Operator {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
       const { keptRights, formerRights } = this;
-      const failures = this.options.failures.right;
-      const given = failures.has(key) ? undefined : former;
-      const right = keptRowOf(row, time, failures.attempt(key, row, time, measureRight));
+      const [repeated, right] = this.change('right', key, timed(row, time), former);
       const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && keptRights.bytes < LARGE_ROWS_BYTES_MAX;
-      const kept = keptRights.swap(key, this.keepsRights || isLarge ? right : undefined);
-      const before = this.keepsRights ? kept : (kept ?? given);
+      const before = keptRights.swap(key, this.keeps.right || isLarge ? right : undefined) ?? repeated;
       if ((before ?? right) === undefined || formerRights.has(key) || this.partnersOf(key, '', 1).length === 0) return;
       formerRights.set(key, before ?? null);
-      this.bytes += KEPT_BYTES + textBytes(key) + ((kept ?? right)?.bytes ?? KEPT_BYTES);
+      this.bytes += MAP_ENTRY_BYTES + textBytes(key) + bytesOf('', before);
     },
   } satisfies Sink;
 
   override get(key: string): TimedRow | undefined {
-    const left = this.keepsLefts ? this.keptLefts.rows.get(key) : this.remeasured(key, this.lefts.get(key));
-    return left && this.repeated(key, left, this.partnerOf(left));
+    const left = this.leftOf(key);
+    return left && this.repeated(key, left, this.partnerOf(left.foreignKey));
   }
 
   override *flush(): Work {
-    const { failures } = this.options;
     for (const [foreignKey, former] of this.formerRights) {
-      const right = this.presentRight(foreignKey);
+      const right = this.rightOf(foreignKey);
       for (let keys = this.partnersOf(foreignKey, '', PARTNERS_AT_ONCE); keys.length > 0;) {
         for (const key of keys) {
-          const left = this.keepsLefts ? this.keptLefts.rows.get(key) : this.lefts.get(key);
-          if (left === undefined) throw failures.left.driftOf(key);
+          const left = this.leftOf(key);
+          if (left === undefined) throw this.options.failures.left.driftOf(key);
           yield this.pass(key, left, right, this.formerOutput(key, left, former ?? undefined));
         }
         keys = keys.length < PARTNERS_AT_ONCE ? [] : this.partnersOf(foreignKey, `${keys.at(-1)}\0`, PARTNERS_AT_ONCE);
@@ -169,23 +174,36 @@ export class Join extends Operator {
     this.bytes = 0;
   }
 
-  /** Finds the foreign key of a left row again. @throws Drift */
-  private remeasured(key: string, left: TimedRow | undefined): KeptRow | undefined {
-    return left && keptRowOf(left.row, left.time, this.options.failures.left.repeat(key, left, this.measureLeft));
+  /** Measures a side's former row, unless the side keeps its rows, and its new one. @throws Drift */
+  private change(
+    side: Side,
+    key: string,
+    now?: TimedRow,
+    former?: TimedRow,
+  ): [KeptRow | undefined, KeptRow | undefined] {
+    const [prints, failures, keeps] = [this.prints[side], this.options.failures[side], this.keeps[side]];
+    const before = keeps ? undefined : this.remeasured(side, key, former);
+    if (before !== undefined) prints.remove(before.print);
+    const after = keptRowOf(now, failures.attempt(key, now?.row, now?.time ?? null, this.measure[side]));
+    if (after !== undefined && !keeps) prints.add(after.print);
+    return [before, after];
   }
 
-  /** @throws Drift */
-  private reindex(key: string, before: Measured | undefined, after: Measured | undefined): void {
-    const { index, unjoined } = this;
-    const bytes = sortedBytesOf(key);
-    if (before !== undefined) {
-      const { foreignKey } = before;
-      const wasThere =
-        foreignKey === null ? unjoined.remove(key, NO_FOREIGN_KEY) : index.remove(prefixOf(foreignKey) + bytes);
-      if (!wasThere) throw this.options.failures.left.driftOf(key);
-    }
-    if (after?.foreignKey === null) unjoined.add(key, NO_FOREIGN_KEY);
-    else if (after !== undefined) index.add(prefixOf(after.foreignKey) + bytes);
+  /** Measures a row that the input gives again. @throws Drift */
+  private remeasured(side: Side, key: string, given: TimedRow | undefined): KeptRow | undefined {
+    const failures = this.options.failures[side];
+    const row = given && keptRowOf(given, failures.repeat(key, given, this.measure[side]));
+    if (row !== undefined && !this.prints[side].has(row.print)) throw failures.driftOf(key);
+    return row;
+  }
+
+  private leftOf(key: string): KeptRow | undefined {
+    return this.keeps.left ? this.keptLefts.rows.get(key) : this.remeasured('left', key, this.lefts.get(key));
+  }
+
+  private rightOf(key: string): TimedRow | undefined {
+    const kept = this.keptRights.rows.get(key);
+    return kept !== undefined || this.keeps.right ? kept : this.remeasured('right', key, this.rights.get(key));
   }
 
   /** Returns the keys of the left rows that have this foreign key, from the key `from` on. */
@@ -199,23 +217,18 @@ export class Join extends Operator {
   }
 
   /** Returns the right row that the output reflects. */
-  private partnerOf(left: Measured | undefined): TimedRow | undefined {
-    const foreignKey = left?.foreignKey ?? null;
+  private partnerOf(foreignKey: string | null): TimedRow | undefined {
     if (foreignKey === null) return undefined;
     const former = this.formerRights.get(foreignKey);
-    return former === undefined ? this.presentRight(foreignKey) : (former ?? undefined);
-  }
-
-  private presentRight(key: string): TimedRow | undefined {
-    const kept = this.keptRights.rows.get(key);
-    return kept !== undefined || this.keepsRights || this.options.failures.right.has(key) ? kept : this.rights.get(key);
+    return former === undefined ? this.rightOf(foreignKey) : (former ?? undefined);
   }
 
   /** Returns the row that was passed on for the former pair, if a later step wants it. @throws Drift */
   private formerOutput(key: string, left: TimedRow | undefined, right: TimedRow | undefined): TimedRow | undefined {
     if (left === undefined || !this.passesFormer) return undefined;
     const output = this.repeated(key, left, right);
-    if (output === undefined && !this.unjoined.remove(key, NO_OUTPUT)) throw this.options.failures.combine.driftOf(key);
+    if (output === undefined && !this.prints.unjoined.remove(fingerprintOf(key)))
+      throw this.options.failures.combine.driftOf(key);
     return output;
   }
 
@@ -228,7 +241,7 @@ export class Join extends Operator {
   private pass(key: string, left: TimedRow | undefined, right: TimedRow | undefined, former?: TimedRow): void {
     const time = left === undefined ? null : timeOf(left, right);
     const output = this.options.failures.combine.attempt(key, this.matched(left, right), time, this.combinerOf(right));
-    if (left !== undefined && output === undefined && this.passesFormer) this.unjoined.add(key, NO_OUTPUT);
+    if (left !== undefined && output === undefined && this.passesFormer) this.prints.unjoined.add(fingerprintOf(key));
     this.emit(key, output, time, former);
   }
 

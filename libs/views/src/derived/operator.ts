@@ -2,7 +2,7 @@ import { ownCopy } from '../boundary/copies.js';
 import { settled } from '../boundary/json-changes.js';
 import { LargeMap } from '../memory/large-map.js';
 import type { StepFailures } from './dead-rows.js';
-import { Fingerprints } from './fingerprints.js';
+import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';
 import type { RowFunction, RowStep } from './steps.js';
 
@@ -121,17 +121,25 @@ export class MapRows extends Operator implements Sink {
 
   override get(key: string): TimedRow | undefined {
     const given = this.input.get(key);
-    return given && timed(this.failures.repeat(key, given, this.change), given.time);
+    return given && this.repeated(key, given);
   }
 
   put(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
     const { failures, leftOut } = this;
     if (!this.passesFormer) return this.emit(key, failures.attempt(key, row, time, this.change), time);
-    const before = former && timed(failures.repeat(key, former, this.change), former.time);
-    if (former !== undefined && before === undefined && !leftOut.remove(key)) throw failures.driftOf(key);
+    const before = former && this.repeated(key, former);
+    if (former !== undefined && before === undefined) leftOut.remove(fingerprintOf(key));
     const next = failures.attempt(key, row, time, this.change);
-    if (row !== undefined && next === undefined) leftOut.add(key);
+    if (row !== undefined && next === undefined) leftOut.add(fingerprintOf(key));
     this.emit(key, next, time, before);
+  }
+
+  /** @throws Drift */
+  private repeated(key: string, given: TimedRow): TimedRow | undefined {
+    const { failures, leftOut } = this;
+    const row = failures.repeat(key, given, this.change);
+    if (row === undefined && !leftOut.has(fingerprintOf(key))) throw failures.driftOf(key);
+    return timed(row, given.time);
   }
 }
 
@@ -183,9 +191,10 @@ export class FlatMapRows extends Operator implements Sink {
   put(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
     const { failures, prints, givesFormer } = this;
     const before = (givesFormer && former && failures.repeat(key, former, this.checkedItemsOf)) || NO_ITEMS;
-    if (givesFormer && former !== undefined && !prints.remove(key, before.length)) throw failures.driftOf(key);
+    if (givesFormer && former !== undefined && !prints.remove(fingerprintOf(key, before.length)))
+      throw failures.driftOf(key);
     const items = failures.attempt(key, row, time, this.checkedItemsOf) ?? NO_ITEMS;
-    if (givesFormer && row !== undefined) prints.add(key, items.length);
+    if (givesFormer && row !== undefined) prints.add(fingerprintOf(key, items.length));
     const count = Math.max(items.length, givesFormer ? before.length : this.recount(key, items.length));
     const emitItem = (i: number): void =>
       this.emit(`${key}/${i}`, items[i], time, former && timed(before[i], former.time));
