@@ -20,7 +20,7 @@ import {
 } from '#kernel';
 import { tcpTransport, type ConnectionHandler, type Listener } from '#net';
 import type { WatchEvent } from '#views';
-import { readAllFound, viewServiceV1, writeFound } from '#wire';
+import { projectionServiceV1, readAllFound, viewServiceV1, writeFound } from '#wire';
 import { BehaviorSubject, firstValueFrom, take, toArray, type Observable } from 'rxjs';
 import type { LocalViews } from './host-calls.js';
 import { RoutingViewQuery } from './routing-view-query.js';
@@ -36,6 +36,7 @@ interface FakeHost {
   readonly awaitedOffsets: number[];
   readonly address: string;
   readonly methodsCalled: number[];
+  lastRequest?: [payload: Buffer, level: number];
   reject: TidelineError | null;
   stop(): Promise<void>;
 }
@@ -55,6 +56,7 @@ const host = async (name: string): Promise<FakeHost> => {
   const handler: ConnectionHandler = {
     request: (method, payload, responder) => {
       methodsCalled.push(method);
+      fake.lastRequest = [Buffer.from(payload), responder.level];
       if (fake.reject) return responder.fail(fake.reject);
       if (method === viewServiceV1.get.method) {
         awaitedOffsets.push(viewServiceV1.get.decodeRequest(payload, responder.level).at.offset);
@@ -166,6 +168,25 @@ const get = async (query: RoutingViewQuery, timeoutMs = 5000, partition = 0): Pr
 };
 
 describe('view queries to other hosts', () => {
+  test.each([
+    [{ kind: 'scan', prefix: Buffer.from('k') }, viewServiceV1.scan],
+    [{ kind: 'lookup', index: 'by', value: 'x' }, projectionServiceV1.lookup],
+    [{ kind: 'range', index: 'by', from: '1', to: null, descending: true }, projectionServiceV1.range],
+  ] as const)('ask for a page by the message that earlier releases have for %j', async (selection, call) => {
+    const a = await host('a');
+    const { kind: _kind, ...fields } = selection;
+    const bounds = { view: 'v', partition: 0, after: Buffer.from('j'), limit: 5, bytesMax: 99, values: true };
+    const asked = queryOver(a.address).page({
+      ...bounds,
+      selection,
+      at: { offset: asOffset(5), time: null },
+      timeoutMs: 5000,
+    });
+    await expect(asked).rejects.toThrow('long ago');
+    expect(a.methodsCalled).toEqual([call.method]);
+    expect(call.decodeRequest(...a.lastRequest!)).toMatchObject({ ...bounds, ...fields });
+  });
+
   test('stick to one host while it answers, then fail over to the next', async () => {
     const [a, b] = [await host('a'), await host('b')];
     const query = queryOver(a.address, b.address);
