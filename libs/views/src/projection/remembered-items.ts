@@ -25,8 +25,12 @@ export class RememberedItems {
 
   constructor(private readonly items: SortedBytes) {}
 
-  get sets(): SortedBytes[] {
-    return this.gathering === null ? [this.byKey] : [this.byKey, this.gathering.changed];
+  get bytes(): number {
+    return this.byKey.bytes + (this.gathering?.changed.bytes ?? 0);
+  }
+
+  get heapBytes(): number {
+    return this.byKey.heapBytes + (this.gathering?.changed.heapBytes ?? 0);
   }
 
   isOutdated(item: string): boolean {

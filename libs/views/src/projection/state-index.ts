@@ -1,33 +1,12 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
 import { prefixOf } from './index-items.js';
+import { ItemChecksums } from './item-checksums.js';
 import { RememberedItems } from './remembered-items.js';
 
 /** The values of a state in each index, as `ProjectionDefinition.indexedBy` returns them. */
 export type IndexedValues = readonly (readonly string[])[];
 
 const NO_VALUES: readonly string[] = [];
-
-const hashOf = (text: string, seed: number, factor: number): number => {
-  let hash = seed;
-  for (let i = 0; i < text.length; i++) {
-    hash = Math.imul(hash ^ text.charCodeAt(i), factor);
-    hash ^= hash >>> 15;
-  }
-  return Math.imul(hash ^ text.length, factor);
-};
-
-/** Returns eight bytes: a hash of the key, so that a change stays within one page, and a hash of the items in any order. */
-const checksumOf = (key: string, prefixes: readonly string[]): string => {
-  const a = hashOf(key, 1, 0x9e37_79b1);
-  const seed = hashOf(key, 2, 0x85eb_ca6b);
-  let b = seed;
-  for (const prefix of prefixes) b = (b + hashOf(prefix, seed, 0xc2b2_ae35)) | 0;
-  // prettier-ignore
-  return String.fromCharCode(
-    a >>> 24, (a >>> 16) & 0xff, (a >>> 8) & 0xff, a & 0xff,
-    b >>> 24, (b >>> 16) & 0xff, (b >>> 8) & 0xff, b & 0xff,
-  );
-};
 
 /**
  * One index of a partition: the keys of the states, sorted by value (index-items.ts). It is not replicated, but built from the states.
@@ -37,14 +16,16 @@ const checksumOf = (key: string, prefixes: readonly string[]): string => {
  */
 export class StateIndex {
   readonly items = new SortedBytes();
-  private known: SortedBytes | RememberedItems = new SortedBytes();
+  private known: ItemChecksums | RememberedItems = new ItemChecksums();
 
   constructor(readonly name: string) {}
 
-  /** The sets that take the index's memory. */
-  get sets(): SortedBytes[] {
-    const { items, known } = this;
-    return known instanceof RememberedItems ? [items, ...known.sets] : [items, known];
+  get bytes(): number {
+    return this.items.bytes + this.known.bytes;
+  }
+
+  get heapBytes(): number {
+    return this.items.heapBytes + this.known.heapBytes;
   }
 
   get remembers(): boolean {
@@ -73,13 +54,10 @@ export class StateIndex {
       return true;
     }
     const removed = (former ?? NO_VALUES).map(prefixOf);
-    const before = former && checksumOf(key, removed);
-    const after = next && checksumOf(key, added);
-    if (before !== null && !(before === after ? known.has(before) : known.remove(before))) {
+    if (!known.replace(key, former && removed, next && added)) {
       this.remember().set(key, added);
       return false;
     }
-    if (after !== null && after !== before) known.add(after);
     for (const prefix of removed) if (!added.includes(prefix)) items.remove(prefix + key);
     for (const prefix of added) if (!removed.includes(prefix)) items.add(prefix + key);
     return true;

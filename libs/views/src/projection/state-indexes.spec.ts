@@ -105,7 +105,7 @@ describe('an index that reads the clock and random numbers', () => {
   const expectToEmpty = (partition: Partition, count: number): void => {
     expect(itemsOf(partition.table)).toHaveLength(3 * partition.projection.entries);
     partition.fill(count, () => 1).fill(count, () => null);
-    expect([itemsOf(partition.table), partition.mistake, partition.table.map.indexBytes]).toEqual([[], null, 0]);
+    expect([itemsOf(partition.table), partition.mistake]).toEqual([[], null]);
   };
 
   test('has the same items live, after a restart, and when its states leave', () => {

@@ -36,11 +36,11 @@ export class StateIndexes {
   }
 
   get bytes(): number {
-    return this.all.flatMap(({ sets }) => sets).reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.all.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   get heapBytes(): number {
-    return this.all.flatMap(({ sets }) => sets).reduce((sum, { heapBytes }) => sum + heapBytes, 0);
+    return this.all.reduce((sum, { heapBytes }) => sum + heapBytes, 0);
   }
 
   /** `name` must be declared. @throws TidelineError `view-halted` if the build has not ended */
