@@ -208,7 +208,7 @@ describe('a large state', () => {
     ['many windows', hits.finalWindows({ sizeMs: 1, at: ({ n }) => n, graceMs: HOUR }, { n: count() })],
   ])('of %s has a few of its blocks copied by an event, also after a restart', (_name, chain) => {
     const partition = new Partition(chain);
-    partition.add(1200, (n) => ({ id: `${n}`.padEnd(150, '.') }));
+    partition.add(1500, (n) => ({ id: `${n}`.padEnd(60, '.') }));
     const [{ digest }, { state }] = [partition.stream.map, partition];
     partition.restart();
     partition.stream.stateOf(BUSY);
