@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { RECORD_BYTES_MAX } from '#kernel';
+import { HUGE_COLLECTION_BYTES_MAX, RECORD_BYTES_MAX } from '#kernel';
 import { BUILT_IN_COMMANDS, COLLECTION_BYTES_MAX, RESULTS_BYTES_MAX, RESULTS_MAX, isRead, type DataType } from '#views';
 import { startEmptyNode } from '../support/empty-node.js';
 import { COMMAND_SECTIONS, type CommandSection } from './command-examples.js';
@@ -28,7 +28,7 @@ const LIMITS = table(
   [
     [
       'a hash, list, set, sorted set or Redis stream',
-      `${mebibytes(COLLECTION_BYTES_MAX)}, about a million short elements. The cost of an update depends only on what it changes`,
+      `${mebibytes(HUGE_COLLECTION_BYTES_MAX)}. Beyond ${mebibytes(COLLECTION_BYTES_MAX)}, it has at most 2,097,152 elements, two for each field of a hash, and only commands read it. A get is then refused, and pages, watches and the archive list it with an empty value of the type \`application/vnd.tideline.omitted\``,
     ],
     [
       'any other entry',

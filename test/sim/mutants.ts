@@ -227,7 +227,7 @@ export const MUTANTS = {
     {
       file: 'apps/gateway/src/redis/scripts/partition-copies.js',
       find: 'copies.conditions()',
-      replace: 'copies.conditions().slice(0, 1)',
+      replace: '[...copies.conditions()].slice(0, 1)',
     },
   ],
   /** Scripts that began without a barrier and wrote nothing are answered unchecked. */

@@ -121,6 +121,8 @@ export const LEVEL_OF = {
   streamReports: 7,
   /** 0.5.0: streams keep their own time: time notes, marks, send times, and the call that asks for a stream's time. */
   streamTime: 7,
+  /** 0.5.0: collections of more than 16 MiB, made by commands that are marked to allow them, and their copies in parts. */
+  hugeCollections: 7,
   /** 0.5.0: the figures of a view divide its bytes by purpose, and hosts tell gateways of a full heap. */
   memoryBudget: 7,
   /** 0.5.0: a stream with its own time keeps large states as tables, and counts the events of keys that are at a limit. */

@@ -16,6 +16,8 @@ export const COMMANDS_MAX = 4096;
 export const RESULT_OFFSETS_MAX = 65_536;
 /** Largest batch that a log accepts: the largest request plus its framing. */
 export const BATCH_BYTES_MAX = REQUEST_BYTES_MAX + 64 * 1024;
+/** The size limit of a collection, and so of any entry. Only commands read one that exceeds a response between nodes. */
+export const HUGE_COLLECTION_BYTES_MAX = 64 * 1024 * 1024;
 /** Total size of one transaction's records. A transaction that exceeds one batch is appended as several. */
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 /** The default of the memory that all requests in flight at a gateway share. */

@@ -19,8 +19,10 @@ export {
   otherKeysOf,
   validateCommand,
 } from './types/built-in-types.js';
-export { EntryCopies, type CopiesSize, MissingCopy, copiedState } from './types/steps/entry-copies.js';
+export { EntryCopies, type CopiesSize, MissingCopy, copiedState, hugeLengthOf } from './types/steps/entry-copies.js';
 export { type KeyChangeListener, type ViewChange, type ViewChangeListener } from './map/change-listeners.js';
+export { assertHasValue, withoutHugeValue } from './state/omitted-value.js';
+export { cutCollections } from './map/huge-collections.js';
 export { PrefixTree } from './map/prefix-tree.js';
 export { READER_HOLD_MS } from './map/compacted-log.js';
 export * from './map/map-view.js';

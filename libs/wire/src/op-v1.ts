@@ -10,6 +10,7 @@ import { encodeName, readName } from './op-names.js';
  *          u8 1, if a collection may exceed 1 MiB afterwards; since level 4, ignored by earlier programs
  *          u8 2, if streams are large, too; since level 5
  *          u8 3, if other values and results are large, too; since level 6
+ *          u8 5, if a collection may exceed 16 MiB afterwards; since level 7
  *          u8 4, varint bytes: the sender's `--record-bytes-max`, which limits the value that the command computes; since level 6
  *
  * A client and a gateway may each append their flags, so flags may repeat. The last limit counts.
@@ -35,9 +36,11 @@ const ALLOWS_LARGE = 1;
 const ALLOWS_LARGE_STREAM = 2;
 const ALLOWS_LARGE_VALUE = 3;
 const VALUE_LIMIT = 4;
+const ALLOWS_HUGE = 5;
 const LARGE = Buffer.from([ALLOWS_LARGE]);
 const LARGE_WITH_STREAMS = Buffer.from([ALLOWS_LARGE, ALLOWS_LARGE_STREAM]);
 const LARGE_WITH_VALUES = Buffer.from([ALLOWS_LARGE, ALLOWS_LARGE_STREAM, ALLOWS_LARGE_VALUE]);
+const HUGE = Buffer.from([...LARGE_WITH_VALUES, ALLOWS_HUGE]);
 
 /** The features that the cluster's level allowed when the command was sent. They are in the record, so that all hosts build the same entries. */
 export interface OpFlags {
@@ -47,6 +50,8 @@ export interface OpFlags {
   readonly allowsLargeStream?: true;
   /** Set if any other value may exceed 1 MiB, and a result 8 MiB. */
   readonly allowsLargeValue?: true;
+  /** Set if a collection may exceed 16 MiB. */
+  readonly allowsHuge?: true;
   /** The most bytes of a value that the command computes, by the option of its sender. Collections have a fixed limit instead. */
   readonly valueBytesMax?: number;
 }
@@ -94,6 +99,7 @@ export const decodeOp = (bytes: Uint8Array): Op => {
     const flag = reader.u8();
     if (flag === ALLOWS_LARGE_STREAM) op.allowsLargeStream = true;
     else if (flag === ALLOWS_LARGE_VALUE) op.allowsLargeValue = true;
+    else if (flag === ALLOWS_HUGE) op.allowsHuge = true;
     else if (flag === VALUE_LIMIT && op.allowsLargeValue) op.valueBytesMax = reader.varint();
   }
   return op;
@@ -113,6 +119,7 @@ export const allowLarge = (op: Uint8Array): Buffer => withFlags(op, LARGE);
 
 /** Returns the op with all flags that a cluster of this level understands. */
 export const flaggedOp = (op: Uint8Array, level: number): Uint8Array => {
+  if (level >= LEVEL_OF.hugeCollections) return withFlags(op, HUGE);
   if (level >= LEVEL_OF.largeValues) return withFlags(op, LARGE_WITH_VALUES);
   if (level >= LEVEL_OF.largeStreams) return withFlags(op, LARGE_WITH_STREAMS);
   return level >= LEVEL_OF.largeCollections ? allowLarge(op) : op;

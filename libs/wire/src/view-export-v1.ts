@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib';
 import {
   otherVersion,
   BATCH_BYTES_MAX,
+  HUGE_COLLECTION_BYTES_MAX,
   ByteReader,
   ByteWriter,
   TidelineError,
@@ -30,7 +31,7 @@ const VERSION = 1;
 const Section = { Head: 1, Entries: 2, End: 3 } as const;
 const SECTION_HEAD_BYTES = 5;
 const CRC_BYTES = 4;
-const SECTION_BYTES_MAX = 2 * BATCH_BYTES_MAX;
+const SECTION_BYTES_MAX = HUGE_COLLECTION_BYTES_MAX + BATCH_BYTES_MAX;
 /** The approximate size of the entries in one section. A section with a larger entry is larger. */
 export const EXPORT_SECTION_BYTES = 256 * 1024;
 

@@ -32,9 +32,32 @@ test('one command may add or remove more than 1 MiB of a collection', async () =
 
 test('a command that overfills a collection names the limit, and says if a part of it has taken effect', async () => {
   const element = Buffer.alloc(1_000_000);
-  expect(await redis.rpush('full', ...Array.from({ length: 15 }, () => element))).toBe(15);
-  await expect(redis.rpush('full', element, element)).rejects.toThrow(/^UNKNOWN a part .* the limit is 16777216/);
-  await expect(redis.rpush('full', element)).rejects.toThrow(/^ERR .* the limit is 16777216/);
+  for (let length = 11; length <= 66; length += 11)
+    expect(await redis.rpush('full', ...Array.from({ length: 11 }, () => element))).toBe(length);
+  await expect(redis.rpush('full', element, element)).rejects.toThrow(/^UNKNOWN a part .* the limit is 67108864/);
+  await expect(redis.rpush('full', element)).rejects.toThrow(/^ERR .* the limit is 67108864/);
+});
+
+test.each([
+  ['a full collection', "'rpush', 'full', ('x'):rep(1e6)", 'the limit is 67108864'],
+  ['a long result', "'lrange', 'full', 0, -1", 'the result is too long'],
+  ['a long value', "'set', 'value', ('x'):rep(9e6)", '--record-bytes-max'],
+  ['a long key', "'get', ('k'):rep(5000)", '4096'],
+])('%s stops a script without effect, also within pcall and a transaction', async (_, command, limit) => {
+  await redis.set('job', 'active');
+  const script = `redis.call('del', 'job') return redis.pcall(${command})`;
+  const stopped = new RegExp(`${limit}.* it has had no effect. .*queue.clean`);
+  await expect(redis.eval(script, 0)).rejects.toThrow(stopped);
+  await expect(redis.multi().set('job', 'moved').eval(script, 0).exec()).rejects.toThrow(stopped);
+  expect(await redis.get('job')).toBe('active');
+});
+
+test('absent keys do not count among the 100,000 keys of a script', async () => {
+  await redis.set('job', 'done');
+  const script = `local keys = {}
+    for i = 1, 101000 do keys[#keys + 1] = i if #keys == 1000 then redis.call('del', unpack(keys)) keys = {} end end
+    return redis.call('del', 'job')`;
+  expect([await redis.eval(script, 0), await redis.exists('job')]).toEqual([1, 0]);
 });
 
 test('SSCAN returns pages of COUNT members, and each member that stays exactly once', async () => {

@@ -93,7 +93,7 @@ export class GatewayServices {
   readonly limits: GatewayLimits;
   readonly level: ClusterLevel;
   /** Scripts of Redis clients come to the leader of their partition through these ports. */
-  readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds'> & { readonly calls: LogPorts['scripts'] };
+  readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds' | 'beats'> & { readonly calls: LogPorts['scripts'] };
   /** The log node of this process, or null if it has none. */
   readonly ownNode: NodeId | null;
   readonly time: GatewayTime;
@@ -159,7 +159,7 @@ export class GatewayServices {
     const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;
-    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds };
+    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds, beats: ports.beats };
     const outcomeLog = new OutcomeLog({ log, views, limits: this.limits, time: this.time });
     this.hostMemory = hostMemory;
     const memoryParts = { limits: this.limits, time: this.time, warn };

@@ -1,6 +1,6 @@
 import type { Archive, ArchivedEntry as StoredInArchive } from '#catalog';
 import { TidelineError, asPartitionId } from '#kernel';
-import type { ArchivedEntry, ArchivePage, ArchiveRequest } from '#views';
+import { withoutHugeValue, type ArchivedEntry, type ArchivePage, type ArchiveRequest } from '#views';
 import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 
 type ArchivedView = Pick<SnapshotSource, 'topicId' | 'view'>;
@@ -40,9 +40,10 @@ const incomplete = (view: string): TidelineError =>
     `the archive of view ${view} on this host lacks entries that are being copied from others`,
   );
 
-const archivedOf = ({ view: _archive, key, value, contentType, ...entry }: StoredInArchive): ArchivedEntry => ({
-  ...entry,
-  key: Buffer.from(key),
-  value: Buffer.from(value),
-  contentType: contentType ?? null,
-});
+const archivedOf = ({ view: _archive, key, value, contentType, ...entry }: StoredInArchive): ArchivedEntry =>
+  withoutHugeValue({
+    ...entry,
+    key: Buffer.from(key),
+    value: Buffer.from(value),
+    contentType: contentType ?? null,
+  });

@@ -1,14 +1,15 @@
 import { ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
-import type {
-  ApplyResult,
-  RemovedEntry,
-  Entry,
-  MapView,
-  Position,
-  ReadCommandsRequest,
-  ReadPoint,
-  CopiedStates,
-  CopiesRequest,
+import {
+  withoutHugeValue,
+  type ApplyResult,
+  type RemovedEntry,
+  type Entry,
+  type MapView,
+  type Position,
+  type ReadCommandsRequest,
+  type ReadPoint,
+  type CopiedStates,
+  type CopiesRequest,
 } from '#views';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { ReadablePartition } from '../partition/served-view.js';
@@ -34,7 +35,7 @@ export const removedEntryAt = (
   { key, partition, at }: { readonly key: Buffer; readonly partition: number; readonly at: ReadPoint },
 ): RemovedEntry | null => {
   const waiting = content.awaitingArchive(key, timeAt(view, at));
-  return waiting === null ? null : { ...waiting, partition, archivedAt: null };
+  return waiting === null ? null : { ...withoutHugeValue(waiting), partition, archivedAt: null };
 };
 
 const noDataTypes = (view: string): TidelineError =>

@@ -1,5 +1,5 @@
 import { TidelineError, toTidelineError } from '#kernel';
-import { SnapshotReader, type MapViewOptions, type ViewState } from '#views';
+import { SnapshotReader, cutCollections, type MapViewOptions, type ViewState } from '#views';
 
 /** Bytes of one read. Other work runs between two reads. */
 const READ_BYTES = 512 * 1024;
@@ -53,5 +53,8 @@ export const loadSnapshot = async (
     done += piece.length;
     request?.read(done / from.bytes);
   }
-  return reader.finish();
+  const state = reader.finish();
+  // Reads are the only pauses of a load.
+  for (const steps = cutCollections(state, reader.hugeKeys); !steps.next().done;) await from.read(0, 1);
+  return state;
 };

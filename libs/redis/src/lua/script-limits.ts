@@ -18,8 +18,10 @@ export class ScriptStopped extends Error {
     readonly reason: StopReason,
     /** The text that names the exceeded limit, such as `ran for more than 5000 ms`. */
     readonly excess: string,
+    /** A sentence that names the way out. */
+    readonly remedy = '',
   ) {
-    super(`ERR the script ${excess} and was stopped; it has had no effect`);
+    super(`ERR the script ${excess} and was stopped; it has had no effect${remedy && `. ${remedy}`}`);
   }
 }
 
@@ -46,7 +48,9 @@ export class ScriptTime {
   private sliceBeganMs = performance.now();
   private sliceBeganProcessorMs: number | null = null;
   /** Up to this wall time the slice need not be checked against UNPAUSED_MS_MAX. */
-  private uncheckedWallMs = UNPAUSED_MS_MAX;
+  private uncheckedWallMs = 0;
+  /** The time of the slice at which it was first found to be over. A long command or garbage collection before that is not Lua's. */
+  private overAtMs: number | null = null;
 
   constructor(private readonly runMsMax: number) {}
 
@@ -54,7 +58,8 @@ export class ScriptTime {
   resume(): void {
     this.sliceBeganMs = performance.now();
     this.sliceBeganProcessorMs = processorMs();
-    this.uncheckedWallMs = UNPAUSED_MS_MAX;
+    this.uncheckedWallMs = 0;
+    this.overAtMs = null;
   }
 
   /** Whether the script should pause. @throws ScriptStopped if it has gone on without a pause for too long */
@@ -63,7 +68,9 @@ export class ScriptTime {
     if (wallMs <= SLICE_MS) return false;
     this.sliceBeganProcessorMs ??= processorMs() - SLICE_MS;
     if (wallMs <= this.uncheckedWallMs) return true;
-    const leftMs = UNPAUSED_MS_MAX - this.sliceMs;
+    const { sliceMs } = this;
+    this.overAtMs ??= sliceMs;
+    const leftMs = UNPAUSED_MS_MAX - (sliceMs - this.overAtMs);
     if (leftMs < 0) {
       throw new ScriptStopped('time', `ran for more than ${UNPAUSED_MS_MAX} ms within one pcall or library function`);
     }

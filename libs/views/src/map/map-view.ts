@@ -43,6 +43,7 @@ import type { OutcomeRecord } from '../state/outcome-record.js';
 import type { OutcomeRule } from '../state/outcome-rule.js';
 import type { ResultRing } from '../state/result-ring.js';
 import type { ApplyResult, Entry, HashScanPage, KeyCommand, Position, ScanPage } from '../state/view-query.js';
+import { isHuge } from '../memory/blocked-value.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 import type { CommandState } from '../types/data-type.js';
 import type { KeyChangeListener, ViewChangeListener } from './change-listeners.js';
@@ -498,6 +499,7 @@ export class MapView {
       const stored = writer.position < end ? this.read(key, time) : null;
       if (writer.position >= end) writeNotAnswered(writer);
       else if (stored === null) writeNothingFound(writer);
+      else if (isHuge(stored.valueLength)) writeNotAnswered(writer);
       else if (stored.isInBlocks) writeFound(writer, this.state.viewOf(stored));
       else writeFoundPart(writer, stored, this.state.contentTypeOf(stored));
     }

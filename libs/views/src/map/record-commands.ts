@@ -21,6 +21,7 @@ import { conditionHolds, failedConditionText } from '../types/conditions.js';
 import { CommandTable, unknownCommand } from '../types/command-table.js';
 import {
   valueBytesMax,
+  weightOf,
   type CommandEffect,
   type CommandRecord,
   type CommandState,
@@ -163,7 +164,7 @@ export class RecordCommands {
     const dataType = entries === 'own' ? state.dataTypes.numberOf(type.name) : -1;
     const contentType = live !== null && entries === 'plain' ? live.contentType : -1;
     const isLive = live !== null;
-    const bytesBefore = bytesOf(live);
+    const bytesBefore = this.weightOf(live, op);
 
     const target = this.targetOf(live, asLogTime(logTime));
     const effect = effectOf(found, op, record, target, (error) => this.reportDefect(op, offset, error));
@@ -179,7 +180,12 @@ export class RecordCommands {
       const number = given == null ? contentType : this.writer.numberOfContentType(given);
       this.writer.put(slot, bucket, hash, cursor, number);
       entryOffset = offset;
-      this.reportIfNearlyFull(record.key, bytesBefore, effect, valueBytesMax(op, effect.dataType ?? type.name));
+      this.reportIfNearlyFull(
+        record.key,
+        bytesBefore,
+        weightOf(effect.value, op),
+        valueBytesMax(op, effect.dataType ?? type.name),
+      );
     } else if (effect.effect === 'renew') {
       this.writer.renew(slot, bucket, hash, offset, effect.expiresAt);
     } else if (effect.effect === 'delete') {
@@ -257,17 +263,22 @@ export class RecordCommands {
     if (effect.effect !== 'put') return;
     const stored = bucket < 0 ? null : slot.load(bucket);
     const isLive = stored !== null && stored.expiresAt > record.logTime;
-    const bytesBefore = bytesOf(isLive ? stored : null);
+    const bytesBefore = this.weightOf(isLive ? stored : null, op);
     this.draftEffect(place, effect, record, isLive, -1);
     this.writer.put(slot, bucket, hash, place, this.writer.numberOfContentType(effect.contentType ?? ''));
     const bytesMax = valueBytesMax(op, effect.dataType ?? '');
-    this.reportIfNearlyFull(bytes.subarray(keyStart, keyEnd), bytesBefore, effect, bytesMax);
+    this.reportIfNearlyFull(bytes.subarray(keyStart, keyEnd), bytesBefore, weightOf(effect.value, op), bytesMax);
   }
 
-  private reportIfNearlyFull(key: Buffer, before: number, { value }: PutEffect, bytesMax: number): void {
+  /** Returns the weight of an entry's value, or Infinity for a new entry, which is never reported as having grown. */
+  private weightOf(live: StoredEntry | null, op: Op): number {
+    if (live === null) return Infinity;
+    return live.isInBlocks ? weightOf(this.state.blocked.valueOf(live), op) : live.valueLength;
+  }
+
+  private reportIfNearlyFull(key: Buffer, before: number, bytes: number, bytesMax: number): void {
     const nearlyFull = NEARLY_FULL * bytesMax;
-    if (value.length > nearlyFull && before <= nearlyFull)
-      this.onNearlyFull?.(Buffer.from(key), value.length, bytesMax);
+    if (bytes > nearlyFull && before <= nearlyFull) this.onNearlyFull?.(Buffer.from(key), bytes, bytesMax);
   }
 
   private applyGuard({ args }: Op, offset: Offset): void {
@@ -368,9 +379,6 @@ export class RecordCommands {
     this.onDefect?.(error, { name: op.name, offset });
   }
 }
-
-/** Returns the length of an entry's value, or Infinity for a new entry, which is never reported as having grown. */
-const bytesOf = (live: StoredEntry | null): number => (live === null ? Infinity : live.valueLength);
 
 export const rejected = (code: string, message: string, entryOffset: Offset = asOffset(0)): ApplyResult => ({
   ok: false,

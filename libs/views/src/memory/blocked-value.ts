@@ -1,3 +1,8 @@
+/** Size limit of any entry whose record allows large values, but no huge collection. Such an entry fits in one response between nodes. */
+export const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
+
+export const isHuge = (valueBytes: number): boolean => valueBytes > COLLECTION_BYTES_MAX;
+
 /** A part of a large value. Its bytes never change. */
 export interface Block {
   readonly bytes: Buffer;
@@ -23,6 +28,8 @@ export class BlockedValue {
     readonly blocks: readonly Block[],
     /** Number of bytes, head and blocks together. */
     readonly length: number,
+    /** Number of elements. */
+    readonly count: number,
     /** Bytes of the index over the items. */
     private readonly indexBytes = 0,
   ) {}
@@ -30,6 +37,17 @@ export class BlockedValue {
   /** Approximate memory use. Blocks shared with another value count in both. */
   get memoryBytes(): number {
     return this.length + this.blocks.length * BLOCK_OVERHEAD_BYTES + this.indexBytes;
+  }
+
+  /** Returns a copy of the bytes `from` … `to`, exclusive. */
+  part(from: number, to: number): Buffer {
+    const parts: Buffer[] = [];
+    let at = 0;
+    for (const bytes of [this.head, ...this.blocks.map((block) => block.bytes)]) {
+      if (at < to && at + bytes.length > from) parts.push(bytes.subarray(Math.max(0, from - at), to - at));
+      at += bytes.length;
+    }
+    return Buffer.concat(parts);
   }
 
   toBuffer(): Buffer {

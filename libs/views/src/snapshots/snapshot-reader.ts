@@ -1,5 +1,6 @@
 import { otherVersion, asLogTime, asOffset, hashKey, slotOf, type ByteReader } from '#kernel';
 import { decodeResult, type ExportedEntry } from '#wire';
+import { isHuge } from '../memory/blocked-value.js';
 import { CHUNK_BYTES_MAX, SHARED_ENTRY_BYTES_MAX, type Slot } from '../memory/slot.js';
 import {
   MAGIC,
@@ -87,7 +88,10 @@ class SlotReader {
   private entries = 0;
   private readonly digest = { a: 0, b: 0, removedA: 0, removedB: 0 };
 
-  constructor(private readonly state: ViewState) {}
+  constructor(
+    private readonly state: ViewState,
+    private readonly hugeKeys: Buffer[],
+  ) {}
 
   section(kind: number, body: Buffer): void {
     if (kind === Section.Slot && this.slot === null) readWhole(body, (reader) => this.readSlot(reader));
@@ -120,6 +124,7 @@ class SlotReader {
       }
       const hash = hashKey(body, entry.keyStart, entry.keyEnd);
       if (slotOf(hash) !== slot.number) damaged('an entry is in the wrong slot');
+      if (isHuge(entry.valueLength)) this.hugeKeys.push(Buffer.from(entry.key));
       if (appended !== NOT_APPENDED && entry.end - at > SHARED_ENTRY_BYTES_MAX) {
         slot.discardAppended(body.length - at);
         appended = NOT_APPENDED;
@@ -143,6 +148,8 @@ class SlotReader {
 
 /** Builds a view's state from the bytes of a snapshot, given in pieces of any size. Checks everything: checksums, digests, counts. */
 export class SnapshotReader {
+  /** The keys of the collections that are too large to be cut into blocks without a pause. */
+  readonly hugeKeys: Buffer[] = [];
   private readonly state: ViewState;
   private readonly sections = new SectionReader();
   private readonly preamble: PreambleReader;
@@ -192,7 +199,7 @@ export class SnapshotReader {
       this.table = readWhole(body, readTable);
       return false;
     }
-    if (kind === Section.Slot) this.slot = new SlotReader(this.state);
+    if (kind === Section.Slot) this.slot = new SlotReader(this.state, this.hugeKeys);
     if (this.slot !== null) this.slot.section(kind, body);
     else this.preamble.section(kind, body);
     return true;

@@ -3,6 +3,7 @@ import {
   BATCH_BYTES_MAX,
   ByteReader,
   ByteWriter,
+  HUGE_COLLECTION_BYTES_MAX,
   SLOTS,
   TidelineError,
   isTidelineError,
@@ -62,8 +63,8 @@ export interface SnapshotTotals {
 
 export const SECTION_HEAD_BYTES = 5;
 export const CRC_BYTES = 4;
-/** An entry is no larger than the batch it came in; the rest is for names and headers. */
-const SECTION_BYTES_MAX = 2 * BATCH_BYTES_MAX;
+/** The largest entry, with room for names and headers. */
+const SECTION_BYTES_MAX = HUGE_COLLECTION_BYTES_MAX + BATCH_BYTES_MAX;
 
 /** Begins a section, and returns its start for `endSection`. */
 export const beginSection = (out: ByteWriter, kind: number): number => {

@@ -11,7 +11,7 @@ import {
 } from '#kernel';
 import { Arena } from '../memory/arena.js';
 import { BlockedEntries } from '../memory/blocked-entries.js';
-import type { BlockedValue } from '../memory/blocked-value.js';
+import { isHuge, type BlockedValue } from '../memory/blocked-value.js';
 import { EarliestSlots } from '../memory/earliest-slots.js';
 import { NameTable } from './name-table.js';
 import { OutcomeRecord } from './outcome-record.js';
@@ -23,6 +23,7 @@ import { SHARED_ENTRY_BYTES_MAX, Slot } from '../memory/slot.js';
 import type { EntryMirror, SlotContext } from '../memory/slot-index.js';
 import { StoredEntry, copyBytes } from '../memory/stored-entry.js';
 import type { Tombstones } from '../memory/tombstones.js';
+import { OMITTED_VALUE } from './omitted-value.js';
 import type { Entry } from './view-query.js';
 
 const NO_BYTES = Buffer.alloc(0);
@@ -172,6 +173,7 @@ export class ViewState implements SlotContext {
   /** Returns the scratch entry as an object that may be kept. Its buffers are read-only and never change. `key` saves copying the key. */
   entryOf(stored: StoredEntry, withValue = true, key: Buffer | null = null): Entry {
     const { chunk, words, keyStart, keyEnd, valueStart, valueEnd } = stored;
+    if (withValue && isHuge(stored.valueLength)) return this.hugeEntryOf(stored);
     // Blocks never change, and neither does a large entry, which has a region of its own. So they are not copied.
     if (stored.isInBlocks && withValue) return this.blockedEntryOf(stored, key ?? Buffer.from(stored.key));
     if (stored.end - stored.start > SHARED_ENTRY_BYTES_MAX) return this.viewOf(stored, withValue);
@@ -191,6 +193,12 @@ export class ViewState implements SlotContext {
   contentTypeOf({ contentType, chunk, typeStart, typeEnd }: StoredEntry): string | null {
     if (contentType >= 0) return this.contentTypes.names[contentType];
     return typeStart >= 0 ? chunk.toString('utf8', typeStart, typeEnd) : null;
+  }
+
+  private hugeEntryOf(stored: StoredEntry): Entry {
+    const entry = { ...this.describe(stored, Buffer.from(stored.key), NO_BYTES), ...OMITTED_VALUE };
+    if (stored.isInBlocks) blocksOfEntries.set(entry, this.blocked.valueOf(stored));
+    return entry;
   }
 
   /** The blocks are joined only when `value` is read, which is safe at any later time. */

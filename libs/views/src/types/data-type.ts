@@ -1,6 +1,6 @@
-import { SMALL_RECORD_BYTES_MAX, type ErrorCode, type LogTime, type Offset } from '#kernel';
+import { HUGE_COLLECTION_BYTES_MAX, SMALL_RECORD_BYTES_MAX, type ErrorCode, type LogTime, type Offset } from '#kernel';
 import type { OpFlags, Result } from '#wire';
-import type { BlockedValue } from '../memory/blocked-value.js';
+import { COLLECTION_BYTES_MAX, isHuge, type BlockedValue } from '../memory/blocked-value.js';
 import type { Arity } from './usage.js';
 
 /**
@@ -158,8 +158,10 @@ export interface Rejection {
   readonly message: string;
 }
 
-/** Size limit of any entry whose record allows large values. The entry must fit in one response between nodes. */
-export const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
+export { COLLECTION_BYTES_MAX };
+/** Commands take time and heap for each element of a collection. So the elements of a huge one count with at least this size on average. */
+const ELEMENT_BYTES_MIN = 32;
+export const HUGE_COLLECTION_ELEMENTS_MAX = HUGE_COLLECTION_BYTES_MAX / ELEMENT_BYTES_MIN;
 /** Data types whose entries lie in blocks when they are large. */
 const COLLECTIONS: ReadonlySet<string> = new Set(['hash', 'list', 'set', 'sorted-set', 'stream']);
 
@@ -167,6 +169,7 @@ export const isCollection = (dataType: string): boolean => COLLECTIONS.has(dataT
 
 /** Returns the size limit of a value that a command makes. `dataType` is the entry's type after the command. */
 export const valueBytesMax = (flags: OpFlags, dataType: string): number => {
+  if (isCollection(dataType) && flags.allowsHuge) return HUGE_COLLECTION_BYTES_MAX;
   if (isCollection(dataType))
     return (dataType === 'stream' ? flags.allowsLargeStream : flags.allowsLarge)
       ? COLLECTION_BYTES_MAX
@@ -184,7 +187,19 @@ export const lengthProblem = (length: number, flags: OpFlags, dataType: string):
   return { effect: 'reject', code: 'record-too-large', message };
 };
 
-/** Limit on an encoded result: the largest entry and its framing. The results of writes are kept in memory and in snapshots. */
+/** Returns the bytes with which a value counts towards `valueBytesMax`. */
+export const weightOf = (value: Buffer | BlockedValue, { allowsHuge }: OpFlags): number =>
+  allowsHuge && !Buffer.isBuffer(value) ? Math.max(value.length, value.count * ELEMENT_BYTES_MIN) : value.length;
+
+/** Like `lengthProblem`, for the value that a command has made. */
+export const valueProblem = (value: Buffer | BlockedValue, flags: OpFlags, dataType: string): Rejection | null => {
+  const tooLong = lengthProblem(value.length, flags, dataType);
+  if (tooLong !== null || !isHuge(value.length) || weightOf(value, flags) <= HUGE_COLLECTION_BYTES_MAX) return tooLong;
+  const message = `the entry would have ${(value as BlockedValue).count} elements, the limit is ${HUGE_COLLECTION_ELEMENTS_MAX}`;
+  return { effect: 'reject', code: 'record-too-large', message };
+};
+
+/** Limit on an encoded result: COLLECTION_BYTES_MAX and its framing. The results of writes are kept in memory and in snapshots. */
 export const RESULT_BYTES_MAX = COLLECTION_BYTES_MAX + 64 * 1024;
 /** Limit on the result of a record without the flag `allowsLargeValue`. */
 export const SMALL_RESULT_BYTES_MAX = 8 * 1024 * 1024;

@@ -1,6 +1,6 @@
 import { assert, copyBytes, varintSize, writeVarint } from '#kernel';
 import type { Result } from '#wire';
-import { BlockedValue, type Block } from '../memory/blocked-value.js';
+import { BlockedValue, isHuge, type Block } from '../memory/blocked-value.js';
 import type { CommandEffect, CommandRecord, CommandState } from './data-type.js';
 import { change } from './effects.js';
 import {
@@ -29,10 +29,21 @@ const NO_BYTES = Buffer.alloc(0);
 export const BLOCK_SIZES = {
   /** A row with up to this many bytes of items is one block. */
   packedBytesMax: 16 * 1024,
-  /** A block is larger only if it has a single item. */
+  /** A block is larger only if it has a single item, or by `blockBytesMaxOf`. */
   blockBytesMax: 4 * 1024,
   /** A bucket of an index that has more members is split. */
   bucketMembersMax: 512,
+};
+
+/** Work on a whole row. It yields every few milliseconds, so that a caller may pause. */
+export type Steps<Made> = Generator<void, Made, undefined>;
+const STEP_BYTES = 4 * 1024 * 1024;
+
+const atOnce = <Made>(steps: Steps<Made>): Made => {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
 };
 
 /** The form and the order of the items of a row. */
@@ -44,7 +55,7 @@ export interface RowKind {
   /** Tells whether the item at `at` may come behind the one at `before`. */
   mayFollow(bytes: Buffer, before: number, at: number): boolean;
   /** Builds the secondary index of a large row. Returns null if an item is a duplicate. */
-  readonly indexOf?: (blocks: readonly Block[]) => RowIndex | null;
+  readonly indexOf?: (blocks: readonly Block[]) => Steps<RowIndex | null>;
 }
 
 /** An immutable index that finds the items of a large row by something other than their order. */
@@ -75,12 +86,12 @@ class BlockedRow extends BlockedValue implements Row {
   constructor(
     readonly kind: RowKind,
     head: Buffer,
-    readonly count: number,
+    count: number,
     blocks: readonly Block[],
     readonly itemBytes: number,
     readonly index: RowIndex | null,
   ) {
-    super(head, blocks, head.length + itemBytes, index?.memoryBytes);
+    super(head, blocks, head.length + itemBytes, count, index?.memoryBytes);
   }
 }
 
@@ -195,6 +206,15 @@ export const placeAt = (
   if (kind.end === elementEnd) for (let left = index - before; left > 0; left--) at = elementEnd(bytes, at);
   else for (let left = index - before; left > 0; left--) at = kind.end(bytes, at);
   return { block, at };
+};
+
+/** Whether the items with the indexes `from` … `to`, exclusive, are too long for a result. Building one would take long and fill the heap. */
+export const isHugeRange = (row: Row, from: number, to: number): boolean => {
+  if (!isHuge(row.itemBytes) || from >= to) return false;
+  const [first, last] = [placeAt(row, from), placeAt(row, to)];
+  let bytes = last.at - first.at;
+  for (let block = first.block; block < last.block; block++) bytes += row.blocks[block].bytes.length;
+  return isHuge(bytes);
 };
 
 /** Returns the places of the items with these ascending indexes, in one pass. */
@@ -313,9 +333,14 @@ const edited = (
 /** Each block has its own memory, because a slice of Node's buffer pool would retain the whole pool. */
 const allocateBlock = Buffer.allocUnsafeSlow;
 
+/** Each change copies the list of blocks, so a row's blocks grow by their first size with every 2 MiB, up to this factor. */
+const BLOCK_GROWTH_MAX = 8;
+
+const blockBytesMaxOf = (itemBytes: number): number =>
+  BLOCK_SIZES.blockBytesMax * Math.min(BLOCK_GROWTH_MAX, 1 + Math.floor(itemBytes / 2 ** 21));
+
 /** Cuts items into blocks of about the same size. */
-const cut = (kind: RowKind, bytes: Buffer, start: number): Block[] => {
-  const { blockBytesMax } = BLOCK_SIZES;
+const cut = (kind: RowKind, bytes: Buffer, start: number, blockBytesMax: number): Block[] => {
   const length = bytes.length - start;
   const parts = length <= blockBytesMax ? 1 : Math.ceil(length / (0.75 * blockBytesMax));
   const blocks: Block[] = [];
@@ -335,28 +360,29 @@ const cut = (kind: RowKind, bytes: Buffer, start: number): Block[] => {
   return blocks;
 };
 
-/** Whether the bytes are a valid row. Only a restored state can be invalid. It stays in one block, so all hosts treat it alike. */
-const isWellFormed = (kind: RowKind, bytes: Buffer, start: number, count: number): boolean => {
+/**
+ * Cuts a row of one block, whose head ends at `start`, into blocks. Only a restored state can be no valid row. It stays as it is, so all
+ * hosts treat it alike.
+ */
+export function* inBlocks(kind: RowKind, value: Buffer, start: number, count: number): Steps<Buffer | BlockedValue> {
+  let blocks: Block[] = [];
   let items = 0;
-  let before = -1;
-  let at = start;
-  while (at < bytes.length) {
-    const end = kind.end(bytes, at);
-    if (end > bytes.length || (before >= 0 && !kind.mayFollow(bytes, before, at))) return false;
-    items++;
+  for (let before = -1, at = start, uncut = start; at < value.length; items++) {
+    const end = kind.end(value, at);
+    if (end > value.length || (before >= 0 && !kind.mayFollow(value, before, at))) return value;
     before = at;
     at = end;
+    if (at - uncut < STEP_BYTES && at < value.length) continue;
+    blocks = blocks.concat(cut(kind, value.subarray(0, at), uncut, blockBytesMaxOf(value.length)));
+    uncut = at;
+    yield;
   }
-  return items * kind.elements === count;
-};
-
-const inBlocks = (kind: RowKind, value: Buffer, head: Buffer, count: number): Buffer | BlockedRow => {
-  const start = head.length;
-  if (!isWellFormed(kind, value, start, count)) return value;
-  const blocks = cut(kind, value, start);
-  const index = kind.indexOf?.(blocks);
+  if (items * kind.elements !== count) return value;
+  const index = kind.indexOf && (yield* kind.indexOf(blocks));
+  // A part of the value as the head would keep all of it in memory.
+  const head = Buffer.from(value.subarray(0, start));
   return index === null ? value : new BlockedRow(kind, head, count, blocks, value.length - start, index ?? null);
-};
+}
 
 const itemsBetween = (kind: RowKind, bytes: Buffer, from: number, to: number): number => {
   let items = 0;
@@ -375,8 +401,8 @@ const itemsAfter = (kind: RowKind, { bytes, items }: Block, edits: readonly Edit
 /** A block smaller than this share of `blockBytesMax` is merged with the next one, if both fit in one. */
 const JOINED_BELOW = 1 / 4;
 
-const changedBlocks = ({ kind, blocks: before }: Row, edits: readonly Edit[]): Block[] => {
-  const { blockBytesMax } = BLOCK_SIZES;
+const changedBlocks = ({ kind, blocks: before, itemBytes }: Row, edits: readonly Edit[]): Block[] => {
+  const blockBytesMax = blockBytesMaxOf(itemBytes);
   const blocks = before.slice();
   // Blocks are edited from last to first, so that the numbers of the remaining ones stay valid.
   for (let end = edits.length; end > 0;) {
@@ -392,7 +418,7 @@ const changedBlocks = ({ kind, blocks: before }: Row, edits: readonly Edit[]): B
       bytes.length + next!.bytes.length <= blockBytesMax;
     if (joins) bytes = edited(bytes, next!, [], allocateBlock);
     if (joins || bytes.length === 0 || bytes.length > blockBytesMax)
-      blocks.splice(block, joins ? 2 : 1, ...cut(kind, bytes, 0));
+      blocks.splice(block, joins ? 2 : 1, ...cut(kind, bytes, 0, blockBytesMax));
     else blocks[block] = { bytes, start: 0, items: itemsAfter(kind, blocks[block], own) };
     end = first;
   }
@@ -417,7 +443,7 @@ export const changedRow = (row: Row, head: Buffer, count: number, edits: readonl
   const isLarge = itemBytes > BLOCK_SIZES.packedBytesMax;
   if (!(row instanceof BlockedRow)) {
     const value = edited(head, blocks[0], edits, Buffer.allocUnsafe);
-    return isLarge ? inBlocks(kind, value, head, count) : value;
+    return isLarge ? atOnce(inBlocks(kind, value, head.length, count)) : value;
   }
   if (!isLarge) return new BlockedRow(kind, head, count, changedBlocks(row, edits), itemBytes, null).toBuffer();
   return new BlockedRow(kind, head, count, changedBlocks(row, edits), itemBytes, changedIndex(row, edits));

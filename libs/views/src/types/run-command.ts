@@ -4,8 +4,8 @@ import { BlockedValue } from '../memory/blocked-value.js';
 import {
   RESULT_BYTES_MAX,
   SMALL_RESULT_BYTES_MAX,
-  lengthProblem,
   rejectionOf,
+  valueProblem,
   type CommandEffect,
   type CommandInput,
   type CommandState,
@@ -78,16 +78,18 @@ export const checkEffect = (effect: CommandEffect, live: boolean, { type }: Foun
   if (kind === 'reject') return effect;
   const isValue = kind !== 'put' || Buffer.isBuffer(effect.value) || effect.value instanceof BlockedValue;
   assert(isValue, 'a command put something else than a buffer');
-  const tooLong = kind === 'put' ? lengthProblem(effect.value.length, op, effect.dataType ?? type.name) : null;
+  const tooLong = kind === 'put' ? valueProblem(effect.value, op, effect.dataType ?? type.name) : null;
   if (tooLong !== null) return tooLong;
   const answer = effect.result === undefined ? null : checkAnswer(effect.result, op);
   return answer !== null && 'effect' in answer ? answer : effect;
 };
+
+export const RESULT_TOO_LONG = reject('record-too-large', 'the result is too long; ask for less');
 
 export const checkAnswer = (answer: Result | Rejection, flags: OpFlags): Result | Rejection => {
   if ('effect' in answer) return answer;
   const bytes = resultBytes(answer);
   assert(bytes > 0, 'a command has no such result');
   const bytesMax = flags.allowsLargeValue ? RESULT_BYTES_MAX : SMALL_RESULT_BYTES_MAX;
-  return bytes > bytesMax ? reject('record-too-large', 'the result is too long; ask for less') : answer;
+  return bytes > bytesMax ? RESULT_TOO_LONG : answer;
 };

@@ -1,7 +1,7 @@
 import { COMMANDS_MAX, TidelineError, asLogTime, isHiddenKey, type ErrorCode } from '#kernel';
-import { BUILT_IN_COMMANDS, EntryCopies, copiedState, type ReadPoint } from '#views';
-import { encodeGuard, type KeyCondition, type RecordInput, type ScriptIdentity } from '#wire';
-import type { Reply, RespVersion } from '#redis';
+import { BUILT_IN_COMMANDS, EntryCopies, copiedState, hugeLengthOf, type CommandState, type ReadPoint } from '#views';
+import { encodeGuard, type KeyCondition, type RecordInput, type Result, type ScriptIdentity } from '#wire';
+import { ScriptInterrupted, type Reply, type RespVersion } from '#redis';
 import type { User } from '../../access/user.js';
 import type { GatewayServices } from '../../service/gateway-services.js';
 import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
@@ -13,7 +13,7 @@ const GUARD_BYTES_MAX = 512 * 1024;
 const CONDITION_BYTES = 16;
 
 /** Returns as many guards as the conditions need. Each also skips the guards behind it if it fails. */
-const guardsOf = (conditions: readonly KeyCondition[], key: Buffer, records: number): RecordInput[] => {
+const guardsOf = (conditions: Iterable<KeyCondition>, key: Buffer, records: number): RecordInput[] => {
   const parts: KeyCondition[][] = [];
   let bytes = Infinity;
   for (const condition of conditions) {
@@ -93,9 +93,25 @@ export class PartitionCopies {
       }
       for (const { ok, code, message, value } of results) {
         if (!ok) throw new TidelineError(code as ErrorCode, message);
-        this.copies.add(keys[start++], copiedState(value!), position.offset);
+        const key = keys[start++];
+        const state = hugeLengthOf(value!) === null ? copiedState(value!) : await this.fetchHuge(key, value!);
+        this.copies.add(key, state, position.offset);
       }
     }
+  }
+
+  /** Fetches the other parts of a huge collection. @throws (rejects) TidelineError · ScriptInterrupted if it has changed meanwhile */
+  private async fetchHuge(key: Buffer, first: Result): Promise<CommandState> {
+    const state = copiedState(first)!;
+    const parts = [state.value];
+    for (let from = state.value.length; from < hugeLengthOf(first)!; from += parts.at(-1)!.length) {
+      const [{ ok, code, message, value }] = (await this.services.reads.copies(this.place, [key], from)).results;
+      if (!ok) throw new TidelineError(code as ErrorCode, message);
+      const part = copiedState(value!);
+      if (part?.version !== state.version) throw new ScriptInterrupted();
+      parts.push(part.value);
+    }
+    return { ...state, value: Buffer.concat(parts) };
   }
 
   /** Returns false if the receipt must be fetched. */

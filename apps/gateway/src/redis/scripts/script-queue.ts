@@ -295,8 +295,9 @@ export class ScriptQueue {
           commands.restart();
           continue;
         }
+        const cause = isInterrupted ? new ScriptStopped('time', `waited for entries for ${this.retriesMs} ms`) : thrown;
+        const error = cause instanceof ScriptStopped ? commands.withRemedy(cause) : cause;
         commands.abandon();
-        const error = isInterrupted ? new ScriptStopped('time', `waited for entries for ${this.retriesMs} ms`) : thrown;
         if (isOutage(error)) throw error;
         if (!(error instanceof ScriptStopped))
           return this.hasMoved(waiting) ? errorReply(TRY_AGAIN) : replyOf(error, { wrote: false });

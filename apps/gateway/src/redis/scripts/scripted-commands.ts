@@ -1,5 +1,5 @@
-import { isHiddenKey } from '#kernel';
-import { MissingCopy, mayGrowView, type CopiesSize, type EntryCopies } from '#views';
+import { TidelineError, emptyKey, isHiddenKey } from '#kernel';
+import { MissingCopy, mayGrowView, type ApplyResult, type CopiesSize, type EntryCopies } from '#views';
 import {
   SCRIPT_MEMORY_BYTES_MAX,
   ScriptStopped,
@@ -27,6 +27,7 @@ const NOT_ALLOWED = 'ERR This Redis command is not allowed from script';
 
 /** Limits of one job. Views apply all its writes without a pause. */
 const ENTRIES_MAX = 100_000;
+const ABSENT_KEYS_MAX = 6 * ENTRIES_MAX;
 const WRITES_MAX = 200_000;
 /** No further job joins a group that has this many bytes of writes and copies, or this many keys. */
 const GROUP_BYTES = 4 * 1024 * 1024;
@@ -34,9 +35,32 @@ const GROUP_ENTRIES = 4096;
 /** The memory of a message beside its text. */
 const KEPT_BYTES = 256;
 
+const EMPTY_KEY = emptyKey().message;
 const ALL_KEYS = [Buffer.from('keys'), Buffer.from('*')];
 
-const tooManyKeys = (): ScriptStopped => new ScriptStopped('size', `used more than ${ENTRIES_MAX} keys`);
+/* The scripts of a job queue are not its user's own, so the remedies name the queue's calls. */
+const WORK_IN_PARTS = "Do the work in parts: BullMQ's queue.clean(0, 0, state) removes any number of jobs";
+
+const tooMuch = (excess: string): ScriptStopped => new ScriptStopped('size', excess, WORK_IN_PARTS);
+const tooManyKeys = (): ScriptStopped => tooMuch(`used more than ${ENTRIES_MAX} keys`);
+
+const MAKE_ROOM =
+  "Make the entry or the request smaller: BullMQ's queue.clean(0, 0, state) removes jobs, and queue.trimEvents(count) events";
+
+/**
+ * Stops the job if a command has failed at a limit that Redis lacks. No script expects such an error, and it would leave the script half
+ * done. @throws ScriptStopped
+ */
+const stopAtLimit = ({ code, message }: Pick<ApplyResult, 'code' | 'message'>): void => {
+  if (code === 'record-too-large' || code === 'key-too-large')
+    throw new ScriptStopped('size', `met a limit (${message})`, MAKE_ROOM);
+  if (message === EMPTY_KEY) throw new ScriptStopped('size', `met a limit (${message})`);
+};
+
+const replyOf = (result: ApplyResult): Reply => {
+  if (!result.ok) stopAtLimit(result);
+  return replyOfResult(result);
+};
 
 const isFlush = (plan: Plan): boolean => plan.does === 'write' && plan.records[0].key === null;
 
@@ -108,8 +132,8 @@ export class ScriptedCommands implements ScriptHost {
 
   /** Whether the group should be appended before another job runs. */
   get isFull(): boolean {
-    const { entries, logBytes, valueBytes } = this.copies.size;
-    return entries > GROUP_ENTRIES || logBytes + valueBytes + this.keptBytes > GROUP_BYTES;
+    const { entries, absent, logBytes, valueBytes } = this.copies.size;
+    return entries + absent > GROUP_ENTRIES || logBytes + valueBytes + this.keptBytes > GROUP_BYTES;
   }
 
   /** Whether the job has changed an entry or published a message. */
@@ -134,8 +158,8 @@ export class ScriptedCommands implements ScriptHost {
   begin(tracked?: TrackedCommand): void {
     this.tracked = tracked;
     this.copies.mark();
-    const { entries, steps, logBytes, valueBytes } = this.copies.size;
-    this.before = { entries, steps, logBytes, valueBytes, published: this.published.length };
+    const { entries, absent, steps, logBytes, valueBytes } = this.copies.size;
+    this.before = { entries, absent, steps, logBytes, valueBytes, published: this.published.length };
     this.answers.clear();
     this.replyBytes = 0;
     this.keptBytes = 0;
@@ -165,6 +189,13 @@ export class ScriptedCommands implements ScriptHost {
 
   pause(): Promise<void> {
     return this.server.scripts.turns.next();
+  }
+
+  /** Returns the error with a remedy, if the job has run out of time or memory while it worked on many keys. */
+  withRemedy(error: ScriptStopped): ScriptStopped {
+    const { entries, absent } = this.copies.size;
+    const hasManyKeys = entries + absent - this.before.entries - this.before.absent > GROUP_ENTRIES;
+    return hasManyKeys && error.remedy === '' ? new ScriptStopped(error.reason, error.excess, WORK_IN_PARTS) : error;
   }
 
   /** @throws (rejects) ScriptStopped · ScriptInterrupted · TidelineError if an entry cannot be read */
@@ -229,6 +260,7 @@ export class ScriptedCommands implements ScriptHost {
     } catch (error) {
       if (error instanceof MissingCopy) return this.partition.fetch(error.keys);
       if (error instanceof ScriptStopped) throw error;
+      if (error instanceof TidelineError) stopAtLimit(error);
       if (name === 'select' && error instanceof RefusedCommand) return errorReply('ERR a script works on one database');
       reply = argumentErrorReply(name, error);
     }
@@ -236,13 +268,14 @@ export class ScriptedCommands implements ScriptHost {
     return reply;
   }
 
-  /** Carries out a command on entries for a job of the gateway's own, such as SORT. @throws MissingCopy */
+  /** Carries out a command on entries for a job of the gateway's own, such as SORT. @throws MissingCopy · ScriptStopped */
   callNow([name, ...args]: readonly Buffer[]): Reply {
     const known = this.server.commands.get(name.toString('latin1'))!;
     try {
       return this.execute(checked(known.plan(args, this.session), this.session) as EntryPlan);
     } catch (error) {
-      if (error instanceof MissingCopy) throw error;
+      if (error instanceof MissingCopy || error instanceof ScriptStopped) throw error;
+      if (error instanceof TidelineError) stopAtLimit(error);
       return argumentErrorReply(known.name, error);
     }
   }
@@ -267,27 +300,28 @@ export class ScriptedCommands implements ScriptHost {
   /** @throws ScriptStopped */
   private checkSize(): void {
     const { before } = this;
-    const { entries, steps, logBytes, valueBytes } = this.copies.size;
+    const { entries, absent, steps, logBytes, valueBytes } = this.copies.size;
     if (entries - before.entries > ENTRIES_MAX) throw tooManyKeys();
-    if (steps - before.steps > WRITES_MAX) throw new ScriptStopped('size', `made more than ${WRITES_MAX} writes`);
+    if (absent - before.absent > ABSENT_KEYS_MAX) throw tooMuch(`used more than ${ABSENT_KEYS_MAX} absent keys`);
+    if (steps - before.steps > WRITES_MAX) throw tooMuch(`made more than ${WRITES_MAX} writes`);
     if (valueBytes - before.valueBytes + this.keptBytes + this.answers.bytes > SCRIPT_MEMORY_BYTES_MAX)
       throw outOfMemory();
     if (logBytes - before.logBytes <= GROUP_BYTES) return;
     const { transactionBytesMax } = this.server.services.writes;
     if (logBytes - before.logBytes > transactionBytesMax) {
-      throw new ScriptStopped('size', `wrote more than ${transactionBytesMax} bytes`);
+      throw tooMuch(`wrote more than ${transactionBytesMax} bytes`);
     }
   }
 
-  /** @throws MissingCopy before anything has changed · RedisError */
+  /** @throws MissingCopy before anything has changed · RedisError · ScriptStopped */
   private execute(plan: EntryPlan): Reply {
     const keys = keysOf(plan);
     this.checkPlace(keys);
     if (keys.length > 1) this.copies.ensureCopied(keys);
     this.tracked?.add(plan);
-    if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOfResult(this.copies.read(call))));
+    if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOf(this.copies.read(call))));
     if (!this.hasChanges) this.beganByGrowing = plan.records.some(mayGrowView);
-    return plan.combine(plan.records.map((record) => replyOfResult(this.copies.apply(record as KeyedRecord))));
+    return plan.combine(plan.records.map((record) => replyOf(this.copies.apply(record as KeyedRecord))));
   }
 
   /** Undeclared keys are checked, too, because a key in another partition cannot be written atomically. @throws RedisError `CROSSSLOT` */

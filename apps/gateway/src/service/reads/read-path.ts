@@ -29,6 +29,7 @@ import {
   type ScanRequest,
 } from '#view-reads';
 import {
+  assertHasValue,
   otherKeysOf,
   type ApplyResult,
   type ArchivePage,
@@ -95,8 +96,6 @@ interface CopyPlace {
   readonly at: ReadPoint;
 }
 
-const copyOf = (key: Buffer): KeyCommand => ({ key, name: COPY_ENTRY, args: [] });
-
 export interface CopiedEntries {
   readonly results: readonly ApplyResult[];
   readonly position: Position;
@@ -161,6 +160,7 @@ export class ReadPath {
     const { entry, position } =
       this.views.getNow({ view, partition, key, at }) ??
       (await this.views.get({ view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) }));
+    assertHasValue(entry);
     const { term, node, consistency: given } = this.leaderFor(topic, partition, at);
     const time = at.time ?? position.logTime;
     this.observe(beganMs);
@@ -192,6 +192,7 @@ export class ReadPath {
     const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
     const asked = { view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) };
     const found = await this.views.getOrRemoved(asked);
+    assertHasValue(found.entry);
     const time = at.time ?? found.position.logTime;
     return { ...found, partition, time, ...this.leaderFor(topic, partition, at) };
   }
@@ -296,10 +297,12 @@ export class ReadPath {
     return this.points.timedPoint(topic, partition, this.points.deadlineMs(undefined));
   }
 
-  /** Runs `copy-entry` for each key. The caller must check the user's rights for each command of the script. */
-  copies(place: CopyPlace, keys: readonly Buffer[]): Promise<CopiedEntries> {
+  /** Runs `copy-entry` for each key, from this byte of its value on. The caller must check the user's rights for each command of the script. */
+  copies(place: CopyPlace, keys: readonly Buffer[], from = 0): Promise<CopiedEntries> {
     const { views, limits } = this.parts;
-    return views.readCommands({ ...place, commands: keys.map(copyOf), timeoutMs: limits.readTimeoutMs });
+    const args = from === 0 ? [] : [Buffer.from(String(from))];
+    const commands = keys.map((key) => ({ key, name: COPY_ENTRY, args }));
+    return views.readCommands({ ...place, commands, timeoutMs: limits.readTimeoutMs });
   }
 
   /** Copies the entries synchronously. Returns null if the view is in another process or has not reached the read point. */

@@ -25,7 +25,9 @@ const LEVELS_OF_FLAGS = [LEVEL_OF.firstRelease, LEVEL_OF.largeCollections, LEVEL
 /** Returns each level and limit that an earlier attempt may have had. */
 const sendersOf = (recordBytesMax: number): (readonly [level: number, recordBytesMax: number])[] => [
   ...LEVELS_OF_FLAGS.map((level) => [level, recordBytesMax] as const),
-  ...[...new Set([recordBytesMax, RECORD_BYTES_MAX])].map((limit) => [LEVEL_OF.largeValues, limit] as const),
+  ...[LEVEL_OF.largeValues, LEVEL_OF.hugeCollections].flatMap((level) =>
+    [...new Set([recordBytesMax, RECORD_BYTES_MAX])].map((limit) => [level, limit] as const),
+  ),
 ];
 
 type Append<Appended> = (records: readonly RecordInput[]) => Promise<Appended>;

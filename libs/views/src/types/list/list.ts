@@ -9,6 +9,7 @@ import {
   atStart,
   changeRow,
   elementsBetween,
+  isHugeRange,
   placeAt,
   removal,
   rowOf,
@@ -16,6 +17,7 @@ import {
   type Place,
   type Row,
 } from '../row.js';
+import { RESULT_TOO_LONG } from '../run-command.js';
 
 const push = (left: boolean, onlyIfThere: boolean): Write => ({
   usage: 'key element…',
@@ -61,7 +63,7 @@ const lrange: Read = {
   read: (state, [startArg, stopArg]) => {
     const row = rowOf(LIST_ROW, state);
     const { from, to } = rangeOf(startArg, stopArg, row.count);
-    return result.list(elementResults(elementsBetween(row, from, to)));
+    return isHugeRange(row, from, to) ? RESULT_TOO_LONG : result.list(elementResults(elementsBetween(row, from, to)));
   },
 };
 

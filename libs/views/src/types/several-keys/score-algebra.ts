@@ -9,6 +9,7 @@ import {
 import { isWord, scoreOf, scoreProblem } from '../arguments.js';
 import { reject } from '../effects.js';
 import { SET_ROW, changeRow, elementsOf, rowOf } from '../row.js';
+import { RESULT_TOO_LONG } from '../run-command.js';
 import { membersInRange, membersResult, rangeProblem } from '../sorted-set/sorted-set.js';
 import type { ScoredMember } from '../sorted-set/scored-items.js';
 import { SCORED_ROW, insertions, membersIn, ordered } from '../sorted-set/scored-row.js';
@@ -147,8 +148,12 @@ const zrangestore: MultiKeyWrite = {
       ? reject('syntax', 'withscores is for commands that only ask')
       : rangeProblem(range, {}),
   keys: ([source]) => [source],
-  applyAll: ([, source], [, ...range], record) =>
-    typeProblem([source], 'sorted-set') ?? stored(membersInRange(source, range, {}).members, [source], record),
+  applyAll: ([, source], [, ...range], record) => {
+    const problem = typeProblem([source], 'sorted-set');
+    if (problem) return problem;
+    const found = membersInRange(source, range, {});
+    return found === null ? RESULT_TOO_LONG : stored(found.members, [source], record);
+  },
 };
 
 export const scoreAlgebra = {

@@ -1,11 +1,13 @@
 import { hashKey } from '#kernel';
 import type { Block } from '../../memory/blocked-value.js';
-import { BLOCK_SIZES, type RowIndex } from '../row.js';
+import { BLOCK_SIZES, type RowIndex, type Steps } from '../row.js';
 import { ScoredItems } from './scored-items.js';
 
 /** A member takes two numbers of 8 bytes. */
 const MEMBER_BYTES = 16;
 const HASH_BITS = 32;
+/** The blocks or buckets in one step of a build. */
+const STEP_BLOCKS = 256;
 
 interface Bucket {
   /** Alternating hash and score of each member, unordered. */
@@ -28,13 +30,18 @@ const withMember = ({ numbers, depth }: Bucket, hash: number, score: number): Bu
   return { numbers: more, depth };
 };
 
-const withoutMember = (bucket: Bucket, hash: number, score: number): Bucket => {
-  const { numbers, depth } = bucket;
-  const fewer = numbers.slice(0, -2);
-  // The last member fills the gap.
-  const at = placeOf(bucket, hash, score);
-  if (at < fewer.length) fewer.set(numbers.subarray(-2), at);
-  return { numbers: fewer, depth };
+const withoutMembers = (
+  { numbers, depth }: Bucket,
+  gone: readonly (readonly [hash: number, score: number])[],
+): Bucket => {
+  const copy = { numbers: numbers.slice(), depth };
+  let end = numbers.length;
+  for (const [hash, score] of gone) {
+    // The last member fills the gap.
+    end -= 2;
+    copy.numbers.copyWithin(placeOf(copy, hash, score), end, end + 2);
+  }
+  return { numbers: gone.length === 1 ? copy.numbers.subarray(0, end) : copy.numbers.slice(0, end), depth };
 };
 
 const withOtherScore = (bucket: Bucket, hash: number, before: number, score: number): Bucket => {
@@ -67,22 +74,23 @@ export class MemberIndex implements RowIndex {
   ) {}
 
   /** Returns null if a member is a duplicate. */
-  static of(blocks: readonly Block[]): MemberIndex | null {
+  static *of(blocks: readonly Block[]): Steps<MemberIndex | null> {
     const members = blocks.reduce((sum, { items }) => sum + items, 0);
     const depth = Math.max(1, Math.ceil(Math.log2((2 * members) / BLOCK_SIZES.bucketMembersMax)));
     const hashes = new Uint32Array(members);
     const counts = new Uint32Array(2 ** depth);
     let number = 0;
-    for (const block of blocks) {
+    for (const [i, block] of blocks.entries()) {
+      if (i % STEP_BLOCKS === 0) yield;
       for (const item = new ScoredItems(block); item.next(); number++) {
         hashes[number] = item.hash;
         counts[hashes[number] >>> (HASH_BITS - depth)]++;
       }
     }
-    if (hasDuplicates(blocks, hashes)) return null;
     const directory = Array.from(counts, (count): Bucket => ({ numbers: new Float64Array(2 * count), depth }));
     number = 0;
-    for (const block of blocks) {
+    for (const [i, block] of blocks.entries()) {
+      if (i % STEP_BLOCKS === 0) yield;
       for (const item = new ScoredItems(block); item.next(); number++) {
         const place = hashes[number] >>> (HASH_BITS - depth);
         const at = 2 * --counts[place];
@@ -90,7 +98,7 @@ export class MemberIndex implements RowIndex {
         directory[place].numbers[at + 1] = item.score;
       }
     }
-    return new MemberIndex(depth, directory, members);
+    return (yield* hasDuplicates(blocks, hashes, directory)) ? null : new MemberIndex(depth, directory, members);
   }
 
   get memoryBytes(): number {
@@ -120,7 +128,7 @@ export class MemberIndex implements RowIndex {
     const scoresRemoved = new Map<number, number>();
     for (const { hash, score } of hashedScores(removed)) {
       const sameHashScore = scoresRemoved.get(hash);
-      if (sameHashScore !== undefined) put(hash, withoutMember(bucketOf(hash), hash, sameHashScore));
+      if (sameHashScore !== undefined) put(hash, withoutMembers(bucketOf(hash), [[hash, sameHashScore]]));
       scoresRemoved.set(hash, score);
       members--;
     }
@@ -144,7 +152,13 @@ export class MemberIndex implements RowIndex {
       put((hash & ~bit) >>> 0, low);
       put((hash | bit) >>> 0, high);
     }
-    for (const [hash, score] of scoresRemoved) put(hash, withoutMember(bucketOf(hash), hash, score));
+    // The removal of a long range copies each bucket once.
+    const removals = new Map<Bucket, [hash: number, score: number][]>();
+    for (const member of scoresRemoved) {
+      const bucket = bucketOf(member[0]);
+      if (removals.get(bucket)?.push(member) === undefined) removals.set(bucket, [member]);
+    }
+    for (const [bucket, gone] of removals) put(gone[0][0], withoutMembers(bucket, gone));
     return new MemberIndex(depth, directory, members);
   }
 }
@@ -159,13 +173,18 @@ const hashedScores = (runs: readonly Buffer[]): { readonly hash: number; readonl
   });
 
 /** Whether any member is a duplicate. `hashes` has the members' hashes, in order. */
-const hasDuplicates = (blocks: readonly Block[], hashes: Uint32Array): boolean => {
-  const ascending = hashes.slice().sort();
-  const repeated = new Set(ascending.filter((hash, i) => i > 0 && hash === ascending[i - 1]));
+function* hasDuplicates(blocks: readonly Block[], hashes: Uint32Array, buckets: readonly Bucket[]): Steps<boolean> {
+  const repeated = new Set<number>();
+  for (const [i, { numbers }] of buckets.entries()) {
+    if (i % STEP_BLOCKS === 0) yield;
+    const ascending = new Uint32Array(numbers.length / 2).map((_, at) => numbers[2 * at]).sort();
+    for (let at = 1; at < ascending.length; at++) if (ascending[at] === ascending[at - 1]) repeated.add(ascending[at]);
+  }
   if (repeated.size === 0) return false;
   const names = new Set<string>();
   let number = 0;
-  for (const block of blocks) {
+  for (const [i, block] of blocks.entries()) {
+    if (i % STEP_BLOCKS === 0) yield;
     for (const item = new ScoredItems(block); item.next();) {
       if (!repeated.has(hashes[number++])) continue;
       const name = item.member.toString('latin1');
@@ -174,4 +193,4 @@ const hasDuplicates = (blocks: readonly Block[], hashes: Uint32Array): boolean =
     }
   }
   return false;
-};
+}

@@ -146,10 +146,11 @@ export const rangeOptions = (args: readonly Buffer[], given: Partial<RangeOption
   return { kind, reverse, withScores, limit };
 };
 
-/** A count below 0 is no limit. */
-export const limited = <T>(items: readonly T[], limit: RangeOptions['limit']): readonly T[] => {
-  if (limit === null) return items;
-  const [offset, count] = limit.map((arg) => integerOf(arg)!);
-  if (offset < 0) return [];
-  return items.slice(offset, count < 0 ? undefined : offset + count);
+/** Returns the part of a span that the option `limit` selects. A count below 0 is no limit. */
+export const limitedSpan = (span: Span, { limit, reverse }: RangeOptions): Span => {
+  if (limit === null) return span;
+  const [offset, wanted] = limit.map((arg) => integerOf(arg)!);
+  if (offset < 0 || offset >= span.count) return { from: 0, count: 0 };
+  const count = Math.min(span.count - offset, wanted < 0 ? Infinity : wanted);
+  return { from: reverse ? span.from + span.count - offset - count : span.from + offset, count };
 };

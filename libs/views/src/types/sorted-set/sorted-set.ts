@@ -10,11 +10,12 @@ import {
 } from '../data-type.js';
 import { integerOf, integersAt, isWord, scoreOf, scoreProblem, withinProblem } from '../arguments.js';
 import { answer, reject } from '../effects.js';
-import { changeRow, readAt, removal, rowOf, type Row } from '../row.js';
+import { changeRow, isHugeRange, readAt, removal, rowOf, type Row } from '../row.js';
+import { RESULT_TOO_LONG } from '../run-command.js';
 import { REPEATED_MIN, chosenOf, randomProblem } from '../random-choice.js';
 import {
   boundsProblem,
-  limited,
+  limitedSpan,
   membersOf,
   rangeOptions,
   spanOf,
@@ -188,25 +189,27 @@ export const rangeProblem = ([first, second, ...rest]: readonly Buffer[], given:
   );
 };
 
+/** Returns null if the range is too long for a result. */
 export const membersInRange = (
   state: CommandState | null,
   [first, second, ...rest]: readonly Buffer[],
   given: Partial<RangeOptions>,
-): { readonly members: readonly ScoredMember[]; readonly withScores: boolean } => {
+): { readonly members: readonly ScoredMember[]; readonly withScores: boolean } | null => {
   const options = rangeOptions(rest, given)!;
   const row = rowOf(SCORED_ROW, state);
-  const span = spanOf(row, options.kind, ...boundsOf(options, [first, second]), options.reverse);
+  const span = limitedSpan(spanOf(row, options.kind, ...boundsOf(options, [first, second]), options.reverse), options);
+  if (isHugeRange(row, span.from, span.from + span.count)) return null;
   const members = membersOf(row, span);
   if (options.reverse) members.reverse();
-  return { members: limited(members, options.limit), withScores: options.withScores };
+  return { members, withScores: options.withScores };
 };
 
 const range = (usage: string, given: Partial<RangeOptions> = {}): Read => ({
   usage,
   validate: (args) => rangeProblem(args, given),
   read: (state, args) => {
-    const { members, withScores } = membersInRange(state, args, given);
-    return membersResult(members, withScores);
+    const found = membersInRange(state, args, given);
+    return found === null ? RESULT_TOO_LONG : membersResult(found.members, found.withScores);
   },
 });
 

@@ -30,7 +30,10 @@ interface Copy extends SteppedEntry {
 
 /** The size of the copies and their changes so far. */
 export interface CopiesSize {
+  /** The keys that have an entry, or have been written. */
   readonly entries: number;
+  /** The other keys, which cost only a condition. */
+  readonly absent: number;
   readonly steps: number;
   /** Bytes that the conditions and steps will take in the log. */
   readonly logBytes: number;
@@ -38,8 +41,11 @@ export interface CopiesSize {
   readonly valueBytes: number;
 }
 
-/** Bytes that an entry's condition and the frame of its record take beside the key. */
-const ENTRY_LOG_BYTES = 32;
+/** Bytes that an entry's condition and the frame of its record each take beside the key. */
+const CONDITION_LOG_BYTES = 12;
+const RECORD_LOG_BYTES = 20;
+
+const isAbsent = ({ state, steps }: Copy): boolean => state === null && steps === null;
 
 const valueBytesOf = (state: CommandState | null): number =>
   state === null || state.blocks !== undefined ? 0 : state.value.length;
@@ -63,10 +69,26 @@ export class MissingCopy extends Error {
 const NO_OFFSET = asOffset(Number.MAX_SAFE_INTEGER);
 
 const NO_STEP: Step = {};
+const DEL = encodeOp('del', []);
 const LEFT = Buffer.from('left');
 const RIGHT = Buffer.from('right');
 
 const textOf = (key: Buffer): string => key.toString('latin1');
+
+const copyOf = (key: Buffer, name: string, state: CommandState | null): Copy => ({
+  key: Buffer.from(key),
+  name,
+  state,
+  version: state?.version ?? 0,
+  steps: null,
+  expiresByDefault: false,
+});
+
+/** Returns the length of the value of which an answer to `copy-entry` has only a part. Returns null for any other answer. */
+export const hugeLengthOf = (copied: Result): number | null => {
+  const last = copied.tag === 'list' ? copied.value.at(-1) : undefined;
+  return last?.tag === 'integer' ? last.value : null;
+};
 
 /** Reads the answer to the command `copy-entry`. */
 export const copiedState = (copied: Result): CommandState | null => {
@@ -87,13 +109,14 @@ export const copiedState = (copied: Result): CommandState | null => {
 
 /** Copies of one partition's entries, on which a script's commands run before they are appended, as they would in a map view. */
 export class EntryCopies {
-  private readonly copies = new Map<string, Copy>();
+  /** Null stands for an absent key. A queue's script deletes five of those with each job. */
+  private readonly copies = new Map<string, Copy | null>();
   private readonly offsets = new Set<number>();
   /** The copies as they were at the last `mark`. */
   private before = new Map<string, Copy>();
   /** The names of the copies that were added since the last `mark`. */
   private added: string[] = [];
-  private readonly counted = { entries: 0, steps: 0, logBytes: 0, valueBytes: 0 };
+  private readonly counted = { entries: 0, absent: 0, steps: 0, logBytes: 0, valueBytes: 0 };
   private countedAtMark: CopiesSize = { ...this.counted };
 
   constructor(
@@ -109,14 +132,21 @@ export class EntryCopies {
   /** `state` is the entry at this offset of the view, or null if there was none. */
   add(key: Buffer, state: CommandState | null, offset: number): void {
     this.offsets.add(offset);
-    const version = state?.version ?? 0;
     const name = textOf(key);
     if (this.copies.has(name)) return;
-    this.copies.set(name, { key: Buffer.from(key), name, state, version, steps: null, expiresByDefault: false });
+    this.copies.set(name, state && copyOf(key, name, state));
     this.added.push(name);
-    this.counted.entries++;
-    this.counted.logBytes += 2 * key.length + ENTRY_LOG_BYTES;
+    this.counted.absent++;
+    this.counted.logBytes += key.length + CONDITION_LOG_BYTES;
+    if (state !== null) this.countAsEntry(key, 1);
     this.counted.valueBytes += valueBytesOf(state);
+  }
+
+  /** Counts an absent key as an entry, or with −1 the other way round. */
+  private countAsEntry(key: Buffer, count: 1 | -1): void {
+    this.counted.absent -= count;
+    this.counted.entries += count;
+    this.counted.logBytes += count * (key.length + RECORD_LOG_BYTES);
   }
 
   get size(): CopiesSize {
@@ -124,7 +154,7 @@ export class EntryCopies {
   }
 
   get keys(): Buffer[] {
-    return [...this.copies.values()].map(({ key }) => key);
+    return Array.from(this.conditions(), ({ key }) => key);
   }
 
   /** Whether all entries were copied at the same offset of the view. */
@@ -137,7 +167,11 @@ export class EntryCopies {
   }
 
   hasVersionsOf(others: EntryCopies): boolean {
-    return [...this.copies].every(([name, { version }]) => others.copies.get(name)?.version === version);
+    for (const [name, copy] of this.copies) {
+      const other = others.copies.get(name);
+      if (other === undefined || (other?.version ?? 0) !== (copy?.version ?? 0)) return false;
+    }
+    return true;
   }
 
   /** Offset of the last write or touch when the entry was copied; 0: there was none. @throws MissingCopy */
@@ -148,9 +182,8 @@ export class EntryCopies {
   private at(key: Buffer): Copy {
     const name = textOf(key);
     const copy = this.copies.get(name);
-    if (copy !== undefined) return copy;
-    if (!this.source?.copyNow([key])) throw new MissingCopy([key]);
-    return this.copies.get(name)!;
+    if (copy === undefined && !this.source?.copyNow([key])) throw new MissingCopy([key]);
+    return copy ?? this.copies.get(name) ?? copyOf(key, name, null);
   }
 
   /** @throws MissingCopy with all missing keys */
@@ -174,6 +207,8 @@ export class EntryCopies {
 
   /** Applies the record to the copies as a view would. @throws MissingCopy */
   apply({ key, op: given, value, ttlMs, contentType }: Step & { readonly key: Buffer }): ApplyResult {
+    const isDeletion = given !== undefined && DEL.equals(given);
+    if (isDeletion && this.copies.get(textOf(key)) === null) return NOTHING_DELETED;
     const step = { op: given && flaggedCommand(given, this.level, this.recordBytesMax), value, ttlMs, contentType };
     const op = step.op === undefined ? null : decodeOp(step.op);
     if (op !== null) {
@@ -222,8 +257,8 @@ export class EntryCopies {
     if (!isMember.ok || this.at(source).state === null) return isMember;
     const target = this.read({ key: destination, name: 'scard', args: [] });
     if (!target.ok) return target;
-    const isAbsent = isMember.value?.tag === 'integer' && isMember.value.value === 0;
-    if (isAbsent || source.equals(destination)) return isMember;
+    const isMissing = isMember.value?.tag === 'integer' && isMember.value.value === 0;
+    if (isMissing || source.equals(destination)) return isMember;
     const added = this.apply({ key: destination, op: encodeOp('sadd', [member]) });
     return added.ok ? this.apply({ key: source, op: encodeOp('srem', [member]) }) : added;
   }
@@ -288,6 +323,7 @@ export class EntryCopies {
     const { name } = from;
     if (!this.before.has(name)) this.before.set(name, from);
     this.copies.set(name, to);
+    if (isAbsent(from)) this.countAsEntry(from.key, 1);
     this.counted.steps++;
     this.counted.logBytes += bytesOfStep(to.steps!.last);
     this.counted.valueBytes += valueBytesOf(to.state) - valueBytesOf(from.state);
@@ -325,6 +361,7 @@ export class EntryCopies {
         this.counted.logBytes -= bytesOfStep(steps!.last);
       }
       this.counted.valueBytes += valueBytesOf(copy.state) - valueBytesOf(changed.state);
+      if (isAbsent(copy)) this.countAsEntry(copy.key, -1);
       this.copies.set(name, copy);
     }
     this.before = new Map();
@@ -338,18 +375,19 @@ export class EntryCopies {
   }
 
   /** Returns the conditions under which the commands have the same effect on the entries themselves. */
-  conditions(): KeyCondition[] {
-    return [...this.copies.values()].map(({ key, version }) => ({
-      key,
-      condition: { kind: 'version', offset: version },
-    }));
+  *conditions(): Generator<KeyCondition> {
+    for (const [name, copy] of this.copies)
+      yield {
+        key: copy?.key ?? Buffer.from(name, 'latin1'),
+        condition: { kind: 'version', offset: copy?.version ?? 0 },
+      };
   }
 
   /** One record for each entry that was changed, or more if its steps do not fit in one. */
   records(): { readonly key: Buffer; readonly op: Buffer }[] {
     const records = [];
-    for (const { key, steps } of this.copies.values()) {
-      if (steps !== null) for (const op of stepsOps(steps)) records.push({ key, op });
+    for (const copy of this.copies.values()) {
+      if (copy?.steps) for (const op of stepsOps(copy.steps)) records.push({ key: copy.key, op });
     }
     return records;
   }
@@ -364,3 +402,5 @@ const resultOf = (effect: CommandEffect): ApplyResult => {
     ? { ok: false, code: effect.code, message: effect.message, value: null, entryOffset }
     : { ok: true, code: '', message: '', value: effect.result ?? null, entryOffset };
 };
+
+const NOTHING_DELETED = resultOf(answer(result.integer(0)));

@@ -78,7 +78,7 @@ describe('commands on entry copies', () => {
         }
         const records = copies.records();
         if (records.length > 0) {
-          const guard = { key: records[0].key, op: encodeGuard(copies.conditions(), records.length) };
+          const guard = { key: records[0].key, op: encodeGuard([...copies.conditions()], records.length) };
           expect(other.append([guard, ...records]).filter(({ ok }) => !ok)).toEqual([]);
         }
         expect(other.content).toEqual(one.content);
@@ -95,7 +95,7 @@ describe('commands on entry copies', () => {
     entries.append(recordsOf(['incr', 'a']));
     const records = copies.records();
     const [guard] = entries.append([
-      { key: KEYS[1], op: encodeGuard(copies.conditions(), records.length) },
+      { key: KEYS[1], op: encodeGuard([...copies.conditions()], records.length) },
       ...records,
     ]);
     expect(guard.code).toBe('condition-failed');

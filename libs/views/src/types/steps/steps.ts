@@ -1,7 +1,9 @@
 import { LEVEL_OF, isTidelineError } from '#kernel';
 import { COPY_ENTRY, STEPS, decodeOp, result, type Op } from '#wire';
 import { storedValueOf } from '../effects.js';
-import type { Commands, DataType, Read, Write } from '../data-type.js';
+import { isHuge } from '../../memory/blocked-value.js';
+import { integerOf, withinProblem } from '../arguments.js';
+import { COLLECTION_BYTES_MAX, type Commands, type DataType, type Read, type Write } from '../data-type.js';
 import { decodeStep, takeStep, type Step, type SteppedEntry } from './step.js';
 
 interface DecodedStep {
@@ -58,19 +60,27 @@ const stepsOf = (commands: Commands): Write => ({
   },
 });
 
-/** Returns all fields of the entry's CommandState, or a null list if there is no entry. */
+/**
+ * Returns all fields of the entry's CommandState, or a null list if there is no entry. A huge value comes in parts, each from the given byte
+ * on and followed by the length of the whole.
+ */
 const copyEntry: Read = {
-  usage: 'key',
-  since: LEVEL_OF.scripts,
-  read: (state) => {
+  usage: 'key [from]',
+  since: (args) => (args.length === 0 ? LEVEL_OF.scripts : LEVEL_OF.hugeCollections),
+  validate: ([from]) => (from === undefined ? null : withinProblem(from, 'from', 0)),
+  read: (state, args) => {
     if (state === null) return result.noList;
-    const { value, offset, logTime, expiresAt, version, dataType, contentType } = state;
+    const value = storedValueOf(state);
+    const from = args.length === 0 ? 0 : integerOf(args[0])!;
+    const to = from + COLLECTION_BYTES_MAX;
+    const { offset, logTime, expiresAt, version, dataType, contentType } = state;
     const numbers = [offset, logTime, expiresAt ?? -1, version].map(result.integer);
     return result.list([
       ...numbers,
       result.word(dataType),
       result.bytes(Buffer.from(contentType ?? '')),
-      result.bytes(value),
+      result.bytes(Buffer.isBuffer(value) ? value.subarray(from, to) : value.part(from, to)),
+      ...(isHuge(value.length) ? [result.integer(value.length)] : []),
     ]);
   },
 };

@@ -3,7 +3,8 @@ import { result, type Result } from '#wire';
 import { integerOf, isWord, withinProblem } from '../arguments.js';
 import type { DataType, Problem, Read } from '../data-type.js';
 import { reject } from '../effects.js';
-import type { Row } from '../row.js';
+import { RESULT_TOO_LONG } from '../run-command.js';
+import { isHugeRange, type Row } from '../row.js';
 import { decodeEntry, entriesBetween, findId, storedStreamOf } from './stored-stream.js';
 import { INVALID_ID, levelOfIds, textOf } from './stream-arguments.js';
 import { boundOf, streamIdOf, textOfId, type StreamId } from './stream-id.js';
@@ -53,9 +54,10 @@ const range = (reverse: boolean): Read => {
       const to = findId(row, end! + 1n).index;
       const count = Math.min(to - from, countOf(args[3]));
       if (count <= 0) return result.list([]);
-      return result.list(
-        reverse ? resultsBetween(row, to - count, to).reverse() : resultsBetween(row, from, from + count),
-      );
+      const first = reverse ? to - count : from;
+      if (isHugeRange(row, first, first + count)) return RESULT_TOO_LONG;
+      const results = resultsBetween(row, first, first + count);
+      return result.list(reverse ? results.reverse() : results);
     },
   };
 };
