@@ -1,6 +1,6 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
 import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
-import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
+import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../memory/sortable-numbers.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';

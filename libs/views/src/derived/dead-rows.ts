@@ -5,7 +5,7 @@ import { LargeMap } from '../memory/large-map.js';
 import { SortedBytes } from '../memory/sorted-bytes.js';
 import { sortedBytesOf } from '../memory/text-bytes.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import { sortableNumber } from '../projection/sorted-texts.js';
+import { sortableNumber } from '../memory/sortable-numbers.js';
 import type { RowTime, TimedRow } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
 

@@ -1,6 +1,6 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
 import { sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
-import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
+import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../memory/sortable-numbers.js';
 
 /** Keys in the order in which they expire. */
 export class Expiries {

@@ -2,7 +2,7 @@ import { TidelineError } from '#kernel';
 import type { SortedBytes } from '../memory/sorted-bytes.js';
 import type { SortedRange } from '../state/view-query.js';
 import { prefixOf } from './index-items.js';
-import { sortableNumber } from './sorted-texts.js';
+import { sortableNumber } from '../memory/sortable-numbers.js';
 
 /*
  * A sorted index is an index (index-items.ts) with one value per state, in a form that sorts:
