@@ -98,6 +98,7 @@ export class GatewayModule {
               declared,
               ...(views instanceof RoutingViewQuery && { hostMemory: views.memory }),
               limits,
+              machine,
               joinSecret,
               time,
               rng,

@@ -6,6 +6,7 @@ export { TidelineLogger, type LoggerOptions, type LogSink } from './logger.js';
 export { joinSecretOf, makeJoinSecret } from './join-secret.js';
 export { machineMemory, memoryForViews, viewBytesMaxOf } from './machine-room.js';
 export { systemHeap, type Heap } from './heap.js';
+export { HEAP_FULL_SHARE, LiveHeap } from './live-heap.js';
 export { systemMachine, type Machine } from './machine.js';
 export * from './metrics.js';
 export * from './metrics-history.js';

@@ -142,7 +142,9 @@ test(
       ask(first, '/v1/topics/default/records', { body: { records: [{ key: 'k', value }] } });
     full.heapBytes = 1.9 * 1024 ** 3;
     await untilTrue('a refusal', async () => (await write(1)).json.code === 'storage-full');
-    expect((await write(1)).json.detail).toMatch(/^Node's heap on node \d has 1946MiB in use.*--max-old-space-size/);
+    expect(String(Reflect.get((await write(1)).json, 'detail'))).toMatch(
+      /^Node's heap on node \d has 1946MiB in use.*--max-old-space-size/,
+    );
     await (await connect(first)).del('default', 'k');
     await untilTrue('the problem', async () =>
       (await statusOf(first)).problems.some(({ code, detail }) => code === 'memory-full' && detail.includes('heap')),

@@ -24,7 +24,7 @@ import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
 import { RequestMemory } from './memory/request-memory.js';
-import { OpenStreams } from './streams/open-streams.js';
+import { OpenStreams, type HeapMachine } from './streams/open-streams.js';
 import { ProducerAppends } from './writes/producer-appends.js';
 import { ReadPath, type ReadPathParts } from './reads/read-path.js';
 import { CompactedReads } from './records/compacted-reads.js';
@@ -49,6 +49,8 @@ export interface GatewayParts extends LogPorts {
   /** Tells which hosts have reached `--memory-max`. If it is absent, no write is refused for that reason. */
   readonly hostMemory?: HostMemory;
   readonly limits?: Partial<GatewayLimits>;
+  /** Without it, a full heap refuses no tail or watch. */
+  readonly machine?: HeapMachine;
   readonly time: GatewayTime;
   readonly rng: Rng;
   /** The source of ids. Default: `rng`. */
@@ -189,7 +191,7 @@ export class GatewayServices {
     this.joinedKeys = new JoinedKeys(this);
     this.topics.splitCheck = this.joinedKeys;
     this.recordsEnd = new RecordsEnd(parts);
-    this.streams = new OpenStreams(this.limits.streamsMax);
+    this.streams = new OpenStreams(this.limits.streamsMax, given.machine);
     const recordParts = { ...parts, streams: this.streams, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });

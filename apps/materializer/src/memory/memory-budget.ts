@@ -1,9 +1,8 @@
 import { HEAP_REMEDY, TidelineError, formatByteSize, roughByteSize, type Clock, type Scheduler } from '#kernel';
-import type { Heap } from '#platform';
+import { LiveHeap, type Heap } from '#platform';
 import { OPERATOR_ROWS_MAX } from '#views';
 import { isHaltable, tallyOf, type Account, type HaltedView, type Tally } from './accounts.js';
 import { countedExcess, derivedHeapOf, fillersOfHeap, holdersOfHeap, type Excess, type Sized } from './excesses.js';
-import { LiveHeap } from './live-heap.js';
 import { bytesAt, type MemoryLimits, type Threshold } from './thresholds.js';
 
 /** Minimum time between two sums of the accounts, and between two looks at the real heap. */
@@ -52,8 +51,8 @@ export class MemoryBudget {
   private isClosed = false;
 
   constructor(private readonly options: MemoryBudgetOptions) {
-    const { heap, heapBytes } = options;
-    this.heap = heap === undefined || heapBytes === undefined ? null : new LiveHeap(heap, options);
+    const { heap, heapBytes, clock } = options;
+    this.heap = heap === undefined || heapBytes === undefined ? null : new LiveHeap(heap, { clock, heapBytes });
     this.heap?.found.subscribe(({ hasGrown }) => this.relieveHeap(hasGrown));
   }
 

@@ -1,4 +1,5 @@
 import { MEMORY_USED_MAX } from '#cluster';
+import { HEAP_FULL_SHARE } from '#platform';
 
 /** The limits of a host, in bytes. An absent one is never reached. */
 export interface MemoryLimits {
@@ -28,8 +29,8 @@ const THRESHOLDS = {
   feeds: [1 / 8, 'heap'],
   /** The heap in the accounts of derived views: the largest halts. The rest is left for feeds, and for maps that double. */
   derivedHeap: [1 / 2, 'heap'],
-  /** The real heap after a full collection: growing writes are refused, external topics wait, and views halt if that can help. */
-  liveHeap: [3 / 4, 'heap'],
+  /** The real heap after a full collection: growing writes and further watches are refused, external topics wait, and views halt if that can help. */
+  liveHeap: [HEAP_FULL_SHARE, 'heap'],
 } as const;
 
 export type Threshold = keyof typeof THRESHOLDS;

@@ -104,6 +104,14 @@ const versionOfLookup = ({ other }: LookupStep): number => {
     : ((first as Extract<ChainStep, { kind: 'table' }>).versionMin ?? 0);
 };
 
+const NO_TIME: FoldTime = {
+  now: 0,
+  delays: NO_DELAYS,
+  hasOwnTime: false,
+  doubtsClocks: false,
+  sentSessions: () => NO_SESSIONS,
+};
+
 /** Runs the calls of a stream. Its methods are pure and throw nothing: the fields below only gather the outcome of the current call. */
 export class StreamChain {
   private readonly first: Flow<StreamEvent>;
@@ -116,13 +124,7 @@ export class StreamChain {
   private isLate = false;
   private isKeyFull = false;
   private sessions = NO_SESSIONS;
-  private time: FoldTime = {
-    now: 0,
-    delays: NO_DELAYS,
-    hasOwnTime: false,
-    doubtsClocks: false,
-    sentSessions: () => NO_SESSIONS,
-  };
+  private time = NO_TIME;
 
   constructor(
     stream: StreamStep,
@@ -181,15 +183,17 @@ export class StreamChain {
     { key, state, logTime }: DueState,
     time: FoldTime,
   ): { readonly step: StreamStateStep; readonly listed: string } {
-    this.time = time;
     const { expired, openTable } = this.fold?.step ?? {};
     if (typeof state === 'string' || expired === undefined)
       return { step: { effect: 'delete', key }, listed: typeof state === 'string' ? state : '[]' };
+    this.time = time;
     const table = new StateTable(state);
     const large = openTable!(table);
     const context = { ...this.contextOf(this.fold!.step, key), isSilent: true };
     const next = expired(large as never, { key: textOfKey(key), logTime, emit: () => undefined }, context);
-    return { step: this.stepOfTable(key, table, large, next, 0), listed: large.droppedState };
+    const step = this.stepOfTable(key, table, large, next, 0);
+    this.time = NO_TIME;
+    return { step, listed: large.droppedState };
   }
 
   /** Takes up a value again that has failed at the sender, before a lookup or as a complete record. */
@@ -282,6 +286,9 @@ export class StreamChain {
     this.isLate = this.isKeyFull = false;
     this.sessions = NO_SESSIONS;
     const failure = this.definition.guarded(subject, work);
+    // The chain outlives its partitions, and must not keep a closed one in memory.
+    this.read = NO_STATES;
+    this.time = NO_TIME;
     if (failure !== undefined && this.isKeyFull) return failedWith({ ...failure, isKeyFull: true });
     if (failure !== undefined) return failedWith(failure);
     return { step: this.step, outputs: this.outputs, isLate: this.isLate, sessions: this.sessions };

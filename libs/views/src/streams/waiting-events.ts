@@ -215,7 +215,7 @@ export class WaitingEvents {
     // A search of the bytes is far quicker than reading each record.
     const touched = new Set(all.filter(({ bytes }) => bytes.includes(key)));
     for (const batch of touched) this.forget(batch, offset);
-    [this.heap, this.events, this.estimatedBytes] = [[], 0, 0];
+    [this.heap, this.events, this.bytes, this.estimatedBytes] = [[], 0, 0, 0];
     this.batches.clear();
     const isKept = (each: Buffer | null): boolean => each?.equals(key) !== true;
     for (const batch of all) {

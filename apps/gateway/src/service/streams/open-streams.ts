@@ -1,4 +1,10 @@
-import { TidelineError, nodeStopping } from '#kernel';
+import { TidelineError, nodeStopping, roughByteSize } from '#kernel';
+import { LiveHeap, type Machine } from '#platform';
+
+/** A stream takes up to 20 KiB of heap. This many are allowed even on a full heap, which they cannot have filled. */
+export const STREAMS_ON_FULL_HEAP = 256;
+
+export type HeapMachine = Pick<Machine, 'clock' | 'heap' | 'memory'>;
 
 export type StreamKind = 'tails' | 'watches';
 
@@ -12,9 +18,13 @@ export class OpenStreams {
     watches: new Set(),
   };
   private readonly waits = new Set<(error: TidelineError) => void>();
+  private heap: LiveHeap | null = null;
   isClosed = false;
 
-  constructor(private readonly streamsMax: number) {}
+  constructor(
+    private readonly streamsMax: number,
+    private readonly machine?: HeapMachine,
+  ) {}
 
   get count(): number {
     return this.ends.tails.size + this.ends.watches.size;
@@ -36,8 +46,22 @@ export class OpenStreams {
         },
       );
     }
+    if (this.count >= STREAMS_ON_FULL_HEAP) this.assertHeapHasRoom();
     ends.add(end);
     return () => ends.delete(end);
+  }
+
+  private assertHeapHasRoom(): void {
+    if (this.machine?.heap === undefined) return;
+    const { clock, memory } = this.machine;
+    const heap = (this.heap ??= new LiveHeap(this.machine.heap, { clock, heapBytes: memory.heapBytesMax() }));
+    if (heap.isFull) heap.lookForRoom();
+    else heap.watch();
+    if (!heap.isFull) return;
+    const used = `Node's heap has ${roughByteSize(heap.bytes)} in use, with ${this.count} tails and watches`;
+    throw new TidelineError('overloaded', `${used}: raise --max-old-space-size in NODE_OPTIONS, or add a gateway`, {
+      details: { option: 'max-old-space-size', limit: memory.heapBytesMax() },
+    });
   }
 
   /** Settles like a long poll, or rejects with `shutting-down` as soon as the gateway stops. */
@@ -51,6 +75,7 @@ export class OpenStreams {
 
   close(): void {
     this.isClosed = true;
+    this.heap?.close();
     for (const end of [...this.ends.tails, ...this.ends.watches, ...this.waits]) end(nodeStopping());
     this.ends.tails.clear();
     this.ends.watches.clear();

@@ -1,20 +1,21 @@
 import type { Clock } from '#kernel';
-import type { Heap } from '#platform';
 import { Subject } from 'rxjs';
-import { bytesAt, type MemoryLimits } from './thresholds.js';
+import type { Heap } from './heap.js';
 
-/** Between two of V8's collections, views may fill the heap up to this reserve. A young generation alone can overfill a small heap. */
+/** A heap is full if a collection leaves more than this share of the old space. */
+export const HEAP_FULL_SHARE = 3 / 4;
+/** Between two of V8's collections, work may fill the heap up to this reserve. A young generation alone can overfill a small heap. */
 const RESERVE = { share: 1 / 10, bytesMin: 48 * 1024 * 1024 };
 /** A heap has grown if a collection leaves this share of the limit more than the one before. */
 const GROWTH_SHARE_MIN = 1 / 50;
 /** V8 ends a process that mostly collects in vain. So such a collection is followed by a pause of this many times its duration. */
 const PAUSE_FACTOR = { working: 4, waiting: 100 };
-/** The pauses between the collections of a host that waits for room. They double up to a limit, which is short while it refuses writes. */
+/** The pauses between the collections of a node that waits for room. They double up to a limit, which is short while it refuses writes. */
 const WAIT_MS = { first: 1_000, fullMax: 16_000, max: 3_600_000 };
 
 /**
  * The bytes that V8's last full collection has left, whoever holds them. A forced collection stops the node. So one is forced only
- * before the heap is called full, when it is about to overflow, and while garbage may keep the host waiting.
+ * before the heap is called full, when it is about to overflow, and while garbage may keep the node waiting.
  */
 export class LiveHeap {
   /** 0 before the first collection. */
@@ -28,7 +29,7 @@ export class LiveHeap {
 
   constructor(
     private readonly heap: Heap,
-    private readonly options: MemoryLimits & { readonly clock: Clock },
+    private readonly options: { readonly clock: Clock; readonly heapBytes: number },
   ) {
     this.bytesBefore = heap.usedBytes();
     this.close = heap.onCollected((bytes) => {
@@ -38,7 +39,7 @@ export class LiveHeap {
   }
 
   private get fullBytes(): number {
-    return bytesAt('liveHeap', this.options);
+    return HEAP_FULL_SHARE * this.options.heapBytes;
   }
 
   get isFull(): boolean {
@@ -46,18 +47,18 @@ export class LiveHeap {
   }
 
   private isGrowth(bytes: number): boolean {
-    return bytes - this.bytesBefore >= GROWTH_SHARE_MIN * this.options.heapBytes!;
+    return bytes - this.bytesBefore >= GROWTH_SHARE_MIN * this.options.heapBytes;
   }
 
-  /** Called while views work, since they can fill the rest of the heap before V8 collects again. */
+  /** Called during work that can fill the rest of the heap before V8 collects again. */
   watch(): void {
-    const bytesMax = this.options.heapBytes!;
+    const bytesMax = this.options.heapBytes;
     const reserve = Math.max(RESERVE.share * bytesMax, RESERVE.bytesMin);
     const alarmBytes = Math.max(this.fullBytes, bytesMax - reserve, (this.bytes + bytesMax) / 2);
     if (this.heap.usedBytes() > alarmBytes) this.collectUnlessInVain();
   }
 
-  /** Called once a second while the host waits for room. An idle process may never collect by itself. */
+  /** Called now and then while something waits for room. An idle process may never collect by itself. */
   lookForRoom(): void {
     const waitMs = Math.min(this.waitMs, this.isFull ? WAIT_MS.fullMax : WAIT_MS.max);
     if (!this.hasPaused(Math.max(waitMs, PAUSE_FACTOR.waiting * this.forced.durationMs))) return;
