@@ -23,13 +23,14 @@ const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
 /** Operations that describe the cluster and manage its nodes. */
-export const clusterOperations = ({ administration, groups, topics, ownNode }: GatewayServices) => {
+export const clusterOperations = ({ administration, groups, topics, ownNode, unreportedProblems }: GatewayServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
     const [status, ...more] = await Promise.all([
       statusOf(cluster),
       administration.projectionProblems(),
       groups.problems(),
+      [...unreportedProblems].flatMap((source) => source().map(({ code, detail }) => ({ code, detail }))),
     ]);
     const json = statusToJson({ ...status, problems: [...status.problems, ...more.flat()] }, cluster.describe());
     return { json: disclosedJson(json, user.mayRead) };

@@ -10,7 +10,7 @@ export const redisDoor: Door = {
     const { connectionsMax, respDatabases: databases, advertiseHost: host } = options;
     const settings = { port, advertised: { host, port }, connectionsMax, databases };
     const report = new StoppedScripts(metrics, gateway.machine.clock);
-    services.scriptPorts.beats?.problemSources.add(() => report.problems);
+    services.problemSources.add(() => report.problems);
     const server = new RedisServer(services, access, settings, { loadInterpreter: loadLua, report });
     services.scriptPorts.localNode?.scriptService.provide(server.scripts.leader);
     const listener = await listenForSockets(gateway, port, (socket) => server.accept(socket), {

@@ -1,5 +1,5 @@
 import { TidelineError, type NodeId, type Rng } from '#kernel';
-import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
+import { ChannelHub, NO_SESSIONS, type Beats, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
 import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
 import type { Consistency } from '#view-reads';
@@ -94,8 +94,12 @@ export class GatewayServices {
   readonly channels: ChannelCalls;
   readonly limits: GatewayLimits;
   readonly level: ClusterLevel;
+  /** The sources of problems that no beat reports, since a separate gateway sends none. Its own answers add them to the status. */
+  readonly unreportedProblems: Beats['problemSources'] = new Set();
+  /** A door adds the source of its problems here. */
+  readonly problemSources: Beats['problemSources'];
   /** Scripts of Redis clients come to the leader of their partition through these ports. */
-  readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds' | 'beats'> & { readonly calls: LogPorts['scripts'] };
+  readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds'> & { readonly calls: LogPorts['scripts'] };
   /** The log node of this process, or null if it has none. */
   readonly ownNode: NodeId | null;
   readonly time: GatewayTime;
@@ -161,7 +165,8 @@ export class GatewayServices {
     const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;
-    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds, beats: ports.beats };
+    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds };
+    this.problemSources = ports.beats?.problemSources ?? this.unreportedProblems;
     const outcomeLog = new OutcomeLog({ log, views, limits: this.limits, time: this.time });
     this.hostMemory = hostMemory;
     const memoryParts = { limits: this.limits, time: this.time, warn };
