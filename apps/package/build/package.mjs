@@ -93,8 +93,13 @@ await Promise.all([
   bundle(ours('nest-module', 'nest-tcp'), { external: NEST, files: { '#client': './index.cjs' } }),
   bundle({ 'archive-thread': 'dist/libs/catalog/src/archive-thread.js' }),
   bundle({ 'watchdog-thread': 'dist/libs/view-files/src/supervision/watchdog-thread.js' }),
-  bundle({ typescript: 'typescript' }, { minifyIdentifiers: true }),
-  bundle({ typeorm: 'typeorm', grpc: '@grpc/grpc-js', yaml: 'yaml' }),
+  // These libraries need no names, and fewer line breaks make them smaller.
+  bundle(
+    { typescript: 'typescript', grpc: '@grpc/grpc-js', yaml: 'yaml' },
+    { minifyIdentifiers: true, lineLimit: 800 },
+  ),
+  // TypeORM names its errors after their classes.
+  bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true }),
   bundle(
     { tideline: 'dist/apps/cli/src/main.js' },
     { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
