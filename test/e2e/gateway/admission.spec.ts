@@ -155,7 +155,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       jest.spyOn(gateway.log, 'describe').mockReturnValue({ ...description, level: program.level, nodes });
     },
     // A script runs the command itself, by the limits of the older nodes.
-    refusal: /upgrade node 1|limit is 1048576 script/,
+    refusal: /upgrade node 1|limit is 1048576\) and was stopped/,
     notAt: /Kafka|entry/,
   },
   'without a key in a compacted topic': {
