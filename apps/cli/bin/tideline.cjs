@@ -61,11 +61,14 @@ const runInThread = () => {
 // More than libuv's 4, so that several partitions can be written at once; far more than cores makes each write wake a cold thread.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.max(8, 2 * availableParallelism()));
 
+/** If the old space cannot take the young generation of HEAP_FLAGS, V8 makes every collection a full one. */
+const hasSmallHeap = Number(/--max.old.space.size=(\d+)/.exec(process.env.NODE_OPTIONS)?.[1]) < 256;
+
 /** A caller who gives Node flags, or who forks or loads this file, keeps the process as it is. */
 const isSetUp = process.execArgv.length > 0 || process.connected || require.main !== module;
 
 if (workerData?.terminals) runInThread();
-else if (process.argv[2] !== 'start' || isSetUp) runProgram();
+else if (process.argv[2] !== 'start' || isSetUp || hasSmallHeap) runProgram();
 // Node has `execve` from 22.15 on.
 else if (process.platform === 'win32' || !process.execve) startThread();
 else

@@ -168,7 +168,7 @@ export const MEMORY_REMEDY =
 
 /** The advice that goes with every message about a full heap. */
 export const HEAP_REMEDY =
-  'Delete rows of derived views, look for code in the process that keeps data, or raise --max-old-space-size in NODE_OPTIONS';
+  'Raise --max-old-space-size in NODE_OPTIONS, delete rows of derived views, or look for code in the process that keeps data';
 
 /** Whether a write is refused for a host's memory and not for disks. Both have one code, at which released clients stop retrying. */
 export const isMemoryFull = ({ code, details }: Pick<TidelineError, 'code' | 'details'>): boolean =>

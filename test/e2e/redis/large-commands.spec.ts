@@ -39,9 +39,9 @@ test('a command that overfills a collection names the limit, and says if a part 
 });
 
 test.each([
-  ['a full collection', "'rpush', 'full', ('x'):rep(1e6)", 'the limit is 67108864'],
+  ['a full collection', "'rpush', 'full', ('x'):rep(1000):rep(1000)", 'the limit is 67108864'],
   ['a long result', "'lrange', 'full', 0, -1", 'the result is too long'],
-  ['a long value', "'set', 'value', ('x'):rep(9e6)", '--record-bytes-max'],
+  ['a long value', "'set', 'value', ('x'):rep(3000):rep(3000)", '--record-bytes-max'],
   ['a long key', "'get', ('k'):rep(5000)", '4096'],
 ])('%s stops a script without effect, also within pcall and a transaction', async (_, command, limit) => {
   await redis.set('job', 'active');

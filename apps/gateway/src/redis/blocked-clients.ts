@@ -1,6 +1,6 @@
 import { TidelineError } from '#kernel';
 import type { LogTopic } from '#command-log';
-import { Subscription } from 'rxjs';
+import type { Subscription } from 'rxjs';
 import type { Reply } from '#redis';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { errorReply } from './errors.js';
@@ -63,7 +63,6 @@ interface AwaitedKey {
   readonly takers: Set<Waiting>;
   readonly readers: Set<Waiting>;
   readonly watch: Subscription;
-  hasBegun: boolean;
 }
 
 /** Wakes the client that has waited longest. When it is served, it wakes the next. */
@@ -99,8 +98,8 @@ export class BlockedClients {
       for (const key of request.keys) awaited.add(this.awaitedKey(request.database, key));
       for (const key of awaited) (onlyReads ? key.readers : key.takers).add(waiting);
       this.waiting.set(session, waiting);
-      // An element may have arrived since the first attempt. A new watch wakes its clients when it has begun.
-      if ([...awaited].some(({ hasBegun }) => hasBegun)) waiting.notify();
+      // An element may have arrived since the first attempt.
+      waiting.notify();
       while (await waiting.next()) {
         const reply = await attempt(true);
         if (reply !== null) return reply;
@@ -146,20 +145,12 @@ export class BlockedClients {
         throw new TidelineError('overloaded', `clients wait for ${KEYS_MAX} keys already`);
       const place = { view, key: Buffer.from(key) };
       const { reads, time, rng } = this.services;
-      const added: AwaitedKey = {
-        id,
-        takers: new Set(),
-        readers: new Set(),
-        watch: new Subscription(),
-        hasBegun: false,
-      };
-      const wake = (): void => {
-        added.hasBegun = true;
-        notifyFirst(added.takers);
-        for (const reader of added.readers) reader.notify();
-      };
-      added.watch.add(restartingWatch(() => reads.puts(place), time.scheduler, rng).subscribe(wake));
-      awaited = added;
+      const [takers, readers] = [new Set<Waiting>(), new Set<Waiting>()];
+      const watch = restartingWatch(() => reads.puts(place), time.scheduler, rng).subscribe(() => {
+        notifyFirst(takers);
+        for (const reader of readers) reader.notify();
+      });
+      awaited = { id, takers, readers, watch };
       this.keys.set(id, awaited);
     }
     return awaited;

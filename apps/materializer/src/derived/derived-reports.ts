@@ -48,7 +48,12 @@ export const derivedDescriptionOf = (
   const isBuilding = view !== null && newest !== null && !newest.isLive && rejection === '';
   const offset = sumOf(newest?.feeds ?? [], ({ input }) => input.offset);
   const target = offset + lagOf(newest?.feeds ?? []);
-  const percent = target === 0 ? 0 : Math.floor((offset / target) * 1000) / 10;
+  // An input has no offset until its first entries are applied.
+  const done = sumOf(
+    newest?.feeds ?? [],
+    ({ input, commitOffset }) => input.offset || input.loadedShare * commitOffset,
+  );
+  const percent = target === 0 ? 0 : Math.floor((done / target) * 1000) / 10;
   const running = view === null || view.isLive ? 'live' : 'building';
   return {
     view: name,

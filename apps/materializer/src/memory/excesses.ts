@@ -72,7 +72,11 @@ export const countedExcess = (views: readonly Sized[], allBytes: number, limits:
     const share = view === undefined ? 0 : measure(view) / bytesMax;
     if (share < HALTED_SHARE_MIN && sumOf(some, measure) / bytesMax < TOGETHER_SHARE_MIN) return null;
     const all = `all views took ${roughByteSize(allBytes)}, and --memory allows ${formatByteSize(bytesMax)}`;
-    return excessOf(view, `${subject} took ${roughByteSize(measure(view))}; ${all}. ${MEMORY_ADVICE}`, share);
+    return excessOf(
+      view,
+      `${subject} took ${roughByteSize(measure(view))}${view.account.isBuilding ? ' before the end of its build' : ''}; ${all}. ${MEMORY_ADVICE}`,
+      share,
+    );
   };
   const building = views.filter(({ account }) => !account.isDerived && account.isBuilding);
   return (

@@ -48,10 +48,10 @@ const hiddenOf = ({ hosted }: ViewHost): HostedPartition =>
 
 /** Returns the letters with which the keys of a host's partial aggregates begin. */
 const marksOf = (host: ViewHost): string => {
-  const { view } = hiddenOf(host);
-  const all = { prefix: Buffer.alloc(0), after: null, limit: 100, bytesMax: 1e6, values: false, time: view.logTime };
-  return view
-    .scan(all)
+  const { content, view } = hiddenOf(host);
+  const all = { after: null, limit: 100, bytesMax: 1e6, values: false, time: view.logTime };
+  return content
+    .page({ kind: 'scan', prefix: Buffer.alloc(0) }, all)
     .entries.map(({ key }) => String(key)[0])
     .join('');
 };

@@ -89,12 +89,20 @@ export const unpackedFailure = (text: string): Failure => {
   return { message, place };
 };
 
-/** Returns a failure as the status shows it. The key, and a message of the user's code, are only for readers of the sources. */
-export const textOfFailure = (sources: readonly string[], key: string | null, failure: Failure): string => {
+/**
+ * Returns a failure as the status shows it. The key, and a message of the user's code, are only for readers of the sources.
+ * `isOwn` says that the message is Tideline's and quotes no value.
+ */
+export const textOfFailure = (
+  sources: readonly string[],
+  key: string | null,
+  failure: Failure,
+  isOwn = failure.overrun !== undefined,
+): string => {
   const message = failure.message.slice(0, MESSAGE_CHARS_SHOWN);
   const named = key === null ? '' : `key ${JSON.stringify(key.slice(0, KEY_CHARS_SHOWN))}`;
   const place = failure.place ? `, at ${failure.place}` : '';
-  if (failure.overrun === undefined) return confidential(sources, message + (named && `, for ${named}`)) + place;
+  if (!isOwn) return confidential(sources, message + (named && `, for ${named}`)) + place;
   return message + (named && `, for ${confidential(sources, named)}`) + place;
 };
 

@@ -8,7 +8,7 @@ const ADVICE: Readonly<Record<MistakeKind, string>> = {
     'The index now remembers its items, which takes more memory, and hosts may differ. Let it read only the state and the key',
   clock: 'Take the time from a column, such as a max',
   impure:
-    'The view was built again, and now keeps the result of every row on the heap. Read nothing that changes, such as a counter or a variable',
+    'The view was built again, and now keeps each result on the heap. Its rows may mix old and new values, and hosts may differ. Read nothing that changes, such as a counter or a variable',
   stray: 'Nobody has awaited or caught that. Do such work in a consumer',
   stopped: 'The write was refused. Deploy a schema that returns for it',
 };
@@ -16,7 +16,8 @@ const ADVICE: Readonly<Record<MistakeKind, string>> = {
 /** Returns the sentences that report the boundary's mistake of this kind. */
 export const textOfMistake = (boundary: Boundary, kind: MistakeKind): string => {
   const mistake = boundary.mistakes.get(kind)!;
-  return `${boundary.title}: ${textOfFailure(boundary.sources, mistake.key, mistake)}. ${ADVICE[kind]}`;
+  const isOwn = mistake.overrun !== undefined || kind === 'impure' || kind === 'impure-index';
+  return `${boundary.title}: ${textOfFailure(boundary.sources, mistake.key, mistake, isOwn)}. ${ADVICE[kind]}`;
 };
 
 const printed = new WeakSet<Mistake>();

@@ -87,10 +87,12 @@ test('views of one source parse each row once at a start, and none sees what ano
   const doubled = a.map((row) => Object.assign(row, { n: 2 * row.n }));
   const views = [0, 1, 2].map(() => open(totalOf(doubled)));
   const parse = jest.spyOn(JSON, 'parse');
-  for (let turn = 0; turn < 20; turn++) for (const view of views) view.turn();
+  const shares = new Set<number>();
+  for (let turn = 0; turn < 20; turn++) for (const view of views) shares.add((view.turn(), view.input.loadedShare));
   const calls = parse.mock.calls.length;
   parse.mockRestore();
   expect(calls).toBe(6000);
+  expect([...shares].map((share) => Math.round(3 * share))).toEqual([0, 1, 2, 3]);
   for (const { rows } of views) expect(rows()).toEqual({ all: { rows: 6000, total: 12_000 } });
 });
 

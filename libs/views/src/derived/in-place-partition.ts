@@ -80,6 +80,10 @@ export class InPlacePartition extends SourcePartition {
     return this.view !== null && (!this.isScanned || this.run !== null);
   }
 
+  override get loadedShare(): number {
+    return this.scan?.share ?? Number(this.isScanned);
+  }
+
   /** Whether the scan must let changes be applied before its next page. */
   get isBehind(): boolean {
     return this.hasScannedLast && this.waiting.size >= SCAN_WAITING_KEYS_MAX;

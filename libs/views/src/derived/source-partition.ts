@@ -44,6 +44,11 @@ export abstract class SourcePartition {
     return 0;
   }
 
+  /** The part of the first entries that is known to be applied, from 0 to 1. */
+  get loadedShare(): number {
+    return Number(this.isLoaded);
+  }
+
   /** An estimate of the heap that it holds. */
   get heapBytes(): number {
     return this.expiries.items.heapBytes;

@@ -70,6 +70,11 @@ export class SourceScan {
     return this.takenPositions === POSITIONS;
   }
 
+  /** The part of the entries that has been taken, from 0 to 1. */
+  get share(): number {
+    return this.takenPositions / POSITIONS;
+  }
+
   private get cursor(): number {
     return (this.start + this.readPositions) % POSITIONS;
   }

@@ -152,9 +152,9 @@ export class Table<Row> extends Rows<Row, string> {
   }
 
   /**
-   * Makes the rows a view that clients can read. A row has at most 1 MiB. The view halts if one step has more than 10 million rows on one
-   * host; each value of a `countDistinct` of events is a row in each partition that has it. A view on a view computes and stores the inner
-   * one again.
+   * Makes the rows a view that clients can read. A row has at most 1 MiB. The view halts if one step keeps more than 10 million groups or
+   * rows on the heap of one host. Rows of a table on the same host are not kept; each value of a `countDistinct` of events is a row in each
+   * partition that has it. A view on a view computes and stores the inner one again.
    * @throws TidelineError `bad-option` with the view's name and the cause
    */
   view<Lookups extends string = never, Sorted extends string = never>(

@@ -97,7 +97,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
 
   /**
    * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of the stream's time. A key has room for
-   * about 130,000 UUIDs.
+   * about 120,000 UUIDs. For more, rekey the events by their id.
    */
   deduplicate(ms: number, id?: (value: Value, event: ViewEvent) => string | number): Events<Value> {
     return folded(this.step, deduplicating(ms, id as RowFunction | undefined));
