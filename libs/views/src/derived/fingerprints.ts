@@ -19,9 +19,21 @@ const mixWord = (word: number): void => {
   high ^= high >>> 13;
 };
 
+/** Texts are most of a row, so this takes two characters at a time, and keeps the lanes in registers. */
 const mixText = (text: string): void => {
-  for (let i = 0; i < text.length; i++) mixWord(text.charCodeAt(i));
-  mixWord(~text.length);
+  const { length } = text;
+  let one = low;
+  let other = high;
+  for (let i = 1; i < length; i += 2) {
+    const word = text.charCodeAt(i - 1) | (text.charCodeAt(i) << 16);
+    one = Math.imul(one ^ word, 0x85ebca6b);
+    one ^= one >>> 15;
+    other = Math.imul(other ^ word, 0xc2b2ae35);
+    other ^= other >>> 13;
+  }
+  low = one;
+  high = other;
+  mixWord(length % 2 === 0 ? ~length : (length << 16) | text.charCodeAt(length - 1));
 };
 
 const mix = (value: unknown): void => {

@@ -27,6 +27,8 @@ export class SortedBytes {
   heapBytes = 0;
   /** The pages are in order, and none is empty. */
   private readonly pages: SortedPage[] = [];
+  /** The `low` of each page. A search of this list touches half as much memory as one of the pages. */
+  private readonly lows: string[] = [];
   private readonly countBytes: number;
 
   /** A counted set keeps a text until it has been removed as often as it was added. */
@@ -115,13 +117,13 @@ export class SortedBytes {
 
   /** Sets the probe, and returns the number of the last page whose `low` is not above the text, or else 0. */
   private pageOf(text: string): number {
-    const { pages } = this;
+    const { lows } = this;
     probe.set(text);
     let low = 1;
-    let high = pages.length;
+    let high = lows.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (probe.isBelow(pages[middle].low)) high = middle;
+      if (probe.isBelow(lows[middle])) high = middle;
       else low = middle + 1;
     }
     return low - 1;
@@ -176,6 +178,7 @@ export class SortedBytes {
   private replace(number: number, count: number, added: readonly SortedPage[]): void {
     for (const page of this.pages.splice(number, count, ...added)) this.account(page, -1);
     for (const page of added) this.account(page, 1);
+    this.lows.splice(number, count, ...added.map(({ low }) => low));
   }
 
   private account({ buffer, low }: SortedPage, sign: 1 | -1): void {
