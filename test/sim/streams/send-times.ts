@@ -52,7 +52,11 @@ const atEvent = (past: Past, { offset, timestamp }: Logged<unknown>): Past => {
 };
 
 /** Returns the records of a stream's source, which producers write, by their offsets. It needs a leader of the metadata. */
-export const timedRecordsOf = <Value>(world: World, { name, source }: StreamRoute): Timed<Value>[] => {
+export const timedRecordsOf = <Value>(
+  world: World,
+  { name, source }: StreamRoute,
+  isSkipped: (value: Value) => boolean = () => false,
+): Timed<Value>[] => {
   const topic = topicOf(world, source)!;
   const records = recordsOf<Value>(world, source);
   const times = new Map<Logged<Value>, number>();
@@ -65,8 +69,10 @@ export const timedRecordsOf = <Value>(world: World, { name, source }: StreamRout
       if (batch.lastOffset <= (birth?.fence ?? 0)) continue;
       own.push((past = atBatch(past, Buffer.from(batch.bytes!), batch.firstOffset, name)));
       for (const record of records.filter((each) => each.batch === batch)) {
-        own.push((past = atEvent(past, record)));
-        times.set(record, past.sent);
+        const next = atEvent(past, record);
+        // A skipped event sends nothing, so later events may be sent before its time.
+        own.push((past = isSkipped(record.value) ? { ...next, sent: past.sent } : next));
+        times.set(record, next.sent);
       }
     }
   }

@@ -7,7 +7,7 @@ import { checkStreamRecords } from '../checkers/stream-records.js';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { World } from '../world.js';
 import { counted, priced, rekeyed, type Made } from './naive-streams.js';
-import { COUNT, ITEMS, MIRROR, PIPELINE, PRICE, PRICED, PRICES, REKEY, VISITS } from './pipeline.js';
+import { COUNT, IS_BAD, ITEMS, MIRROR, PIPELINE, PRICE, PRICED, PRICES, REKEY, VISITS } from './pipeline.js';
 import type { Item, Order, Priced, Visit } from './pipeline.js';
 import { timedRecordsOf } from './send-times.js';
 import { StreamClient } from './stream-client.js';
@@ -80,7 +80,8 @@ export class Streams {
     const { world } = this;
     if (world.leader(META_GROUP) === null) return 'the metadata have no leader';
     const [items, visits] = [recordsOf<Item>(world, ITEMS), recordsOf<Visit>(world, VISITS)];
-    const [orders, results] = [timedRecordsOf<Order>(world, REKEY), recordsOf<Priced>(world, PRICED)];
+    const isSkipped = ({ order, parts }: Order): boolean => IS_BAD.part({ order, part: Math.min(1, parts - 1) });
+    const [orders, results] = [timedRecordsOf<Order>(world, REKEY, isSkipped), recordsOf<Priced>(world, PRICED)];
     const all = [
       [REKEY, rekeyed(orders), items],
       [COUNT, counted(items, topicOf(world, ITEMS)!.partitions.length, visits), visits],
