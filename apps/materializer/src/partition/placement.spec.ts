@@ -6,7 +6,7 @@ import { HostPlacement } from './placement.js';
 /** A topic that was split twice. Node n alone hosts partition n - 1, and partition 3 is moving to node 5. */
 const CLUSTER = {
   clusterId: 'cluster',
-  nodes: [1, 2, 3, 4, 5].map((id) => ({ id, addresses: { view: `node-${id}` } })),
+  nodes: [1, 2, 3, 4, 5].map((id) => ({ id, alive: id === 5, addresses: { view: `node-${id}` } })),
   topics: [
     {
       name: 'orders',
@@ -31,4 +31,13 @@ test.each([
   const placement = new HostPlacement(asNodeId(node), {});
   placement.follow(CLUSTER);
   expect(placement.peers).toEqual(peers);
+});
+
+test('a host is lost if it was removed, or is down while its partition moves away from it', () => {
+  const placement = new HostPlacement(asNodeId(5), {});
+  placement.follow({ ...CLUSTER, nodes: CLUSTER.nodes.slice(1) });
+  const [topicId] = placement.topics.keys();
+  expect([0, 2, 3].map((partition) => placement.hostsOf({ topicId, view: 'v', partition }).lostCount)).toEqual([
+    1, 0, 1,
+  ]);
 });

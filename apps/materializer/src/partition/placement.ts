@@ -9,6 +9,8 @@ import type { HostedView } from './hosted-view.js';
 /** The hosts of one partition. */
 export interface PartitionHosts {
   readonly count: number;
+  /** The number of those that were removed, or are down while the partition moves away from them. Their data will not come back. */
+  readonly lostCount: number;
   readonly hasThisOne: boolean;
   /** The addresses of the other hosts' view services. */
   readonly addresses: readonly string[];
@@ -102,10 +104,14 @@ export class HostPlacement {
 
   hostsOf({ topicId, partition }: ViewPart): PartitionHosts {
     const { node } = this;
-    const hosts = this.described(topicId, partition)?.hosts;
-    if (node === undefined || hosts === undefined) return { count: 1, hasThisOne: true, addresses: [] };
+    const { hosts, nextHosts = [] } = this.described(topicId, partition) ?? {};
+    if (node === undefined || hosts === undefined) return { count: 1, lostCount: 0, hasThisOne: true, addresses: [] };
     const others = this.nodes.filter(({ id }) => id !== node && hosts.includes(id));
     const addresses = others.flatMap(({ addresses: { view } }) => view ?? []);
-    return { count: hosts.length, hasThisOne: hosts.includes(node), addresses };
+    const lost = hosts.filter((host) => {
+      const alive = host === node || others.find(({ id }) => id === host)?.alive;
+      return alive === undefined || (!alive && nextHosts.length > 0 && !nextHosts.includes(host));
+    });
+    return { count: hosts.length, lostCount: lost.length, hasThisOne: hosts.includes(node), addresses };
   }
 }

@@ -49,9 +49,10 @@ export class HeldVersions {
    */
   async anywhere(part: ViewPart, needed: 'most' | 'all' = 'most'): Promise<HeldVersion[]> {
     const answers = (await this.options.peers?.askAll(versionServiceV1.heldVersions, part)) ?? [];
-    const { count, hasThisOne, addresses } = this.options.placement.hostsOf(part);
+    const { count, lostCount, hasThisOne, addresses } = this.options.placement.hostsOf(part);
     const answered = Number(hasThisOne) + answers.filter(({ address }) => addresses.includes(address)).length;
-    if (needed === 'all' ? answered < count : 2 * answered <= count)
+    // The move that replaces a lost host waits for this view, so the view must not wait for that host.
+    if (2 * answered <= count || (needed === 'all' && answered < count - lostCount))
       throw new TidelineError(
         'not-ready',
         `view ${part.view}, partition ${part.partition} waits to learn what the other hosts have of it: ${answered} of ${count} answer`,
