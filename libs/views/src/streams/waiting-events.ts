@@ -127,7 +127,7 @@ export class WaitingEvents {
   private estimatedBytes = 0;
   /** The batches in the order of the log. */
   private readonly batches = new Map<number, WaitingBatch>();
-  /** The same batches as a binary heap, by their next events. */
+  /** A binary heap of the waiting batches, by their next events. */
   private heap: WaitingBatch[] = [];
   private readonly begun = new Set<WaitingBatch>();
   private next: number;
