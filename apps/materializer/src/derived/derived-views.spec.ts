@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { NO_OFFSET, asLogTime, partitionOf, type Clock } from '#kernel';
+import { NO_OFFSET, asLogTime, partitionOf, revealed, type Clock } from '#kernel';
 import {
   count,
   events,
@@ -237,7 +237,7 @@ test('an impure function is reported, and its view is built again and stays righ
   );
   expect(await get()).toEqual({ rows: 1, calls });
   const { boundary } = (definition as DerivedDefinition).result;
-  expect(textOfMistake(boundary, 'impure')).toMatch(/aggregate, or a function before it, .* for key "a"/);
+  expect(revealed(textOfMistake(boundary, 'impure'))).toMatch(/aggregate, or a function before it, .* for key "a"/);
 });
 
 test('a view whose changes overflow is built anew, and its last rows answer stale reads meanwhile', async () => {
