@@ -39,7 +39,9 @@ const leadership = async ({ url }: LaunchedProcess): Promise<unknown> => {
   return { leader, term };
 };
 
-const stopped = (excess: string): string => `-ERR the script ${excess} and was stopped; it has had no effect\r\n`;
+const IN_PARTS = ". Do the work in parts: BullMQ's queue.clean(0, 0, state) removes any number of jobs";
+const stopped = (excess: string): string =>
+  `-ERR the script ${excess} and was stopped; it has had no effect${/(keys|writes|bytes)$/.test(excess) ? IN_PARTS : ''}\r\n`;
 
 test(
   'during an endless script the leader keeps its term and answers, and then stops, logs and counts the script',
@@ -75,7 +77,7 @@ test.each([
   ['needed more than 256 MiB of memory', "for i = 1, 300 do redis.call('setrange', 'k' .. i, 1e6, 'x') end"],
   [
     'used more than 100000 keys',
-    "for i = 0, 100 do local t = {} for j = 1, 1000 do t[j] = i * 1000 + j end redis.call('exists', unpack(t)) end",
+    "for i = 0, 100 do local t = {} for j = 1, 2000 do t[j] = i * 2000 + j end redis.call('mset', unpack(t)) end",
   ],
   [
     'made more than 200000 writes',
