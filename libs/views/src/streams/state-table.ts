@@ -1,5 +1,6 @@
 import { copyBytes, varintSize, writeVarint } from '#kernel';
 import type { BlockedValue } from '../memory/blocked-value.js';
+import { sortableBitsOf } from '../memory/sortable-numbers.js';
 import { elementAt, elementEnd, elementStart } from '../types/elements.js';
 import { HASH_ROW, editedRow, placesOf, rowOf, type Edit, type Place, type Row } from '../types/row.js';
 
@@ -15,18 +16,11 @@ export const STATE_SIZES = {
 export type TableValue = Buffer | BlockedValue;
 
 const NO_BYTES = Buffer.alloc(0);
-const NUMBER_BYTES = 8;
 export const SERIAL_BYTES = 6;
-const scratch = Buffer.alloc(NUMBER_BYTES);
+const scratch = Buffer.alloc(SERIAL_BYTES);
 
 /** Returns a part of a field that sorts as the numbers do. */
-export const fieldOfNumber = (value: number): string => {
-  // Adding 0 turns −0 into 0.
-  scratch.writeDoubleBE(value + 0);
-  if (value >= 0) scratch[0] ^= 0x80;
-  else for (let i = 0; i < NUMBER_BYTES; i++) scratch[i] ^= 0xff;
-  return scratch.toString('latin1');
-};
+export const fieldOfNumber = (value: number): string => sortableBitsOf(value).toString('latin1');
 
 /** Returns a part of a field for a whole number from 0. */
 export const fieldOfSerial = (serial: number): string => {
