@@ -81,6 +81,7 @@ const makeViewHost = (
     ...(beats && { node: beats.node }),
     localNode,
     transactions,
+    declared,
     archive: catalog.archive,
     snapshots: {
       store,

@@ -1,5 +1,6 @@
 import { NO_OFFSET } from '#kernel';
 import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#net';
+import { queryOf } from '#views';
 import {
   archiveServiceV1,
   feedServiceV1,
@@ -15,9 +16,9 @@ import {
 import type { ViewHost } from './view-host.js';
 
 const { watch, resumableWatch, scan, ...reads } = viewServiceV1;
-const { lookup, range, ...ofProjections } = projectionServiceV1;
+const { lookup, range, find, ...ofProjections } = projectionServiceV1;
 
-/** Every entry of a range has a place. */
+/** Every entry of a range or a query has a place. */
 type PlacedPage = { entries: readonly PlacedEntry[]; more: boolean; position: Position };
 
 /** Serves the materializer's calls (libs/wire/src/messages). */
@@ -25,11 +26,18 @@ export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMa
   serveCalls('materializer', [
     ...servedCalls({ ...reads, ...ofProjections }, query),
     ...servedCalls(
-      { scan, lookup, range },
+      { scan, lookup, range, find },
       {
         scan: (request) => query.page({ ...request, selection: { ...request, kind: 'scan' } }),
         lookup: (request) => query.page({ ...request, selection: { ...request, kind: 'lookup' } }),
         range: (request) => query.page({ ...request, selection: { ...request, kind: 'range' } }) as Promise<PlacedPage>,
+        find: async (request) => {
+          const page = await query.page({
+            ...request,
+            selection: { ...request, kind: 'find', query: queryOf(request.query) },
+          });
+          return { total: 0, ...(page as PlacedPage) };
+        },
       },
     ),
     ...servedCalls(

@@ -26,6 +26,7 @@ import {
   projectionMapOptions,
   type MapViewOptions,
   type ProjectionDefinition,
+  type DeclaredTopics,
   type ViewDeclaration,
   type ViewDefinition,
   type MapView,
@@ -104,6 +105,8 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
   };
   /** Classes marked with `@View`, and derived views. The constructor throws `bad-option` for an invalid one. */
   readonly projections?: readonly ViewDeclaration[];
+  /** The declarations that give the topics' own views their indexes. */
+  readonly declared?: DeclaredTopics | undefined;
 }
 
 /**
@@ -137,7 +140,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   private readonly forwardings = new WeakMap<PartitionStart, ExpiryForwarding>();
 
   constructor(private readonly options: ViewHostOptions) {
-    const { log, cluster, bookmarks, archive, snapshots, clock, scheduler } = options;
+    const { log, cluster, bookmarks, archive, snapshots, clock, scheduler, declared } = options;
     const { store = null, peers = null, digestIntervalMs } = snapshots ?? {};
     const { events } = this;
     const share = new TurnBudget(options, TURN_BUDGET_MS);
@@ -176,7 +179,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       memoryMax,
     }));
     const served = new Subject<HostedPartition>();
-    this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps };
+    this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps, declared };
     const { parts } = this;
     const hosts = new SourceHosts(options, this);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));

@@ -42,6 +42,8 @@ export { bytesOfRecord, contentBytesOf } from './record-inputs.js';
 export * from './record-tail.js';
 export { refillingRecords, restoredRecord } from './restored-record.js';
 export * from './tideline-client.js';
+export type { By, FieldOf, QueryOptions, Where } from '#views';
+export type { FindOptions, Found } from './finds.js';
 export type { Page, PageOptions } from './pages.js';
 export { FoldedStates, type Decision } from './rounds/decide.js';
 export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';

@@ -61,6 +61,7 @@ import type {
 } from './client-requests.js';
 import { credentialsOf, transportOf } from './connection-options.js';
 import { RecordWriter, asCommandResult } from './record-writer.js';
+import type { FindOptions, Found } from './finds.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
 import { checkFailureOptions } from './handler-failures.js';
@@ -354,6 +355,11 @@ export class TidelineClient {
   /** Reads one page of entries in key order. While `more` is true, pass the last key as `after` for the next page. Errors: as `get` */
   scan(view: string, options: ScanOptions = {}): Promise<ScanPage> {
     return this.reader.scan(view, options).catch(atCaller);
+  }
+
+  /** Runs a query like `TypedView.find`, without types. */
+  find(view: string, options: FindOptions = {}): Promise<Found<ViewEntry>> {
+    return this.reader.find(view, options).catch(atCaller);
   }
 
   /** Returns the typed handle of a declared topic, without I/O: `client.topic(tenants).get('acme')`. */

@@ -1,6 +1,7 @@
 import type { ItemStream } from '#net';
-import type { IndexName, IndexNames } from '#views';
+import type { IndexName, IndexNames, OrderFieldOf, Where } from '#views';
 import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
+import type { FindOptions, Found } from './finds.js';
 import { cursorOf, scanOfPage, type Page, type PageOptions } from './pages.js';
 import type { TidelineClient } from './tideline-client.js';
 import { json, type ViewEntry } from './values.js';
@@ -22,9 +23,9 @@ export type TypedWatchEvent<Value> =
 
 const RANGE_PAGE_ENTRIES = 1000;
 
-/** Only `page` needs `scan`, which the test doubles of released programs lack. */
+/** The test doubles of released programs lack `scan` and `find`. */
 export type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'> &
-  Partial<Pick<TidelineClient, 'scan'>>;
+  Partial<Pick<TidelineClient, 'scan' | 'find'>>;
 
 /**
  * A projection or map view with text keys and JSON values of one type. Only a declared topic checks the type at run time. Methods fail like
@@ -56,6 +57,39 @@ export class TypedView<Value, Input = Value> {
   /** Deletes an entry, like the client's `del`. */
   del(key: string, options?: DeleteOptions): Promise<Written> {
     return this.client.del(this.name, key, options);
+  }
+
+  /**
+   * Reads one page of the entries that match a query, in its order and with their exact number. It is as fresh as `get`, and reads each
+   * partition at its own moment.
+   *
+   *     find({ where: { author: followed }, orderBy: 'createdAt', order: 'desc', limit: 20 })
+   *
+   * With an index of the fields of `where` and then `orderBy`, it costs one search for each listed value, whatever the number of matches.
+   * Otherwise the node parses the rows that its best index leaves, up to about 10,000.
+   * Errors: as `get` · `no-index`, which prints the `by` that would serve the query · `bad-request`
+   */
+  async find<const Order extends OrderFieldOf<Value> = '$key', Row extends Value = Value>(
+    // `Row` is always `Value`. As a parameter, it lets a view pass for one of a wider value.
+    options: FindOptions<NoInfer<Row>, Order> = {},
+  ): Promise<Found<TypedEntry<Value>>> {
+    const found = await this.client.find!(this.name, options as FindOptions);
+    return { ...found, entries: found.entries.map((entry) => this.typed(entry)) };
+  }
+
+  /** Resolves with the first entry that `find` would give, or null. */
+  async first<const Order extends OrderFieldOf<Value> = '$key', Row extends Value = Value>(
+    where: Where<NoInfer<Row>>,
+    options: Omit<FindOptions<NoInfer<Row>, Order>, 'where' | 'limit' | 'total'> = {},
+  ): Promise<TypedEntry<Value> | null> {
+    // A missing argument must not select every entry.
+    const { entries } = await this.find<Order, Row>({
+      ...options,
+      where: where ?? (null as never),
+      limit: 1,
+      total: false,
+    });
+    return entries[0] ?? null;
   }
 
   /** Iterates over all entries in key order. `limit` is the size of each request; `page` reads a part. */

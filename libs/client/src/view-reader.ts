@@ -11,6 +11,7 @@ import {
 import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
 import { QUERY_OPTIONS, isKey, refuseIgnored, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
+import { findAll, type FindOptions, type Found } from './finds.js';
 import { JointGets, type JointConsistency, type JointTarget } from './joint-gets.js';
 import type { AppendTarget } from './producer/append-port.js';
 import { toBuffer } from './record-inputs.js';
@@ -21,6 +22,7 @@ import { ViewEntry, keyBytes, type KeyInput } from './values.js';
 type FoundPage = Awaited<ReturnType<Answers<typeof gatewayServiceV1>['scan']>>;
 
 const SCAN_LIMIT_MAX = 10_000;
+const FOUND_BYTES_MAX = 8 * 1024 * 1024;
 /** Size limit of one answer to joint gets. Entries that do not fit are requested again one by one. */
 const JOINT_ANSWER_BYTES_MAX = 256 * 1024;
 const NOT_OF_SCANS = [...QUERY_OPTIONS, 'sorted', 'cursor'];
@@ -131,14 +133,10 @@ export class ViewReader {
       limit,
       bytesMax,
       values,
-      ...this.readOf(view, options, target, timeoutMs),
-      seen:
-        target === null
-          ? this.writer.seen.of(view).map(({ partition: of, offset }) => ({ partition: of, offset: asOffset(offset) }))
-          : [],
+      ...this.pageReadOf(view, options, target, timeoutMs),
     });
     const pageOf = ({ entries, more, positions }: FoundPage): ScanPage => {
-      for (const { partition: of, offset } of positions) this.writer.seen.note({ topic: view, partition: of }, offset);
+      this.noteSeen(view, positions);
       return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), more };
     };
     if (range !== undefined) {
@@ -172,6 +170,39 @@ export class ViewReader {
           { ...options, kind: `scan ${this.kindOf(view, options)}` },
         ));
     return pageOf(found);
+  }
+
+  find(view: string, options: FindOptions): Promise<Found<ViewEntry>> {
+    const target = this.router.topicIfKnown(view)?.partitions.length === 1 ? { topic: view, partition: 0 } : null;
+    return findAll(options, async (request) => {
+      const { entries, more, total, positions } = await this.router.ask(
+        gatewayServiceV1.find,
+        (timeoutMs) => ({
+          view,
+          ...request,
+          bytesMax: FOUND_BYTES_MAX,
+          values: true,
+          ...this.pageReadOf(view, options, target, timeoutMs),
+        }),
+        target,
+        { ...options, kind: `scan ${this.kindOf(view, options)}` },
+      );
+      this.noteSeen(view, positions);
+      const next = more ? (entries.at(-1)?.place ?? null) : null;
+      return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), total, next };
+    });
+  }
+
+  private pageReadOf(view: string, options: ReadOptions, target: AppendTarget | null, timeoutMs: number) {
+    const seen = target === null ? this.writer.seen.of(view) : [];
+    return {
+      ...this.readOf(view, options, target, timeoutMs),
+      seen: seen.map(({ partition, offset }) => ({ partition, offset: asOffset(offset) })),
+    };
+  }
+
+  private noteSeen(view: string, positions: FoundPage['positions']): void {
+    for (const { partition, offset } of positions) this.writer.seen.note({ topic: view, partition }, offset);
   }
 
   async readCommand<Result>(

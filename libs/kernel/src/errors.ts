@@ -49,6 +49,7 @@ export const ERROR_CODES = {
   'too-deep': rejected(400, 'the JSON is nested deeper than the limit'),
   'unsafe-key': rejected(400, 'the JSON has a member name that is not accepted'),
   'invalid-value': rejected(422, 'the value does not fit the schema that its topic declares'),
+  'no-index': rejected(400, 'the query would read too many rows; the error names the index that would serve it'),
   'offset-out-of-range': rejected(400, 'the offset is below the log start or beyond the end'),
   'condition-failed': rejected(412, 'the condition of the write did not hold'),
   'wrong-type': rejected(409, 'the entry holds another data type'),

@@ -127,6 +127,8 @@ export const LEVEL_OF = {
   memoryBudget: 7,
   /** 0.5.0: a stream with its own time keeps large states as tables, and counts the events of keys that are at a limit. */
   largeStates: 7,
+  /** 0.5.0: the calls of queries, and the indexes of fields in descriptions. */
+  queries: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -8,12 +8,6 @@ interface Page {
   readonly more: boolean;
 }
 
-/** Returns the page size per partition that almost always fills a merged page: an equal share plus four standard deviations. */
-export const pageOfPartition = (limit: number, partitions: number): number => {
-  const share = limit / partitions;
-  return Math.min(limit, Math.ceil(share + 4 * Math.sqrt(share)));
-};
-
 /** Merges pages of several partitions by `cursorOf`. The result ends where a page with `more` runs out, since its next key is unknown. */
 export const mergePages = (
   pages: readonly Page[],

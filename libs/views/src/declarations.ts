@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { BehaviorSubject } from 'rxjs';
 import { TidelineError } from '#kernel';
 import {
   DerivedDefinition,
@@ -61,10 +62,8 @@ const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, Schema>> =>
 const isSame = (one: DeclaredTopic, other: DeclaredTopic): boolean => {
   const [ours, theirs] = [schemasOf(one), schemasOf(other)];
   const hasSameSchemas = Object.keys({ ...ours, ...theirs }).every((type) => ours[type] === theirs[type]);
-  const hasSameUpgrade = isDeepStrictEqual(one.upgrade, other.upgrade);
-  return (
-    hasSameSchemas && hasSameUpgrade && one.check === other.check && isDeepStrictEqual(one.settings, other.settings)
-  );
+  const restOf = (declared: DeclaredTopic): object => ({ ...declared, value: null, events: null });
+  return hasSameSchemas && isDeepStrictEqual(restOf(one), restOf(other));
 };
 
 /** The cluster's own appends are not checked, and typed readers would skip those whose types a topic of events does not declare. */
@@ -136,7 +135,20 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
 
 /** The topics that are declared in this process. They change only under `--watch`. */
 export class DeclaredTopics {
-  constructor(public byName: ReadonlyMap<string, DeclaredTopic> = new Map()) {}
+  /** Emits the present declarations, and each later set of them. */
+  readonly changes: BehaviorSubject<ReadonlyMap<string, DeclaredTopic>>;
+
+  constructor(byName: ReadonlyMap<string, DeclaredTopic> = new Map()) {
+    this.changes = new BehaviorSubject(byName);
+  }
+
+  get byName(): ReadonlyMap<string, DeclaredTopic> {
+    return this.changes.value;
+  }
+
+  set byName(topics: ReadonlyMap<string, DeclaredTopic>) {
+    this.changes.next(topics);
+  }
 
   /** Returns the topic's declaration if this process checks its writes. */
   checked(name: string): DeclaredTopic | undefined {

@@ -147,6 +147,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   ],
   fetch: [READ, { ...target, from: asOffset(1), maxBytes: 1000, maxWaitMs: 0 }],
   barrier: [READ, target],
+  find: [READ, { view: 'default', ...read, ...range, query: {}, counts: true, offset: 0 }],
   extent: [READ, target],
   openSession: [WRITE, target],
   offsetAtTime: [READ, { ...target, time: asLogTime(1) }],

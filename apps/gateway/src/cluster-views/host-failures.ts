@@ -22,7 +22,8 @@ export class HostFailures {
     const { best } = this;
     if (best === null || (best.code !== 'view-halted' && error.code !== 'unknown-view')) this.best = error;
     // Other code on the next host may help, but no wait does.
-    if (error.code === 'view-halted' || (error.code === 'unknown-view' && !isOfTopic)) this.untilMs = -Infinity;
+    if (error.code === 'view-halted' || error.code === 'no-index' || (error.code === 'unknown-view' && !isOfTopic))
+      this.untilMs = -Infinity;
     else if (isLasting(error)) this.untilMs = Math.min(this.untilMs, this.clock.monotonicMs() + LASTING_REFUSAL_MS);
     else this.hasHope = true;
   }

@@ -359,7 +359,7 @@ export class RoutingViewQuery implements ViewQuery {
     if (code === 'unknown-partition') return this.hosts.isChild({ topic, partition });
     if (this.hosts.othersOf({ topic, partition }).length === 0) return false;
     if (code === 'unknown-view') return this.hosts.knows(topic);
-    return ['view-halted', 'connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
+    return ['view-halted', 'no-index', 'connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
   }
 
   /** Resolves with the next host. After all have failed, it pauses, and starts over until `retriesUntil`. Then it rejects with `not-ready`. */

@@ -17,7 +17,7 @@ import {
   type StreamProducer,
   type Responder,
 } from '#net';
-import { cursorOf, consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
+import { findSelectionOf, consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
 import {
   backupServiceV1,
   gatewayLoginV1,
@@ -37,6 +37,7 @@ import { outlineOf } from '../service/schema-outline.js';
 import { checkRecord } from '../service/records/record-json.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
+import { findRequestOf, queryOf, type PagedEntry } from '#views';
 import { ReleasedClients, wholeBatchRefusal } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
@@ -63,6 +64,10 @@ const readOf = ({
     maxLagMs: consistency === 'bounded' ? maxLagMs : null,
   });
 
+/** Every entry of a range or a query has a place. */
+const withPlaces = <Page extends { readonly entries: readonly PagedEntry[] }>(page: Page) =>
+  page as Omit<Page, 'entries'> & { readonly entries: readonly Required<PagedEntry>[] };
+
 /**
  * Answers a user's requests over the native protocol (libs/wire gateway-service-v1.ts). Batches pass through as they were encoded.
  * `level` is that of the client, and `released` serves those before 0.3.0.
@@ -81,7 +86,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
     const asked = { ...request, selection, limit, bytesMax };
     const page = await reads.scan(user, request.view, asked, readOf(request), request.timeoutMs || undefined);
     const positions = page.readPositions.map(({ partition, position }) => ({ partition, ...position }));
-    return { entries: page.entries, more: page.more, positions };
+    return { entries: page.entries, more: page.more, total: page.total ?? 0, positions };
   };
   return serveCalls(
     'gateway',
@@ -126,9 +131,11 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         reads.commands(user, request.view, request.commands, readOf(request), request.timeoutMs || undefined),
       scan: ({ prefix, ...request }) => entriesOf(request, { kind: 'scan', prefix }),
       lookup: ({ index, value, ...request }) => entriesOf(request, { kind: 'lookup', index, value }),
-      range: async ({ index, from, to, descending, ...request }) => {
-        const page = await entriesOf(request, { kind: 'range', index, from, to, descending });
-        return { ...page, entries: page.entries.map((entry) => ({ ...entry, place: cursorOf(entry) })) };
+      range: ({ index, from, to, descending, ...request }) =>
+        entriesOf(request, { kind: 'range', index, from, to, descending }).then(withPlaces),
+      find: async ({ query, counts, offset, ...request }) => {
+        const checked = findRequestOf({ ...queryOf(query), offset, total: counts });
+        return withPlaces(await entriesOf({ ...request, partition: null }, findSelectionOf(checked)));
       },
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),

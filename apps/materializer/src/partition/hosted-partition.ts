@@ -17,6 +17,7 @@ import {
   hasRemedyInLog,
   noteCode,
   type CodeChange,
+  type DeclaredTopics,
   type MapView,
   type Position,
   type Projection,
@@ -67,6 +68,7 @@ export interface PartitionHost {
   readonly events: Subject<HostEvent>;
   readonly memory: MemoryBudget;
   readonly maps: MapViews;
+  readonly declared?: DeclaredTopics | undefined;
   /** Emits each partition when it begins to serve reads. Snapshots and expiry start for it then. */
   readonly served: Subject<HostedPartition>;
 }

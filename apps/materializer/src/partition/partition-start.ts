@@ -23,6 +23,7 @@ import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { codeChangeText } from '../host-events.js';
 import type { Tally } from '../memory/accounts.js';
+import { buildIndexesOf } from './index-building.js';
 import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -259,6 +260,7 @@ export class PartitionStart {
     if (isShare || isFetched || isNew) partition.snapshotOffset = asOffset(0);
     if (isNew) partition.startOffset = asOffset(0);
     build.feeding(name, partition);
+    buildIndexesOf(partition, host);
     partition.applied.subscribe(() => this.applied(partition));
     this.opened.next(partition);
     partition.open();
@@ -349,10 +351,11 @@ export class PartitionStart {
     return build === null ? -1 : build.steps + (build.partition?.view.offset ?? 0);
   }
 
-  /** Whether the view is served and close to the end of the log. */
+  /** Whether the view is served, has its indexes and is close to the end of the log. */
   get isReady(): boolean {
     const { served, build } = this;
-    return served !== null && (build?.partition !== served || build.isNearEnd);
+    if (served === null || served.content.fields?.isBuilt === false) return false;
+    return build?.partition !== served || build.isNearEnd;
   }
 
   /** Counts the served view and the one that is being built. */

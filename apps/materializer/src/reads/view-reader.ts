@@ -4,6 +4,7 @@ import {
   TidelineError,
   asLogTime,
   asOffset,
+  pause,
   repartitioned,
   repeatWithin,
   type Offset,
@@ -12,8 +13,8 @@ import {
 import {
   StreamDefinition,
   type CopiedStates,
+  type FindSelection,
   type MapView,
-  type Selection,
   type ViewQuery,
   type WatchChunk,
 } from '#views';
@@ -32,6 +33,9 @@ const NO_RECENT_CHANGES = { read: () => () => undefined, since: () => null };
 
 /** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
+/** A query waits this long for indexes that are being built. It then goes to another host, or is repeated. */
+const INDEX_WAIT_MS = 1_000;
+const INDEX_POLL_MS = 10;
 
 type RequestOf<Method extends keyof ViewQuery> = Parameters<Extract<ViewQuery[Method], (request: never) => unknown>>[0];
 
@@ -132,6 +136,7 @@ export class ViewReader implements ViewQuery {
   /** Sorting the keys of a large view, and passing its expired entries, take several turns. The view may be replaced between them. */
   async page(request: RequestOf<'page'>): ReturnType<ViewQuery['page']> {
     const { selection, at } = request;
+    if (selection.kind === 'find') return this.find(request, selection);
     for (let { after } = request; ;) {
       const { partition, page, position } = await this.read(request, (found) => {
         const { view, content } = found;
@@ -140,7 +145,7 @@ export class ViewReader implements ViewQuery {
         // The entries are repeated, since whatever a read returns is measured as an answer.
         return { partition: found, page: made, entries: made?.entries, position: found.position };
       });
-      if (page === null) await this.sortKeys(partition, selection);
+      if (page === null) await this.sortKeys(partition);
       else if (page.passed === undefined || page.entries.length > 0)
         return { entries: page.entries, more: page.more, position };
       else {
@@ -150,10 +155,26 @@ export class ViewReader implements ViewQuery {
     }
   }
 
-  private async sortKeys(partition: ReadablePartition, selection: Selection): Promise<void> {
-    const { content, view } = partition;
+  private async find(request: RequestOf<'page'>, selection: FindSelection): ReturnType<ViewQuery['page']> {
+    const { clock, scheduler } = this.parts;
+    const patienceEndMs = clock.monotonicMs() + Math.min(request.timeoutMs, INDEX_WAIT_MS);
+    for (;;) {
+      const answer = await this.read(request, (found) => {
+        const { view, content, position } = found;
+        const search = content.search(selection, { ...request, time: timeAt(view, request.at) });
+        if (search.lacksIndexes && clock.monotonicMs() < patienceEndMs) return {};
+        if (search.needsKeyOrder && !view.prepareScan(SCAN_STEP_KEYS)) return { unsorted: found };
+        return { ...search.page(), position };
+      });
+      if ('position' in answer) return answer as Awaited<ReturnType<ViewQuery['page']>>;
+      await (answer.unsorted ? this.sortKeys(answer.unsorted) : pause(scheduler, INDEX_POLL_MS));
+    }
+  }
+
+  private async sortKeys(partition: ReadablePartition): Promise<void> {
+    const { view } = partition;
     const isNoted = view.isScanned;
-    while (repeatWithin(await this.parts.share.next(), () => !content.prepare(selection, SCAN_STEP_KEYS)));
+    while (repeatWithin(await this.parts.share.next(), () => !view.prepareScan(SCAN_STEP_KEYS)));
     if (!isNoted) partition.keepScanNote?.(view);
   }
 

@@ -1,3 +1,4 @@
+import type { Indexed } from '../queries/query-types.js';
 import type { Placed } from '../boundary/places.js';
 import type { IndexFunction, ViewStart } from '../projection/definition.js';
 import type { SortFunction } from '../projection/sorted-range.js';
@@ -121,7 +122,7 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
 export interface ViewStep {
   readonly kind: 'view';
   readonly input: ChainStep;
-  readonly options: DerivedViewOptions & Placed;
+  readonly options: DerivedViewOptions & Indexed & Placed;
 }
 
 /** Returns the steps that a step reads, the first source's side first. */

@@ -1,5 +1,6 @@
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
 import type { IndexNames } from '../projection/index-names.js';
+import type { Indexed } from '../queries/query-types.js';
 import { checkView } from './chain-checks.js';
 import type {
   AggregateCall,
@@ -157,8 +158,9 @@ export class Table<Row> extends Rows<Row, string> {
    * partition that has it. A view on a view computes and stores the inner one again.
    * @throws TidelineError `bad-option` with the view's name and the cause
    */
-  view<Lookups extends string = never, Sorted extends string = never>(
-    options: DerivedViewOptions<Row, Lookups, Sorted>,
+  view<Lookups extends string = never, Sorted extends string = never, Fields extends Row = Row>(
+    // `Fields` is always `Row`. As a parameter, it lets a table pass for one of a wider row.
+    options: DerivedViewOptions<Row, Lookups, Sorted> & Indexed<NoInfer<Fields>>,
   ): DerivedView<Row, Lookups, Sorted> {
     // oxlint-disable-next-line typescript/unbound-method -- The method is not called.
     const placed = { ...(options as DerivedViewOptions), [DECLARED_AT]: placeOfCaller(this.view) };

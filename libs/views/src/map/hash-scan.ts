@@ -1,10 +1,17 @@
-import type { LogTime } from '#kernel';
+import { SLOTS, hashKey, slotOf, type LogTime } from '#kernel';
 import type { Slot } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import { PASSED_ENTRIES_MAX } from './filling-page.js';
 
 /** Cursor positions in one slot. */
 const SLOT_PLACES = 2 ** 24;
+export const HASH_POSITIONS = SLOTS * SLOT_PLACES;
+
+/** Returns the cursor position of a key. */
+export const hashPositionOf = (key: Uint8Array): number => {
+  const hash = hashKey(key);
+  return slotOf(hash) * SLOT_PLACES + (hash >>> 8);
+};
 
 export interface HashScanRequest {
   /** The cursor: 0 for the first page, then `next` of the previous page. */

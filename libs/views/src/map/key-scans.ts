@@ -69,12 +69,11 @@ export class KeyScans {
    */
   scan(request: ScanRequest): ScanPage {
     const { state } = this;
-    assert(this.prepare(SCAN_SORTED_KEYS_MAX), 'a large view is scanned before its keys are in order');
-    if (this.noteAgeMs > NOTE_RENEWED_MS) state.notes.set(SCANNED_NOTE, Buffer.from(String(state.logTime)));
+    const order = this.sortedKeys();
     const prefix = latin1Of(request.prefix);
     const after = request.after && latin1Of(request.after);
     const page = new FillingPage(request);
-    this.order!.walk(after !== null && after > prefix ? after : prefix, (text) => {
+    order.walk(after !== null && after > prefix ? after : prefix, (text) => {
       if (!text.startsWith(prefix)) return false;
       if (text === after) return true;
       const key = Buffer.from(text, 'latin1');
@@ -87,6 +86,14 @@ export class KeyScans {
       return true;
     });
     return page.finish();
+  }
+
+  /** Returns the keys, also those of expired entries, under the conditions of `scan`. */
+  sortedKeys(): SortedBytes {
+    const { notes, logTime } = this.state;
+    assert(this.prepare(SCAN_SORTED_KEYS_MAX), 'a large view is scanned before its keys are in order');
+    if (this.noteAgeMs > NOTE_RENEWED_MS) notes.set(SCANNED_NOTE, Buffer.from(String(logTime)));
+    return this.order!;
   }
 
   /** Sorts about `keysMax` keys for the next scan, and returns true when the order is complete. The view may change between two calls. */

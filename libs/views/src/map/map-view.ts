@@ -33,6 +33,7 @@ import {
   type RecordInput,
 } from '#wire';
 import type { BlockedValue } from '../memory/blocked-value.js';
+import type { SortedBytes } from '../memory/sorted-bytes.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import { isErasureIn, type Erasure } from '../removal/erasure.js';
 import type { ArchiveBatchLimits, Removals } from '../removal/removals.js';
@@ -50,6 +51,7 @@ import type { KeyChangeListener, ViewChangeListener } from './change-listeners.j
 import type { CompactedLog } from './compacted-log.js';
 import { EntryWriter, type EntryWriterOptions, type LeavingListener } from './entry-writer.js';
 import { redisTypeOf } from '../types/any-entry.js';
+import { countLive, expiredKeysOf } from './expired-entries.js';
 import { scanHashes, type HashScanItems, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
@@ -93,9 +95,6 @@ const RECLAIM_INTERVAL_BYTES = 64 * 1024;
 const RECLAIM_SCANNED_PER_WRITTEN = 4;
 /** Dead bytes a view may have whatever its size, before it reclaims by itself. */
 const DEAD_BYTES_ALLOWED = 1024 * 1024;
-
-/** Expired entries that a count visits before it estimates the rest. */
-const COUNTED_EXPIRED_MAX = 20_000;
 
 const NEVER_OVERDUE = (): boolean => false;
 
@@ -165,21 +164,14 @@ export class MapView {
     return this.state.entries;
   }
 
-  /** Returns the number of entries that have not expired by `time`. While very many wait for their removal, it is estimated from some slots. */
+  /** See `countLive`. */
   liveEntries(time: number): number {
-    const { entries } = this;
-    let [seen, expired] = [0, 0];
-    for (const slot of this.state.slots) {
-      if (slot === null) continue;
-      if (expired >= COUNTED_EXPIRED_MAX) return Math.round((entries * (seen - expired)) / seen);
-      seen += slot.count - slot.hidden;
-      for (const hash of slot.expiries.dueHashes(time)) {
-        slot.forEachOf(hash, ({ expiresAt, isHidden }) => {
-          if (expiresAt <= time && !isHidden) expired++;
-        });
-      }
-    }
-    return entries - expired;
+    return countLive(this.state.slots, this.entries, time);
+  }
+
+  /** See `expiredKeysOf`. */
+  expiredKeys(time: number, max: number): string[] | null {
+    return expiredKeysOf(this.state.slots, time, max);
   }
 
   /** Memory taken by entries (dead ones included), their indexes, and the arenas' idle space. */
@@ -525,6 +517,11 @@ export class MapView {
   /** See `KeyScans.scan`. */
   scan(request: ScanRequest): ScanPage {
     return this.scans.scan(request);
+  }
+
+  /** See `KeyScans.sortedKeys`. */
+  get keyOrder(): SortedBytes {
+    return this.scans.sortedKeys();
   }
 
   /** See `KeyScans.isScanned`. */

@@ -115,6 +115,26 @@ export class SortedBytes {
     }
   }
 
+  /** Returns the number of different texts from `from` to before `to`. It costs two searches, and an addition for each page between them. */
+  count(from: string, to: string): number {
+    if (this.size === 0 || from >= to) return 0;
+    const { pages } = this;
+    let number = this.pageOf(from);
+    let count = -lowerBound(pages[number]);
+    const last = this.pageOf(to);
+    for (; number < last; number++) count += pages[number].count;
+    return count + lowerBound(pages[last]);
+  }
+
+  /** Returns the text that follows `skipped` others which are not below `from`. It must exist. */
+  textAfter(from: string, skipped: number): string {
+    const { pages } = this;
+    let number = this.pageOf(from);
+    let index = lowerBound(pages[number]) + skipped;
+    for (; index >= pages[number].count; number++) index -= pages[number].count;
+    return pages[number].textAt(index);
+  }
+
   /** Sets the probe, and returns the number of the last page whose `low` is not above the text, or else 0. */
   private pageOf(text: string): number {
     const { lows } = this;

@@ -4,6 +4,8 @@ import { Boundary, Overrun, type Failure } from '../boundary/boundary.js';
 import { checkStored, isPromise, settled } from '../boundary/json-changes.js';
 import { DECLARED_AT, placeOfCaller, type Placed } from '../boundary/places.js';
 import { running, type Subject } from '../boundary/running-call.js';
+import { byProblem, type FieldLists } from '../queries/fields.js';
+import type { Indexed } from '../queries/query-types.js';
 import type { Entry } from '../state/view-query.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
@@ -140,7 +142,7 @@ export type ViewType = new () => object;
 
 /** The marks that the decorators below have left on a class. */
 interface Marks {
-  readonly options: WeakMap<object, ViewOptions & Placed>;
+  readonly options: WeakMap<object, ViewOptions & Indexed & Placed>;
   /** Method names by event type; '' stands for any other type. */
   readonly methods: WeakMap<object, Map<string, string | symbol>>;
 }
@@ -156,7 +158,9 @@ const ANY = '';
  * Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. They get every accepted write but commands.
  * They must be deterministic, and use no fields or services; nodes compare checksums of their states, and report a difference.
  */
-export const View = <State = never, Old = unknown>(options: ViewOptions<State, Old>): ((type: ViewType) => void) => {
+export const View = <State = never, Old = unknown>(
+  options: ViewOptions<State, Old> & Indexed<NoInfer<State>>,
+): ((type: ViewType) => void) => {
   const placed = { [DECLARED_AT]: placeOfCaller(View), ...(options as unknown as ViewOptions) };
   return (type) => void optionsOf.set(type, placed);
 };
@@ -173,7 +177,7 @@ export const Apply =
   };
 
 /** Returns a nameless class that takes the events of this type and ignores them, for a definition that is not made from a user's class. */
-export const emptyView = (options: ViewOptions & Placed, type?: string): ViewType => {
+export const emptyView = (options: ViewOptions & Indexed & Placed, type?: string): ViewType => {
   const made = class {
     ignore(): void {}
   };
@@ -189,7 +193,7 @@ export const nameOfView = (type: ViewType): string => markedOptionsOf(type).name
 /** @throws TidelineError `bad-option` */
 export const versionOfView = (type: ViewType): number => markedOptionsOf(type).version;
 
-const markedOptionsOf = (type: ViewType): ViewOptions & Placed => {
+const markedOptionsOf = (type: ViewType): ViewOptions & Indexed & Placed => {
   const options = optionsOf.get(type);
   if (options !== undefined) return options;
   throw rejected(
@@ -245,7 +249,8 @@ export class ProjectionDefinition {
   readonly ttlMs: number | null;
   readonly archive: boolean;
   readonly onError: 'dead-letter' | 'halt';
-  /** All indexes: those for lookups, then the sorted ones. */
+  readonly by: FieldLists;
+  /** All indexes of functions: those for lookups, then the sorted ones. */
   readonly indexNames: readonly string[];
   readonly lookupNames: readonly string[];
   readonly sortedNames: readonly string[];
@@ -292,7 +297,8 @@ export class ProjectionDefinition {
     if (ttlMs !== undefined && !isTtl(ttlMs))
       throw rejected(`${what}: ttlMs is a whole number from 1 to ${TTL_MS_MAX}`);
     if (onError !== 'dead-letter' && onError !== 'halt') throw rejected(`${what}: onError is dead-letter or halt`);
-    const { sorted = {} } = options;
+    const { sorted = {}, by = [] } = options;
+    if (byProblem(by) !== null) throw rejected(`${what}: ${byProblem(by)}`);
     const names = [...Object.keys(indexes), ...Object.keys(sorted)];
     const twice = names.find((index, at) => names.indexOf(index) < at);
     if (twice !== undefined) throw rejected(`${what}: ${twice} is in both indexes and sorted`);
@@ -310,6 +316,7 @@ export class ProjectionDefinition {
     this.ttlMs = ttlMs ?? null;
     this.archive = archive;
     this.onError = onError;
+    this.by = by;
     this.indexNames = names;
     this.lookupNames = Object.keys(indexes);
     this.sortedNames = Object.keys(sorted);

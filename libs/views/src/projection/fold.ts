@@ -1,6 +1,7 @@
 import { TidelineError } from '#kernel';
 import { reporterOfInitial } from '../boundary/json-changes.js';
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
+import type { Indexed } from '../queries/query-types.js';
 import type { OutputOf } from '../topics/schema.js';
 import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/topic.js';
 import { Apply, View, type IndexFunction, type Next, type ViewOptions, type ViewType } from './definition.js';
@@ -24,7 +25,10 @@ export interface FoldOptions<
   Old = unknown,
   Lookups extends string = string,
   Sorted extends string = string,
-> extends Omit<ViewOptions<NonNullable<NoInfer<State>>, Old>, 'topic' | 'indexes' | 'sorted'> {
+>
+  extends
+    Omit<ViewOptions<NonNullable<NoInfer<State>>, Old>, 'topic' | 'indexes' | 'sorted'>,
+    Indexed<NonNullable<NoInfer<State>>> {
   /** Lookups by name, as in `ViewOptions`. */
   readonly indexes?: Readonly<Record<Lookups, IndexFunction<NonNullable<NoInfer<State>>>>>;
   /** Orders by name, as in `ViewOptions`. */

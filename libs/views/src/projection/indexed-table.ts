@@ -6,23 +6,28 @@ import type { HashScanRequest } from '../map/hash-scan.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import type { MapView, MapViewOptions } from '../map/map-view.js';
 import { latin1Of } from '../memory/sorted-page.js';
+import { FieldIndexes } from '../queries/field-indexes.js';
+import { readJsonRow, type FieldLists, type RowReader } from '../queries/fields.js';
+import { PartitionSearch, type SearchedRows } from '../queries/partition-search.js';
 import type {
   ApplyResult,
   Entry,
+  FindSelection,
   HashScanPage,
   KeyCommand,
   Position,
   ScanPage,
-  Selection,
+  ListedSelection,
 } from '../state/view-query.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
-import { keyStartOf, prefixOf } from './index-items.js';
+import { keyStartOf, prefixOf } from '../memory/index-items.js';
 import { walkRange } from './sorted-range.js';
 import type { StateIndex } from './state-index.js';
 import { StateIndexes } from './state-indexes.js';
 
 const NO_VALUE = Buffer.alloc(0);
+const RESERVED_KEY_TEXT = RESERVED_KEY_PREFIX.toString('latin1');
 /** A key above all reserved keys, which are ASCII. */
 const RESERVED_KEYS_END = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from([0xff])]);
 
@@ -42,9 +47,12 @@ export type Write = Extract<Step, { readonly effect: 'put' | 'delete' }>;
  * One partition of a view of any kind, as its readers see it: a map and its indexes, whose memory counts as the map's. A computed view has
  * entries of its own under reserved keys, which no read shows.
  */
-export class IndexedTable {
+export class IndexedTable implements SearchedRows {
   /** Null if the view declares none. If the map has entries, they must be built before it changes. */
   readonly indexes: StateIndexes | null;
+  /** The indexes of `by`; null if there are none. The host takes their `buildStep`s. */
+  fields: FieldIndexes | null = null;
+  readRow: RowReader = readJsonRow;
 
   constructor(
     readonly map: MapView,
@@ -52,6 +60,27 @@ export class IndexedTable {
     private readonly definition: ProjectionDefinition | null = null,
   ) {
     this.indexes = definition !== null && definition.indexNames.length > 0 ? new StateIndexes(map, definition) : null;
+    if (definition !== null) this.declare(definition.by, readJsonRow);
+  }
+
+  /** Gives the rows another reader and other indexes. */
+  declare(by: FieldLists, readRow: RowReader): void {
+    this.fields?.close();
+    this.readRow = readRow;
+    const fields = (this.fields = by.length === 0 ? null : new FieldIndexes(this, by, readRow));
+    const { indexes } = this;
+    this.map.indexMemory = {
+      get bytes(): number {
+        return (indexes?.bytes ?? 0) + (fields?.bytes ?? 0);
+      },
+      get heapBytes(): number {
+        return (indexes?.heapBytes ?? 0) + (fields?.heapBytes ?? 0);
+      },
+    };
+  }
+
+  get reservedPrefix(): string | null {
+    return this.isComputed ? RESERVED_KEY_TEXT : null;
   }
 
   get isComputed(): boolean {
@@ -86,6 +115,17 @@ export class IndexedTable {
 
   get(key: Buffer, time: LogTime): Entry | null {
     return this.hides(key) ? null : this.map.get(key, time);
+  }
+
+  /** Returns the text of a live entry, which is empty for a large collection. */
+  textOf(key: Buffer, time: LogTime): string | null {
+    const stored = this.hides(key) ? null : this.map.read(key, time);
+    return stored && (stored.isInBlocks ? '' : stored.valueText);
+  }
+
+  /** Plans a query. Its `page` must be called in this turn. */
+  search(selection: FindSelection, bounds: PageBounds & { readonly view: string }): PartitionSearch {
+    return new PartitionSearch(this, selection, bounds);
   }
 
   /** See `MapView.writeFound`. */
@@ -125,19 +165,18 @@ export class IndexedTable {
   /** See `MapView.onKeyChange`. */
   onKeyChange(listener: KeyChangeListener): () => void {
     if (!this.isComputed) return this.map.onKeyChange(listener);
-    const reserved = RESERVED_KEY_PREFIX.toString('latin1');
     return this.map.onKeyChange((type, key, offset) => {
-      if (!key.startsWith(reserved)) listener(type, key, offset);
+      if (!key.startsWith(RESERVED_KEY_TEXT)) listener(type, key, offset);
     });
   }
 
   /** Sorts about `keysMax` keys if the selection needs their order. Returns true if `page` may be called in this turn. */
-  prepare(selection: Selection, keysMax: number): boolean {
+  prepare(selection: ListedSelection, keysMax: number): boolean {
     return selection.kind !== 'scan' || this.map.prepareScan(keysMax);
   }
 
   /** Returns the selected entries that are live at `time`. @throws TidelineError `bad-request` for a wrong index or bound */
-  page(selection: Selection, bounds: PageBounds): ScanPage {
+  page(selection: ListedSelection, bounds: PageBounds): ScanPage {
     if (selection.kind === 'scan') return this.scan({ ...bounds, prefix: selection.prefix });
     const index = this.indexOf(selection);
     const isSorted = selection.kind === 'range';
@@ -173,7 +212,7 @@ export class IndexedTable {
     return this.map.scan({ ...request, after: RESERVED_KEYS_END });
   }
 
-  private indexOf({ kind, index }: Exclude<Selection, { readonly kind: 'scan' }>): StateIndex {
+  private indexOf({ kind, index }: Exclude<ListedSelection, { readonly kind: 'scan' }>): StateIndex {
     const { lookupNames = [], sortedNames = [] }: Partial<ProjectionDefinition> = this.definition ?? {};
     const names = kind === 'lookup' ? lookupNames : sortedNames;
     if (names.includes(index)) return this.indexes!.named(index);

@@ -1,5 +1,5 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
-import { keyStartOf } from './index-items.js';
+import { keyStartOf } from '../memory/index-items.js';
 
 /** Items that each change remembers beside its own, until all are remembered. */
 export const SLICE_ITEMS = 32;

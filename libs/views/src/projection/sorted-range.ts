@@ -1,7 +1,7 @@
 import { TidelineError } from '#kernel';
 import type { SortedBytes } from '../memory/sorted-bytes.js';
 import type { SortedRange } from '../state/view-query.js';
-import { prefixOf } from './index-items.js';
+import { prefixOf } from '../memory/index-items.js';
 import { sortableNumber } from '../memory/sortable-numbers.js';
 
 /*

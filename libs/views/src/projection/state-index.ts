@@ -1,6 +1,6 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
-import { prefixOf } from './index-items.js';
-import { ItemChecksums } from './item-checksums.js';
+import { prefixOf } from '../memory/index-items.js';
+import { ItemChecksums } from '../memory/item-checksums.js';
 import { RememberedItems } from './remembered-items.js';
 
 /** The values of a state in each index, as `ProjectionDefinition.indexedBy` returns them. */

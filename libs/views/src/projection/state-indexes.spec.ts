@@ -8,7 +8,7 @@ import { DerivedMap } from '../derived/derived-map.js';
 import { PASSED_ENTRIES_MAX } from '../map/filling-page.js';
 import { MapView, type Fence } from '../map/map-view.js';
 import { sharePartitionOf } from '../map/view-shares.js';
-import type { Selection } from '../state/view-query.js';
+import type { ListedSelection } from '../state/view-query.js';
 import { BatchSource } from '../testing/batch-source.js';
 import { restoreMapView } from '../testing/snapshot-bytes.js';
 import { Apply, View, definitionOf, type ProjectionDefinition, type ViewOptions } from './definition.js';
@@ -46,7 +46,7 @@ const recordOf = (key: string, n: number | null) => ({
   headers,
 });
 
-const keysOf = (table: IndexedTable, selection: Selection): string[] =>
+const keysOf = (table: IndexedTable, selection: ListedSelection): string[] =>
   table.page(selection, { ...ALL, time: table.logTime }).entries.map(({ key }) => String(key));
 
 const itemsOf = ({ indexes }: IndexedTable, name = 'by'): string[] => {

@@ -31,7 +31,6 @@ export class StateIndexes {
     private readonly definition: ProjectionDefinition,
   ) {
     this.all = definition.indexNames.map((name) => new StateIndex(name));
-    map.indexMemory = this;
     if (map.entries === 0) this.follow();
   }
 

@@ -13,6 +13,7 @@ import type {
   viewServiceV1,
 } from '#wire';
 import type { Observable } from 'rxjs';
+import type { Query } from '../queries/query.js';
 import type { CommandState } from '../types/data-type.js';
 
 export type {
@@ -58,8 +59,23 @@ export interface SortedRange {
   readonly descending: boolean;
 }
 
+/** The matches of a query, in its order. `after` is a place of `QueryMatcher`, and a page's `limit` may be 0. */
+export interface FindSelection {
+  readonly kind: 'find';
+  readonly query: Query;
+  /** Whether the page has a `total`. */
+  readonly counts: boolean;
+  /** The number of matches that are skipped. */
+  readonly offset: number;
+  /** The number of partitions that share the query's limits on work. */
+  readonly partitions: number;
+}
+
 /** The entries that a page is taken from. Each kind has the name and the fields of the message that carries it between nodes. */
-export type Selection =
+export type Selection = ListedSelection | FindSelection;
+
+/** A selection that names its order itself, and needs no plan. */
+export type ListedSelection =
   /** The keys with a prefix, ascending. */
   | { readonly kind: 'scan'; readonly prefix: Buffer }
   /** The keys that an index has under a value, ascending. */
@@ -67,7 +83,7 @@ export type Selection =
   /** A part of a sorted index, in its order. */
   | ({ readonly kind: 'range'; readonly index: string } & SortedRange);
 
-/** An entry of a range has its place in the sorted index. */
+/** An entry of a range or a query has its place in that order. */
 export type PagedEntry = EntryMessage & { readonly place?: Buffer };
 
 export interface ScanPage {
@@ -76,6 +92,8 @@ export interface ScanPage {
   readonly more: boolean;
   /** Present if the page has ended early among entries that it leaves out, and so may be empty: the key or place to go on after. */
   readonly passed?: Buffer;
+  /** The number of all matches of a query that counts them. */
+  readonly total?: number;
 }
 
 export type PageRequest = Omit<Parameters<Answers<typeof viewServiceV1>['scan']>[0], 'prefix'> & {

@@ -3,7 +3,7 @@ import type { ViewChange, ViewChangeListener } from '../map/change-listeners.js'
 import type { PageBounds } from '../map/filling-page.js';
 import { MapView } from '../map/map-view.js';
 import { IndexedTable, projectionMapOptions } from '../projection/indexed-table.js';
-import type { ApplyResult, Entry, KeyCommand, ScanPage, Selection } from '../state/view-query.js';
+import type { ApplyResult, Entry, KeyCommand, ListedSelection, ScanPage } from '../state/view-query.js';
 import { isTable, shownEntry } from './stored-states.js';
 
 /** The states of one partition of a stream as its readers see them: all in JSON. */
@@ -16,7 +16,11 @@ export class ShownStates extends IndexedTable {
     return entry && shownEntry(entry);
   }
 
-  override page(selection: Selection, bounds: PageBounds): ScanPage {
+  override textOf(key: Buffer, time: LogTime): string | null {
+    return this.get(key, time)?.value.toString() ?? null;
+  }
+
+  override page(selection: ListedSelection, bounds: PageBounds): ScanPage {
     const page = super.page(selection, bounds);
     return { ...page, entries: page.entries.map(shownEntry) };
   }

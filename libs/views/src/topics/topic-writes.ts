@@ -10,6 +10,7 @@ import {
   storedJson,
   writtenValue,
 } from './topic-values.js';
+import { checkIndexable } from './topic-rows.js';
 import type { RecordName } from './topic-values.js';
 import type { DeclaredTopic } from './topic.js';
 
@@ -52,6 +53,7 @@ const checkCommand = (declared: DeclaredTopic, key: Uint8Array | null, { name, a
 const checkValue = (declared: DeclaredTopic, record: RecordName, bytes: Buffer, allowsGenerated: boolean): void => {
   const stored = storedJson(declared, record, bytes);
   const output = acceptedValue(declared, record, stored);
+  checkIndexable(declared, record, output);
   if (!allowsGenerated) checkNotGenerated(declared, record, bytes, { stored, output });
 };
 

@@ -1,5 +1,7 @@
 import { TidelineError, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { placeOfCaller, type Place } from '../boundary/places.js';
+import { byProblem, type FieldLists } from '../queries/fields.js';
+import type { By } from '../queries/query-types.js';
 import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
@@ -19,6 +21,8 @@ interface Declared {
 export interface ValueTopic<Value extends Schema = Schema> extends Declared {
   readonly kind: 'values';
   readonly value: Value;
+  /** The fields of each index. It is absent if there is none. */
+  readonly by?: FieldLists;
 }
 
 /** A topic of events, with a schema for each type. */
@@ -73,9 +77,10 @@ interface GivenOptions extends TopicOptions {
   readonly value?: unknown;
   readonly events?: Readonly<Record<string, unknown>>;
   readonly upgrade?: unknown;
+  readonly by?: unknown;
 }
 
-const problemOf = ({ value, events, check, upgrade, ...settings }: GivenOptions): string | null => {
+const problemOf = ({ value, events, check, upgrade, by, ...settings }: GivenOptions): string | null => {
   const unknown = Object.keys(settings).find((name) => !Object.hasOwn(SETTINGS, name));
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
@@ -86,7 +91,10 @@ const problemOf = ({ value, events, check, upgrade, ...settings }: GivenOptions)
   const [wrong] = schemas.find(([, schema]) => !isSchema(schema)) ?? [];
   if (wrong !== undefined) return `${String(wrong)} is no Standard Schema, as those of zod, valibot or ArkType are`;
   const checked = topicSettingsOf(settings);
-  return typeof checked === 'string' ? checked : upgradeProblem(upgrade, events);
+  if (typeof checked === 'string') return checked;
+  if (by !== undefined && (events !== undefined || checked.view?.kind === 'none'))
+    return 'by is for a topic of values with a view; a fold of events takes it too';
+  return byProblem(by) ?? upgradeProblem(upgrade, events);
 };
 
 /**
@@ -132,6 +140,8 @@ export function topic<Value extends Schema>(
     readonly value: Value & Storable<Value>;
     readonly events?: undefined;
     readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
+    /** The indexes that serve `find`. They see each value as its readers get it. */
+    readonly by?: By<OutputOf<NoInfer<Value>>>;
   },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(
@@ -147,8 +157,9 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
   const problem = problemOf(options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
-  const { value, events, check = 'node', upgrade, ...settings } = options;
-  const schemas = events === undefined ? { kind: 'values', value } : { kind: 'events', events };
+  const { value, events, check = 'node', upgrade, by, ...settings } = options;
+  const schemas =
+    events === undefined ? { kind: 'values', value, ...(by !== undefined && { by }) } : { kind: 'events', events };
   const declared = { name, settings, check, ...schemas, ...(upgrade !== undefined && { upgrade }) };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }
@@ -161,6 +172,9 @@ export const placeOfTopic = (declared: DeclaredTopic): Place | null => {
   const noted = Reflect.get(declared, DECLARED) as Place | true | null;
   return noted === true ? null : noted;
 };
+
+export const indexesOfTopic = (declared: DeclaredTopic | undefined): FieldLists =>
+  (declared?.kind === 'values' && declared.by) || [];
 
 export const nameOfTopic = (given: string | DeclaredTopic): string => (isDeclaredTopic(given) ? given.name : given);
 

@@ -37,7 +37,7 @@ import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
 import { groupFailuresV1 } from './group-failures-v1.js';
 import { groupServiceV1 } from './group-service-v1.js';
-import { placedEntry, projections, sortedRange } from './projection-service-v1.js';
+import { foundEntries, placedEntry, queryRange, projections, sortedRange } from './projection-service-v1.js';
 import { groupPartition, letterLog, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } from './view-service-v1.js';
 
@@ -161,6 +161,12 @@ export const gatewayServiceV1 = {
     0x042f,
     message({ ...scope, ...read, ...sortedRange, ...pageRange, ...seen }),
     message({ entries: list(placedEntry), ...pageEnd }),
+  ),
+  /** Returns the matches of a query. Gateways before 0.5.0 do not have this call. */
+  find: requestCall(
+    0x0427,
+    message({ view: text, ...read, ...queryRange, ...pageRange, ...seen }),
+    message({ ...foundEntries, ...pageEnd }),
   ),
   readCommands: requestCall(0x040f, readCommandsRequest, commandResults),
   createTopic: requestCall(0x040c, joined(message(newTopic), joined(expiredTo, compact)), nothing),

@@ -1,4 +1,4 @@
-import { LEVEL_OF } from '#kernel';
+import { LEVEL_OF, TidelineError } from '#kernel';
 import {
   bool,
   bytes,
@@ -202,7 +202,31 @@ export const sortedRange = { index: text, from: optional(text), to: optional(tex
 export const placedEntry = joined(entry, message({ place: bytes }));
 export type PlacedEntry = Decoded<typeof placedEntry>;
 
+/** The receiver checks a query with `queryOf` in libs/views. */
+const jsonQuery: Codec<unknown> = {
+  bytesMin: 1,
+  write: (writer, query) => text.write(writer, JSON.stringify(query)),
+  read: (reader) => {
+    const json = text.read(reader);
+    try {
+      return JSON.parse(json) as unknown;
+    } catch (cause) {
+      throw new TidelineError('malformed-frame', 'a query is no JSON', { cause });
+    }
+  },
+};
+/** The matches of a query from `offset` on. In a page of them, `after` is the place of an entry. */
+export const queryRange = { query: jsonQuery, counts: bool, offset: varint };
+/** The `total` of a query that does not count is 0. */
+export const foundEntries = { entries: list(placedEntry), total: varint };
+
 export const projectionServiceV1 = {
+  /** Returns one partition's matches of a query, in a view of any kind. Hosts before 0.5.0 do not have this call. */
+  find: requestCall(
+    0x0323,
+    message({ ...viewRead, ...queryRange, partitions: varint, ...pageRange }),
+    message({ ...foundEntries, more: bool, position }),
+  ),
   /** Returns the entries of one projection partition in the order of a sorted index. Hosts before 0.3.0 do not have this call. */
   range: requestCall(
     0x032f,

@@ -1,6 +1,7 @@
 import {
   ByteWriter,
   GET_KEYS_MAX,
+  LEVEL_OF,
   NO_OFFSET,
   RESULT_OFFSETS_MAX,
   TidelineError,
@@ -29,6 +30,7 @@ import {
   type ScanRequest,
 } from '#view-reads';
 import {
+  KEY_FIELD,
   assertHasValue,
   otherKeysOf,
   type ApplyResult,
@@ -41,7 +43,9 @@ import {
   type KeyCommand,
   type Position,
   type ProjectionDescription,
+  type PagedEntry,
   type ReadPoint,
+  type Selection,
   type ViewQuery,
   type ViewStats,
 } from '#views';
@@ -102,7 +106,9 @@ export interface CopiedEntries {
 }
 
 export interface ScanRead {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly PagedEntry[];
+  /** The number of all matches of a query that counts them. */
+  readonly total?: number;
   /** There may be more after the last entry. */
   readonly more: boolean;
   readonly readPositions: readonly ReadPosition[];
@@ -380,7 +386,8 @@ export class ReadPath {
     consistency: Consistency,
     timeoutMs?: number,
   ): Promise<ScanRead> {
-    user.allowAll('read', viewName, request.selection.kind === 'scan' ? request.selection.prefix : undefined);
+    allowSelection(user, viewName, request.selection);
+    if (request.selection.kind === 'find') this.parts.level.assert(LEVEL_OF.queries, 'find');
     const deadlineMs = this.points.deadlineMs(timeoutMs);
     const readable = await this.parts.topics.readable(viewName);
     const { reached, ...page } = await this.scans.scan(readable, request, consistency, deadlineMs);
@@ -517,6 +524,17 @@ export class ReadPath {
     readSeconds?.observe((time.clock.monotonicMs() - beganMs) / 1000);
   }
 }
+
+/** A selection needs the right to every key that it could have, since its total and its refusal would tell of the others. */
+export const allowSelection = (user: User, view: string, selection: Selection): void => {
+  if (selection.kind !== 'find')
+    return user.allowAll('read', view, selection.kind === 'scan' ? selection.prefix : undefined);
+  const { where, prefix } = selection.query;
+  const keys = where[KEY_FIELD] as readonly string[] | undefined;
+  if (keys === undefined) return user.allowAll('read', view, prefix === '' ? undefined : Buffer.from(prefix));
+  user.know(view);
+  if (!user.may('read', view)) for (const key of keys) user.allow('read', view, Buffer.from(key));
+};
 
 const notAnswered = (count: number): { found: Buffer; position: Position } => {
   const writer = new ByteWriter(count);

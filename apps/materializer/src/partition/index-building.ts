@@ -1,0 +1,34 @@
+import { repeatWithin } from '#kernel';
+import { indexesOfTopic, rowReaderOf } from '#views';
+import type { HostedPartition, PartitionHost } from './hosted-partition.js';
+
+type BuildingHost = Pick<PartitionHost, 'share' | 'memory' | 'declared'>;
+
+/**
+ * Builds the indexes of `by` while the partition applies its log and answers other reads. A topic has those of its declaration, which
+ * changes under `--watch`.
+ */
+export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): void => {
+  const { content, subscriptions } = partition;
+  let isRunning = false;
+  const build = (): void => {
+    if (isRunning || content.fields?.isBuilt !== false) return;
+    isRunning = true;
+    host.share.run((left) => {
+      isRunning = false;
+      if (partition.isClosed) return;
+      repeatWithin(left, () => content.fields?.buildStep() === true);
+      host.memory.check();
+      build();
+    });
+  };
+  // A change may make the indexes start over.
+  subscriptions.add(partition.applied.subscribe(build));
+  if (partition.projection !== null || host.declared === undefined) return build();
+  const declarations = host.declared.changes.subscribe((topics) => {
+    const declared = topics.get(partition.target.topic);
+    content.declare(indexesOfTopic(declared), rowReaderOf(declared));
+    build();
+  });
+  subscriptions.add(declarations);
+};

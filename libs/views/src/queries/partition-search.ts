@@ -1,0 +1,276 @@
+import { TidelineError, asLogTime, type LogTime } from '#kernel';
+import { FillingPage, type PageBounds } from '../map/filling-page.js';
+import type { MapView } from '../map/map-view.js';
+import type { SortedBytes } from '../memory/sorted-bytes.js';
+import { latin1Of } from '../memory/sorted-page.js';
+import type { Entry, FindSelection, ScanPage } from '../state/view-query.js';
+import type { FieldIndexes } from './field-indexes.js';
+import { formEndIn, textAbove, type RowReader } from './fields.js';
+import { FirstPlaces } from './first-places.js';
+import { QueryMatcher } from './query-matcher.js';
+import { SEARCH_LIMITS, bestPlanOf, indexPlanOf, keyPlanOf, noIndexFor, rangeIn } from './query-plan.js';
+import type { ItemRange, PlanNeeds, QueryPlan, SearchLimits } from './query-plan.js';
+
+const ALWAYS = asLogTime(0);
+const NO_VALUE = Buffer.alloc(0);
+/** The most expired rows that are parsed to take them out of a count by ranks. */
+const EXPIRED_ROWS_MAX = 1000;
+
+/** One partition of a view, as a search needs it. */
+export interface SearchedRows {
+  readonly map: MapView;
+  readonly fields: FieldIndexes | null;
+  readonly readRow: RowReader;
+  /** The beginning of the keys that no read shows; null if there are none. */
+  readonly reservedPrefix: string | null;
+  get(key: Buffer, time: LogTime): Entry | null;
+  /** Returns the text of an entry that exists at `time`; it is empty for a collection. */
+  textOf(key: Buffer, time: LogTime): string | null;
+}
+
+/** Returns one partition's share of a number of evenly spread keys, with four standard deviations to spare. */
+export const shareOfPartition = (count: number, partitions: number): number => {
+  const share = count / partitions;
+  return Math.min(count, Math.ceil(share + 4 * Math.sqrt(share)));
+};
+
+const limitsOf = (partitions: number): SearchLimits => ({
+  rows: shareOfPartition(SEARCH_LIMITS.rows, partitions),
+  rowBytes: Math.max(SEARCH_LIMITS.rowBytes / partitions, SEARCH_LIMITS.rowBytes / 4),
+  items: shareOfPartition(SEARCH_LIMITS.items, partitions),
+});
+
+/** One query in one partition. It is planned and run in one turn, in which the rows do not change. */
+export class PartitionSearch {
+  private readonly matcher: QueryMatcher;
+  private readonly needs: PlanNeeds;
+  private readonly descending: boolean;
+  private readonly after: string | null;
+  /** Null if the query names its keys, or no plan is within the limits. */
+  private readonly plan: QueryPlan | null = null;
+  private readonly mayHaveExpired: boolean;
+  private readonly left: { -readonly [Name in keyof SearchLimits]: number };
+
+  constructor(
+    private readonly rows: SearchedRows,
+    private readonly selection: FindSelection,
+    private readonly bounds: PageBounds & { readonly view: string },
+  ) {
+    const { query, offset, counts, partitions } = selection;
+    const matcher = (this.matcher = new QueryMatcher(query));
+    // One more place tells whether the page is the last.
+    const wanted = bounds.limit === 0 ? 0 : offset + bounds.limit + 1;
+    this.needs = { wanted, counts, limits: limitsOf(partitions) };
+    this.left = { ...this.needs.limits, items: this.needs.limits.items + wanted };
+    this.descending = query.order === 'desc';
+    this.after = bounds.after && latin1Of(bounds.after);
+    this.mayHaveExpired = (rows.map.nextExpiry() ?? Infinity) <= bounds.time;
+    if (matcher.keys !== null) return;
+    const { fields, map } = rows;
+    // The size of a range of keys is known only once the keys are in order.
+    const isNarrowed = matcher.prefix !== '' || (matcher.orderBy === null && (query.from ?? query.to) !== null);
+    const indexes = fields?.isBuilt === true && matcher.prefix === '' ? fields.all : [];
+    const ofKeys = keyPlanOf(matcher, map.entries);
+    this.plan =
+      bestPlanOf([...indexes.map((index) => indexPlanOf(index, matcher)), ofKeys], this.needs) ??
+      (isNarrowed ? ofKeys : null);
+  }
+
+  /** Whether `MapView.prepareScan` must return true before `page` is called. */
+  get needsKeyOrder(): boolean {
+    return this.plan?.index === null;
+  }
+
+  /** Whether the query has to wait for the indexes to be built. */
+  get lacksIndexes(): boolean {
+    return this.plan === null && this.matcher.keys === null && this.rows.fields?.isBuilt === false;
+  }
+
+  /** @throws TidelineError `no-index` · `not-ready` while indexes are built, or very many expired rows wait for their removal */
+  page(): ScanPage {
+    const { matcher, selection, needs } = this;
+    const first = new FirstPlaces(needs.wanted, this.descending);
+    if (matcher.keys !== null) return this.pageOf(first, selection.offset, this.addRows(matcher.keys, first));
+    if (this.plan === null) throw this.refusal();
+    const items = this.plan.index?.items ?? this.rows.map.keyOrder;
+    const plan = this.plan.index === null ? this.keyPlanIn(items) : this.plan;
+    const unlisted: string[] = [];
+    plan.index?.unlisted.walk('', (key) => unlisted.push(key) <= needs.limits.rows);
+    const ranked = selection.counts && plan.isExact ? this.countByRanks(plan) : null;
+    const walksAll = selection.counts && ranked === null;
+    const total = this.addRows(unlisted, first) + (ranked ?? 0);
+    if (walksAll || !plan.isOrdered) {
+      const walked = walksAll || needs.wanted > 0 ? this.walkAll(plan, items, first) : 0;
+      return this.pageOf(first, selection.offset, walksAll ? total + walked : total);
+    }
+    const ranges = plan.ranges.map((range) => this.afterCursor(range));
+    if (
+      selection.offset === 0 ||
+      ranges.length !== 1 ||
+      !plan.isExact ||
+      total !== (ranked ?? 0) ||
+      this.mayHaveExpired
+    ) {
+      for (const range of ranges) this.walkInOrder(plan, items, range, first);
+      return this.pageOf(first, selection.offset, total);
+    }
+    const rest = new FirstPlaces(Math.max(0, needs.wanted - selection.offset), this.descending);
+    this.walkInOrder(plan, items, this.afterOffset(items, ranges[0]), rest);
+    return this.pageOf(rest, 0, total);
+  }
+
+  private keyPlanIn(keys: SortedBytes): QueryPlan {
+    const { matcher, rows } = this;
+    const { prefix, orderBy, low, high } = matcher;
+    const whole = rangeIn(keys, '', prefix, textAbove(prefix));
+    const bounded = orderBy === null ? within(whole, low, high ?? whole.high) : whole;
+    const { reservedPrefix: reserved } = rows;
+    const hasReserved = reserved !== null && keys.count(reserved, textAbove(reserved)!) > 0;
+    const ranges = hasReserved
+      ? [within(bounded, '', reserved), within(bounded, textAbove(reserved)!, bounded.high)]
+      : [bounded];
+    return keyPlanOf(
+      matcher,
+      ranges.reduce((sum, range) => sum + keys.count(range.low, range.high), 0),
+      ranges,
+    );
+  }
+
+  /** Returns the number of live rows in the ranges of an exact plan, or null if too many have expired. */
+  private countByRanks({ size, index }: QueryPlan): number | null {
+    const expired = this.mayHaveExpired ? this.rows.map.expiredKeys(this.bounds.time, EXPIRED_ROWS_MAX) : [];
+    if (expired === null) return null;
+    const isCounted = (key: string): boolean => {
+      const bytes = Buffer.from(key, 'latin1');
+      const text = index?.unlisted.has(key) === true ? null : this.rows.textOf(bytes, ALWAYS);
+      return text !== null && this.matcher.placeOf(key, this.rows.readRow(bytes, text)) !== null;
+    };
+    return size - expired.filter(isCounted).length;
+  }
+
+  /** Offers the rows of these keys, and returns how many of them match. */
+  private addRows(keys: Iterable<string>, first: FirstPlaces): number {
+    let matches = 0;
+    for (const key of keys) {
+      const place = this.placeOfRow(key);
+      if (place === null) continue;
+      matches++;
+      this.offer(place, first);
+    }
+    return matches;
+  }
+
+  /** Offers every row of the ranges, and returns how many of them match. */
+  private walkAll(plan: QueryPlan, items: SortedBytes, first: FirstPlaces): number {
+    if (plan.size > this.left.items) throw this.refusal();
+    const seen = plan.hasRepeats ? new Set<string>() : null;
+    let matches = 0;
+    for (const range of plan.ranges)
+      this.walk(items, range, (item) => {
+        const place = this.placeOfItem(plan, range, item, seen);
+        if (place !== null) {
+          matches++;
+          this.offer(place, first);
+        }
+        return true;
+      });
+    return matches;
+  }
+
+  /** Offers the rows of a range until they come too late for the page. */
+  private walkInOrder(plan: QueryPlan, items: SortedBytes, range: ItemRange, first: FirstPlaces): void {
+    let left = this.needs.wanted;
+    this.left.items += left;
+    this.walk(items, range, (item) => {
+      if (!first.admits(item.slice(range.prefix.length))) return false;
+      if (--this.left.items < 0) throw this.refusal();
+      const place = this.placeOfItem(plan, range, item, null);
+      if (place === null) return true;
+      first.add(place);
+      return --left > 0;
+    });
+  }
+
+  private walk(items: SortedBytes, { low, high }: ItemRange, visit: (item: string) => boolean): void {
+    if (this.descending) items.walkDown(high, (item) => item >= low && visit(item));
+    else items.walk(low, (item) => item < high && visit(item));
+  }
+
+  private offer(place: string, first: FirstPlaces): void {
+    const { after } = this;
+    if (first.admits(place) && (after === null || first.isBefore(after, place))) first.add(place);
+  }
+
+  private afterCursor(range: ItemRange): ItemRange {
+    if (this.after === null) return range;
+    const item = range.prefix + this.after;
+    // NUL makes the least text above the item.
+    return this.descending ? within(range, '', item) : within(range, `${item}\0`, range.high);
+  }
+
+  private afterOffset(items: SortedBytes, range: ItemRange): ItemRange {
+    const { offset } = this.selection;
+    const count = items.count(range.low, range.high);
+    if (offset >= count) return within(range, range.high, range.high);
+    if (this.descending) return within(range, '', items.textAfter(range.low, count - offset));
+    return within(range, items.textAfter(range.low, offset), range.high);
+  }
+
+  /** Returns the place of an item's row, or null if that does not match, has expired or was seen already. */
+  private placeOfItem(plan: QueryPlan, range: ItemRange, item: string, seen: Set<string> | null): string | null {
+    const { conditions, orderBy } = this.matcher;
+    let [start, orderForm] = [0, ''];
+    for (const [i, field] of (plan.index?.fields ?? []).entries()) {
+      const end = formEndIn(item, start);
+      if (i >= plan.fixed && conditions.get(field)?.has(item.slice(start, end)) === false) return null;
+      if (field === orderBy) orderForm = item.slice(start, end);
+      start = end;
+    }
+    const key = item.slice(start);
+    if (seen !== null && seen.size === seen.add(key).size) return null;
+    if (plan.needsRows) return this.placeOfRow(key);
+    if (this.mayHaveExpired && this.rows.map.read(Buffer.from(key, 'latin1'), this.bounds.time) === null) return null;
+    if (plan.isOrdered) return item.slice(range.prefix.length);
+    return this.matcher.isInBounds(orderForm + key) ? orderForm + key : null;
+  }
+
+  private placeOfRow(key: string): string | null {
+    const { rows, left, matcher } = this;
+    const bytes = Buffer.from(key, 'latin1');
+    const text = rows.textOf(bytes, this.bounds.time);
+    if (text === null) return null;
+    if (--left.rows < 0 || (left.rowBytes -= text.length) < 0) throw this.refusal();
+    const isParsed = matcher.conditions.size > 0 || matcher.orderBy !== null;
+    return matcher.placeOf(key, isParsed ? rows.readRow(bytes, text) : undefined);
+  }
+
+  private pageOf(first: FirstPlaces, skipped: number, total: number): ScanPage {
+    const { bounds, rows, matcher } = this;
+    const page = new FillingPage(bounds);
+    for (const text of first.sorted().slice(skipped)) {
+      const place = Buffer.from(text, 'latin1');
+      const entry = rows.get(place.subarray(place.length - matcher.keyOf(text).length), bounds.time)!;
+      const value = bounds.values ? entry.value : NO_VALUE;
+      if (!page.takes(entry.key.length, value.length)) break;
+      const { key, offset, logTime, expiresAt, contentType } = entry;
+      page.entries.push({ key, value, offset, logTime, expiresAt, contentType, place });
+    }
+    return { ...page.finish(), ...(this.selection.counts && { total }) };
+  }
+
+  private refusal(): TidelineError {
+    const { fields, map } = this.rows;
+    const { view, time } = this.bounds;
+    if (fields?.isBuilt === false && this.matcher.prefix === '')
+      return new TidelineError('not-ready', `the indexes of ${view} are being built: ${fields.builtPercent} %`);
+    if (this.plan?.isExact === true && this.mayHaveExpired && map.expiredKeys(time, EXPIRED_ROWS_MAX) === null)
+      return new TidelineError('not-ready', `very many entries of ${view} have expired, and are being removed`);
+    return noIndexFor(view, this.matcher, fields?.all ?? []);
+  }
+}
+
+const within = ({ prefix, low, high }: ItemRange, least: string, above: string): ItemRange => ({
+  prefix,
+  low: least > low ? least : low,
+  high: above < high ? above : high,
+});

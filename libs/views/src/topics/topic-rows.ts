@@ -1,0 +1,32 @@
+import { isTidelineError } from '#kernel';
+import { ITEM_BYTES_MAX, ROW_ITEMS_MAX, itemsOfRow } from '../queries/field-index.js';
+import { readJsonRow, type RowReader } from '../queries/fields.js';
+import { withinSchemas } from './schema-boundary.js';
+import { checkedValue, invalidValue, type RecordName } from './topic-values.js';
+import { indexesOfTopic, type DeclaredTopic } from './topic.js';
+
+/** Returns the reader by which queries see a topic's values. A value that does not fit the schema is seen as it is stored, so no index loses it. */
+export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
+  if (declared?.kind !== 'values') return readJsonRow;
+  return (key, text) => {
+    const stored = readJsonRow(key, text);
+    try {
+      return stored === undefined
+        ? stored
+        : withinSchemas(declared, { key }, () => checkedValue(declared, { key, type: null }, stored));
+    } catch (error) {
+      if (!isTidelineError(error, 'invalid-value')) throw error;
+      // A check that was stopped may have left its argument changed.
+      return readJsonRow(key, text);
+    }
+  };
+};
+
+/** Refuses a value that every query of an index would have to parse. @throws TidelineError `invalid-value` */
+export const checkIndexable = (declared: DeclaredTopic, record: RecordName, row: unknown): void => {
+  for (const fields of indexesOfTopic(declared)) {
+    if (itemsOfRow(fields, row).prefixes.length > 0) continue;
+    const problem = `an index takes at most ${ITEM_BYTES_MAX} bytes of a value's fields, and ${ROW_ITEMS_MAX} elements of its lists`;
+    throw invalidValue(declared, record, { field: fields.join(', '), problem });
+  }
+};
