@@ -52,6 +52,8 @@ export const ERROR_CODES = {
   'no-index': rejected(400, 'the query would read too many rows; the error names the index that would serve it'),
   'offset-out-of-range': rejected(400, 'the offset is below the log start or beyond the end'),
   'condition-failed': rejected(412, 'the condition of the write did not hold'),
+  'not-unique': rejected(409, 'another entry has the value of a field that its topic declares as unique'),
+  'missing-parent': rejected(409, 'the entry that a field of belongsTo names does not exist'),
   'wrong-type': rejected(409, 'the entry holds another data type'),
   'unknown-command': rejected(400, 'the data type has no such command'),
   'not-an-integer': rejected(400, 'an argument or a value is no whole number within the limits'),

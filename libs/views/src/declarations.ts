@@ -13,6 +13,13 @@ import {
 import { hasAppliers, isView } from './projection/definition.js';
 import { wrongStream } from './streams/stream-checks.js';
 import { StreamDefinition } from './streams/stream-definition.js';
+import {
+  constraintsOf,
+  ownWriterProblem,
+  widthProblem,
+  withParents,
+  type ConstrainedTopics,
+} from './topics/constraints.js';
 import { isAsynchronous, type Schema } from './topics/schema.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
@@ -91,6 +98,33 @@ const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: Readon
   }
 };
 
+/** The cluster's own appends are no transactions, so they cannot obey constraints. */
+const assertConstraintsFit = (
+  definitions: readonly ViewDefinition[],
+  topics: ReadonlyMap<string, DeclaredTopic>,
+): void => {
+  const constrained = constraintsOf(topics);
+  const writers = [
+    ...definitions.map((view) => ({
+      who: `view ${view.name}`,
+      target:
+        view instanceof StreamDefinition
+          ? view.target
+          : view instanceof DerivedDefinition && view.step.options.publishTo,
+    })),
+    ...Array.from(topics.values(), ({ name, settings }) => ({
+      who: `expiredTo of topic ${name}`,
+      target: settings.expiredTo,
+    })),
+  ];
+  const writer = writers.find(({ target }) => constrained.has(target || ''));
+  const problem =
+    writer === undefined
+      ? widthProblem(constrained, (name) => topics.get(name)?.settings.partitions ?? 1)
+      : ownWriterProblem(writer.who, writer.target as string);
+  if (problem !== null) throw new TidelineError('bad-option', problem);
+};
+
 /** Refuses a topic in which the node would refuse every value. */
 const assertWritable = (declared: DeclaredTopic): void => {
   if (declared.check !== 'node' || !Object.values(schemasOf(declared)).every(isAsynchronous)) return;
@@ -118,7 +152,14 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
   ];
   const found = new Map<string, DeclaredTopic>();
   for (const rank of ranks) {
-    const open = rank.filter(({ declared }) => !found.has(declared.name));
+    const open = rank
+      .flatMap(({ declared, where }) =>
+        withParents(declared).map((each) => ({
+          declared: each,
+          where: each === declared ? where : `in belongsTo of topic ${declared.name}`,
+        })),
+      )
+      .filter(({ declared }) => !found.has(declared.name));
     for (const { declared, where } of open) {
       const first = open.find((other) => other.declared.name === declared.name)!;
       if (!isSame(first.declared, declared)) {
@@ -130,6 +171,7 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
   }
   assertTargetsFit(definitions, found);
   found.forEach(assertWritable);
+  assertConstraintsFit(definitions, found);
   return found;
 };
 
@@ -137,8 +179,10 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
 export class DeclaredTopics {
   /** Emits the present declarations, and each later set of them. */
   readonly changes: BehaviorSubject<ReadonlyMap<string, DeclaredTopic>>;
+  constrained: ConstrainedTopics;
 
   constructor(byName: ReadonlyMap<string, DeclaredTopic> = new Map()) {
+    this.constrained = constraintsOf(byName);
     this.changes = new BehaviorSubject(byName);
   }
 
@@ -147,6 +191,7 @@ export class DeclaredTopics {
   }
 
   set byName(topics: ReadonlyMap<string, DeclaredTopic>) {
+    this.constrained = constraintsOf(topics);
     this.changes.next(topics);
   }
 

@@ -43,6 +43,16 @@ export type FieldOf<Row> = PathOf<FieldsOf<Row>>;
 /** The name of a field by which rows can be ordered, which is any but a list. */
 export type OrderFieldOf<Row> = Exclude<FieldOf<Row>, PathOf<Extract<FieldsOf<Row>, { isList: true }>>> | '$key';
 
+type KeyPathOf<Fields> =
+  Fields extends Field<infer Path extends string, infer Value, false>
+    ? [Extract<Exclude<Value, null>, string | number>] extends [never]
+      ? never
+      : Path
+    : never;
+
+/** The name of a field that can hold a key, as a text or a number. */
+export type KeyFieldOf<Row> = KeyPathOf<FieldsOf<Row>>;
+
 /**
  * The indexes of a topic or view, each as a list of fields. An index serves a query that gives values for its first fields, and is ordered by
  * its last: `['author', 'createdAt']`. A field that holds a list gives an item for each element.

@@ -1,7 +1,7 @@
-import { TidelineError, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
+import { TidelineError, VIEW_LIMIT_NAMES, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { placeOfCaller, type Place } from '../boundary/places.js';
-import { byProblem, type FieldLists } from '../queries/fields.js';
-import type { By } from '../queries/query-types.js';
+import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
+import type { By, KeyFieldOf, OrderFieldOf } from '../queries/query-types.js';
 import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
@@ -23,6 +23,10 @@ export interface ValueTopic<Value extends Schema = Schema> extends Declared {
   readonly value: Value;
   /** The fields of each index. It is absent if there is none. */
   readonly by?: FieldLists;
+  /** The lists of fields whose values no two entries share. It is absent if there is none. */
+  readonly unique?: FieldLists;
+  /** The parent of each field that holds a key. A text is the topic's own name. It is absent if there is no parent. */
+  readonly belongsTo?: Readonly<Record<string, ValueTopic | string>>;
 }
 
 /** A topic of events, with a schema for each type. */
@@ -60,6 +64,8 @@ type EventUpgrade<Events extends EventSchemas> =
   | ((stored: Stored, type: keyof Events & string) => InputOf<Events[keyof Events]>)
   | { readonly [Type in keyof Events]?: (stored: Stored) => InputOf<Events[Type]> };
 
+type UniqueField<Row> = Exclude<OrderFieldOf<Row>, '$key'>;
+
 const DECLARED = Symbol.for('tideline.topic');
 const SETTINGS: Record<keyof GivenTopicSettings, true> = {
   partitions: true,
@@ -78,10 +84,36 @@ interface GivenOptions extends TopicOptions {
   readonly events?: Readonly<Record<string, unknown>>;
   readonly upgrade?: unknown;
   readonly by?: unknown;
+  readonly unique?: unknown;
+  readonly belongsTo?: unknown;
 }
 
-const problemOf = ({ value, events, check, upgrade, by, ...settings }: GivenOptions): string | null => {
-  const unknown = Object.keys(settings).find((name) => !Object.hasOwn(SETTINGS, name));
+const listsOf = (unique: readonly unknown[]): unknown[][] => unique.map((fields) => [fields].flat());
+
+const uniqueProblem = (unique: unknown = []): string | null =>
+  Array.isArray(unique) && byProblem(listsOf(unique)) === null
+    ? null
+    : `unique has up to ${INDEXES_MAX} fields or lists of up to ${INDEX_FIELDS_MAX} fields, as ['email', ['team', 'name']]`;
+
+const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): string | null => {
+  const form = "belongsTo has a declared topic of values for each field, as { author: users }, or the topic's own name";
+  if (typeof belongsTo !== 'object' || belongsTo === null || Array.isArray(belongsTo)) return form;
+  if (Object.keys(belongsTo).length > INDEXES_MAX) return `belongsTo has at most ${INDEXES_MAX} fields`;
+  for (const [field, given] of Object.entries(belongsTo)) {
+    const parent =
+      given === name ? { name, settings: { view } } : isDeclaredTopic(given) && given.kind === 'values' && given;
+    if (!isFieldName(field) || !parent) return form;
+    const limit = VIEW_LIMIT_NAMES.find((each) => parent.settings.view?.[each]);
+    if (parent.settings.view?.kind === 'none') return `its parent ${parent.name} needs a view`;
+    if (limit)
+      return `its parent ${parent.name} has ${limit}, and an entry that expires or is evicted would leave its rows behind`;
+  }
+  return null;
+};
+
+const problemOf = (name: string, options: GivenOptions): string | null => {
+  const { value, events, check, upgrade, by, unique, belongsTo, ...settings } = options;
+  const unknown = Object.keys(settings).find((option) => !Object.hasOwn(SETTINGS, option));
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
   if ((value === undefined) === (events === undefined)) return 'it has either value or events';
@@ -94,7 +126,12 @@ const problemOf = ({ value, events, check, upgrade, by, ...settings }: GivenOpti
   if (typeof checked === 'string') return checked;
   if (by !== undefined && (events !== undefined || checked.view?.kind === 'none'))
     return 'by is for a topic of values with a view; a fold of events takes it too';
-  return byProblem(by) ?? upgradeProblem(upgrade, events);
+  if (
+    (unique ?? belongsTo) !== undefined &&
+    (events !== undefined || checked.view?.kind === 'none' || check === 'client')
+  )
+    return 'unique and belongsTo are for a topic of values with a view, whose writes the node checks';
+  return byProblem(by) ?? uniqueProblem(unique) ?? parentsProblem(name, options) ?? upgradeProblem(upgrade, events);
 };
 
 /**
@@ -142,6 +179,13 @@ export function topic<Value extends Schema>(
     readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
     /** The indexes that serve `find`. They see each value as its readers get it. */
     readonly by?: By<OutputOf<NoInfer<Value>>>;
+    /** Fields whose value no two entries share. A list stands for its fields together. Null and a missing field are exempt. */
+    readonly unique?: readonly (
+      | UniqueField<OutputOf<NoInfer<Value>>>
+      | readonly UniqueField<OutputOf<NoInfer<Value>>>[]
+    )[];
+    /** The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it. */
+    readonly belongsTo?: { readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string };
   },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(
@@ -155,11 +199,14 @@ export function topic<Events extends EventSchemas>(
 export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const badName = topicNameProblem(String(name));
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
-  const problem = problemOf(options);
+  const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
-  const { value, events, check = 'node', upgrade, by, ...settings } = options;
+  const { value, events, check = 'node', upgrade, by, unique, belongsTo, ...settings } = options;
+  const ofFields = Object.entries({ by, unique: unique && listsOf(unique as unknown[]), belongsTo }).filter(
+    ([, given]) => given,
+  );
   const schemas =
-    events === undefined ? { kind: 'values', value, ...(by !== undefined && { by }) } : { kind: 'events', events };
+    events === undefined ? { kind: 'values', value, ...Object.fromEntries(ofFields) } : { kind: 'events', events };
   const declared = { name, settings, check, ...schemas, ...(upgrade !== undefined && { upgrade }) };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }
@@ -173,8 +220,17 @@ export const placeOfTopic = (declared: DeclaredTopic): Place | null => {
   return noted === true ? null : noted;
 };
 
-export const indexesOfTopic = (declared: DeclaredTopic | undefined): FieldLists =>
-  (declared?.kind === 'values' && declared.by) || [];
+/** Returns the indexes of `by`, and one for each constraint whose fields do not begin another index. */
+export const indexesOfTopic = (declared: DeclaredTopic | undefined): FieldLists => {
+  if (declared?.kind !== 'values') return [];
+  const { by = [], unique, belongsTo } = declared;
+  if (unique === undefined && belongsTo === undefined) return by;
+  const indexes = [...by];
+  for (const fields of [...(unique ?? []), ...Object.keys(belongsTo ?? {}).map((field) => [field])])
+    if (!indexes.some((index) => fields.every((field) => index.slice(0, fields.length).includes(field))))
+      indexes.push(fields);
+  return indexes;
+};
 
 export const nameOfTopic = (given: string | DeclaredTopic): string => (isDeclaredTopic(given) ? given.name : given);
 

@@ -1,0 +1,78 @@
+import { expect, test } from '@jest/globals';
+import { z } from 'zod';
+import { declarationsAmong, topicsOf } from '../declarations.js';
+import { table } from '../derived/sources.js';
+import { constraintsOf } from './constraints.js';
+import { indexesOfTopic, topic } from './topic.js';
+
+const user = z.object({
+  email: z.string(),
+  team: z.string().nullable(),
+  tags: z.array(z.string()),
+  isAdmin: z.boolean(),
+});
+const post = z.object({ author: z.string(), replyTo: z.int().optional(), at: z.number() });
+const users = topic('users', { value: user, unique: ['email', ['team', 'isAdmin']] });
+const posts = topic('posts', { value: post, belongsTo: { author: users, replyTo: 'posts' }, by: [['author', 'at']] });
+const start = (...values: unknown[]) => topicsOf(declarationsAmong(values));
+
+test('a constraint gets an index unless its fields begin one of by', () => {
+  expect(indexesOfTopic(users)).toEqual([['email'], ['team', 'isAdmin']]);
+  expect(indexesOfTopic(posts)).toEqual([['author', 'at'], ['replyTo']]);
+});
+
+test("a node knows a parent through its child's declaration", () => {
+  const likes = topic('likes', { value: z.object({ post: z.string() }), belongsTo: { post: posts } });
+  const constrained = constraintsOf(start(likes));
+  expect([...constrained.keys()]).toEqual(['likes', 'posts', 'users']);
+  expect(constrained.get('posts')!.children.map(({ child }) => child)).toEqual(['likes', 'posts']);
+  expect(() => start(posts, topic('users', { value: user }))).toThrow(
+    'one in belongsTo of topic posts and one exported',
+  );
+});
+
+test('a field that is misspelt, a list, or unable to hold a key does not compile', () => {
+  // @ts-expect-error The field is misspelt.
+  topic('t', { value: user, unique: ['mail'] });
+  // @ts-expect-error The field is a list.
+  topic('t', { value: user, unique: [['email', 'tags']] });
+  // @ts-expect-error The field is misspelt.
+  topic('t', { value: post, belongsTo: { writer: users } });
+  // @ts-expect-error A boolean is no key.
+  topic('t', { value: user, belongsTo: { isAdmin: users } });
+  const log = topic('log', { events: { post } });
+  // @ts-expect-error A topic of events is no parent.
+  expect(() => topic('t', { value: post, belongsTo: { author: log } })).toThrow('a declared topic of values');
+});
+
+test.each([
+  [{ unique: 'email' }, 'unique has up to 16 fields'],
+  [{ unique: [[]] }, 'unique has up to 16 fields'],
+  [{ unique: ['email'], check: 'client' }, 'whose writes the node checks'],
+  [{ unique: ['email'], view: { kind: 'none' } }, 'with a view'],
+  [{ belongsTo: { team: 'teams' } }, "or the topic's own name"],
+  [{ belongsTo: { team: undefined } }, 'a declared topic of values for each field'],
+  [{ belongsTo: { team: 't' }, view: { maxEntries: 5 } }, 'its parent t has maxEntries'],
+  [
+    { belongsTo: { team: topic('teams', { value: user, view: { defaultTtlMs: 5 } }) } },
+    'its parent teams has defaultTtlMs',
+  ],
+])('a wrong constraint is refused: %#', (options, problem) => {
+  expect(() => topic('t', { value: user, ...options } as never)).toThrow(problem);
+});
+
+test('a node does not start with constraints that need more partitions than a transaction has', () => {
+  expect(start(topic('t', { value: user, unique: ['email'], partitions: 64 })).size).toBe(1);
+  expect(() => start(topic('t', { value: user, unique: ['email'], partitions: 65 }))).toThrow(
+    'give t fewer partitions',
+  );
+  const [a, b] = ['a', 'b'].map((name) => topic(name, { value: post, belongsTo: { author: users }, partitions: 32 }));
+  expect(() => start(a, b)).toThrow('a deletion in topic users would look for its rows in 65 partitions');
+});
+
+test("a node does not start if the cluster's own appends would go to a topic with constraints", () => {
+  const sessions = topic('sessions', { value: user, expiredTo: 'users' });
+  expect(() => start(users, sessions)).toThrow('expiredTo of topic sessions writes to topic users');
+  const copy = table('people').view({ name: 'copy', version: 1, publishTo: 'users' });
+  expect(() => start(users, copy)).toThrow('view copy writes to topic users');
+});

@@ -1,0 +1,75 @@
+import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
+import type { FieldLists } from '../queries/fields.js';
+import type { DeclaredTopic, ValueTopic } from './topic.js';
+
+/** A field of a child topic that holds the key of an entry in a parent topic. */
+export interface Reference {
+  readonly child: string;
+  readonly field: string;
+  readonly parent: string;
+}
+
+/** The constraints that concern the writes of one topic. */
+export interface Constraints {
+  readonly declared: ValueTopic;
+  readonly unique: FieldLists;
+  /** The topic's own `belongsTo`. */
+  readonly parents: readonly Reference[];
+  /** The `belongsTo` of any topics that name this one. */
+  readonly children: readonly Reference[];
+}
+
+/** The topics that have constraints or are parents, by name. */
+export type ConstrainedTopics = ReadonlyMap<string, Constraints>;
+
+const referencesOf = ({ name: child, belongsTo = {} }: ValueTopic): Reference[] =>
+  Object.entries(belongsTo).map(([field, to]) => ({ child, field, parent: typeof to === 'string' ? to : to.name }));
+
+/** Returns a topic with its parents, and theirs. A declaration can name only earlier ones, so there is no circle. */
+export const withParents = (declared: DeclaredTopic): DeclaredTopic[] => {
+  const found = new Set([declared]);
+  for (const each of found)
+    for (const parent of Object.values((each.kind === 'values' && each.belongsTo) || {}))
+      if (typeof parent !== 'string') found.add(parent);
+  return [...found];
+};
+
+export const constraintsOf = (topics: ReadonlyMap<string, DeclaredTopic>): ConstrainedTopics => {
+  const ofValues = [...topics.values()].filter((declared) => declared.kind === 'values');
+  const references = ofValues.flatMap(referencesOf);
+  const all = ofValues.map((declared): Constraints => ({
+    declared,
+    unique: declared.unique ?? [],
+    parents: references.filter(({ child }) => child === declared.name),
+    children: references.filter(({ parent }) => parent === declared.name),
+  }));
+  const concerned = all.filter(({ unique, parents, children }) => unique.length + parents.length + children.length > 0);
+  return new Map(concerned.map((each) => [each.declared.name, each]));
+};
+
+/** Returns the topics whose rows a deletion in this one may delete. */
+export const descendantsOf = (topics: ConstrainedTopics, name: string): Set<string> => {
+  const childrenOf = (parent: string): string[] => topics.get(parent)?.children.map(({ child }) => child) ?? [];
+  const found = new Set(childrenOf(name));
+  for (const each of found) for (const child of childrenOf(each)) found.add(child);
+  return found;
+};
+
+/** Says why one write would need more partitions than a transaction has, or returns null. */
+export const widthProblem = (topics: ConstrainedTopics, partitionsOf: (topic: string) => number): string | null => {
+  for (const [name, { unique, parents }] of topics) {
+    const below = descendantsOf(topics, name);
+    const ofPut = (unique.length > 0 ? partitionsOf(name) : 1) + parents.length;
+    const ofDeletion = [...below].reduce((sum, each) => sum + partitionsOf(each), below.has(name) ? 0 : 1);
+    const limit = `and a transaction has at most ${TRANSACTION_PARTITIONS_MAX}`;
+    if (ofPut > TRANSACTION_PARTITIONS_MAX)
+      return `a write to topic ${name} would check its constraints in ${ofPut} partitions, ${limit}: give ${name} fewer partitions`;
+    if (ofDeletion > TRANSACTION_PARTITIONS_MAX)
+      return `a deletion in topic ${name} would look for its rows in ${ofDeletion} partitions, ${limit}: give ${[...below].join(', ')} fewer partitions`;
+  }
+  return null;
+};
+
+/** Says why a stream, `publishTo` or `expiredTo` cannot have this target. */
+export const ownWriterProblem = (writer: string, target: string): string =>
+  `${writer} writes to topic ${target}, whose constraints it cannot obey: give it another target, and copy from there with a consumer's transaction`;
