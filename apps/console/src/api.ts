@@ -42,8 +42,11 @@ const problemOf = async (response: Response): Promise<Problem> => {
 };
 
 /** Sends a request. The path is relative to the page, which a proxy may serve below a prefix. @throws (rejects) Problem */
-export const request = async (path: string, init: RequestInit = {}): Promise<Response> => {
-  const isWrite = init.method !== undefined && init.method !== 'GET';
+export const request = async (
+  path: string,
+  init: RequestInit = {},
+  isWrite = (init.method ?? 'GET') !== 'GET',
+): Promise<Response> => {
   let response: Response;
   try {
     // An entry keeps its ETag when its time to live changes, so a browser's cache would show stale headers.
@@ -64,8 +67,14 @@ export const request = async (path: string, init: RequestInit = {}): Promise<Res
   throw problem;
 };
 
-export const getJson = async <T>(path: string, signal?: AbortSignal): Promise<Answer<T>> => {
-  const response = await request(path, signal && { signal });
+/** Reads JSON. A `query` is posted, and changes nothing. */
+export const getJson = async <T>(path: string, signal?: AbortSignal, query?: object): Promise<Answer<T>> => {
+  const posted = query && {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(query),
+  };
+  const response = await request(path, { ...posted, ...(signal && { signal }) }, false);
   return { data: parseExact(await response.text()) as T, headers: response.headers };
 };
 

@@ -39,7 +39,16 @@ export const entryCommands = (path: string, view: string, key: string | null, at
 
 /** `path` is the URL of the list's first page, and `query` has its parameters. The client has no filters. */
 export const scanCommands = (path: string, view: string, query: EntryQuery): Commands => {
-  const { prefix, index, value, from, to, order, where, contains, valuesAt } = query;
+  const { prefix, index, value, from, to, order, where, contains, valuesAt, find } = query;
+  if (find) {
+    const json = JSON.stringify(find);
+    const typescript = `await client.view(${JSON.stringify(view)}).find(${json});`;
+    return {
+      curl: `${curl(path)} -H 'content-type: application/json' -d ${shellWord(json)}`,
+      tideline: null,
+      typescript,
+    };
+  }
   const sorted = value ? null : index;
   const range = sorted ? { index, from: from ?? undefined, to: to ?? undefined, order: order ?? undefined } : undefined;
   const selection = JSON.stringify({

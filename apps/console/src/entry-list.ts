@@ -39,9 +39,12 @@ const REPEATED_SEARCH_MAX = 5000;
 
 export const entriesPath = (
   view: string,
-  query: EntryQuery,
+  { find, ...query }: EntryQuery,
   more: Readonly<Record<string, string | null>> = {},
-): string => path(`/v1/views/${encodeURIComponent(view)}/entries`, { ...query, values: 'true', ...more });
+): string =>
+  find
+    ? `/v1/views/${encodeURIComponent(view)}/find`
+    : path(`/v1/views/${encodeURIComponent(view)}/entries`, { ...query, values: 'true', ...more });
 
 type Read = (after: string | null, limit: number) => Promise<Page>;
 
@@ -92,6 +95,8 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
   const prefix = query.prefix ?? '';
   /** The number of entries that a filter has examined. */
   const [searched, setSearched] = useState(0);
+  /** The number of all matches of a query. */
+  const [total, setTotal] = useState<number | null>(null);
   const [isReading, setReading] = useState(true);
   const [turn, setTurn] = useState(0);
   const [entries, setEntries] = useState<readonly Entry[]>([]);
@@ -106,8 +111,16 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
   const ended = useRef(ABORTED);
   const isRepeated = useRef(true);
   isRepeated.current = !query.valuesAt && searched <= REPEATED_SEARCH_MAX;
-  const readPage: Read = async (after, limit) =>
-    (await getJson<Page>(entriesPath(view, query, { limit: String(limit), cursor: after }), ended.current.signal)).data;
+  const readPage: Read = async (after, limit) => {
+    const asked = entriesPath(view, query, { limit: String(limit), cursor: after });
+    const { data } = await getJson<Page>(
+      asked,
+      ended.current.signal,
+      query.find && { ...query.find, limit, cursor: after },
+    );
+    setTotal(data.total ?? null);
+    return data;
+  };
   const read: Read = (after, limit) => {
     if (order === 'tree') return readTree(readPage, prefix, after, limit);
     return order === 'expiry' ? readByExpiry(readPage) : readPage(after, limit);
@@ -149,7 +162,7 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
   const readAgain = (): Promise<void> =>
     guarded(async () => {
       const all = shown.current;
-      if (query.index || isFiltered(query)) {
+      if (query.index || query.find || isFiltered(query)) {
         // Entries move within an index, and into and out of a filter, so a short list is read again as a whole, and a long one stays as it is.
         if (all.length > SORTED_PAGE || !isRepeated.current) return;
         const whole = await read('', Math.max(all.length, PAGE));
@@ -194,6 +207,7 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
     setEntries([]);
     setComplete(false);
     setSearched(0);
+    setTotal(null);
     shown.current = [];
     void readMore();
     const timer = setInterval(() => {
@@ -210,6 +224,7 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
     problem,
     complete,
     searched,
+    total,
     isReading,
     /** Whether the list follows the view's changes. */
     isRepeated: isRepeated.current && (entries.length <= SORTED_PAGE || !isFiltered(query)),

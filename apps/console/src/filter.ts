@@ -46,6 +46,15 @@ export const parseFilter = (line: string): RecordFilter => {
   return { key, keyPrefix, type, contains: words.join(' ') || null, where: conditions.join(' ') || null };
 };
 
+/** Splits the `where` of a filter into its conditions. */
+export const conditionsOf = (where: string | null) =>
+  (where?.match(TOKEN) ?? []).map((condition) => {
+    const field = FIELD.exec(condition)?.[0] ?? '';
+    const operator = CONDITION.exec(condition)?.[1] ?? '';
+    const rest = condition.slice(field.length + operator.length);
+    return { field, operator, wanted: unquoted(rest), isQuoted: rest.startsWith('"') };
+  });
+
 /** Splits the name of a field, as conditions and columns have it: `to.city`, `"first name"`. */
 export const pathOf = (field: string): string[] => (field.match(NAME) ?? []).map(unquoted);
 
@@ -74,6 +83,6 @@ export const unknownFields = (where: string | null, known: readonly string[]): s
   const paths = known.map(pathOf);
   const isKnown = (path: readonly string[]): boolean =>
     paths.some((other) => path.every((name, i) => i >= other.length || name === other[i]));
-  const fields = (where?.match(TOKEN) ?? []).map((condition) => FIELD.exec(condition)?.[0] ?? '');
+  const fields = conditionsOf(where).map(({ field }) => field);
   return [...new Set(fields)].filter((field) => !isKnown(pathOf(field)));
 };

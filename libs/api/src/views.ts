@@ -34,6 +34,8 @@ export interface View {
   readonly deadLetters?: number;
   /** Whether a projection archives its expired states. */
   readonly archive?: boolean;
+  /** The fields of each index that serves `find`. */
+  readonly by?: readonly (readonly string[])[];
   readonly indexes?: readonly string[];
   readonly sorted?: readonly string[];
   readonly derived?: {
@@ -99,6 +101,8 @@ export interface EntryPage {
   readonly cursor: string | null;
   /** The number of entries that a filter has examined for this page. */
   readonly searched?: number;
+  /** The number of all matches of a query. */
+  readonly total?: number;
 }
 
 export interface Snapshot {

@@ -21,6 +21,7 @@ const states = fold(orders, {
   version: 1,
   initial: null as z.infer<typeof placed> | null,
   on: { placed: (_, order) => lucky(order) },
+  by: [['customer', 'cents']],
   indexes: { customer: (order) => order.customer },
 });
 const counted = events(orders, 'placed')

@@ -30,10 +30,13 @@ withBrowser("the console's rows and forms", () => {
     console.call('PUT', `/v1/views/${view}/entries/${key}`, value, JSON_TYPE);
   const read = async (path: string): Promise<string> => (await console.call('GET', path)).text();
 
-  /** Runs the command of "Copy as tideline" in a shell. */
-  const runCopied = async (page: Page): Promise<string> => {
+  /** Runs the command of "Copy as …" in a shell. */
+  const runCopied = async (page: Page, tool = 'tideline'): Promise<string> => {
     await page.evaluate('navigator.clipboard.writeText = async (text) => void (window.copied = text); 0');
-    await page.getByRole('button', { name: 'Copy as tideline' }).first().click();
+    await page
+      .getByRole('button', { name: `Copy as ${tool}` })
+      .first()
+      .click();
     const line = (await page.evaluate<string>('window.copied')).replace(/^npx tideline/, '"$0" "$1" --json');
     const env = { TIDELINE_HTTP: new URL(console.url).host };
     return (await promisify(execFile)('/bin/sh', ['-c', line, process.execPath, CLI], { env })).stdout;
@@ -64,6 +67,21 @@ withBrowser("the console's rows and forms", () => {
     await page.getByText('Found 1 in all 1,499 entries.').waitFor();
     expect(page.url()).toContain('q=cents%3D1499');
     expect((await runCopied(page)).match(/o\d{4}/g)).toEqual(['o1499']);
+  });
+
+  test('orders the matches of a filter by a field, counts them, and copies the query', async () => {
+    const page = await console.open('#/views/states?q=customer=ann');
+    await page.getByText('749 of 1,499 entries').waitFor();
+    await page.getByLabel('Order').selectOption('cents, greatest first');
+    await page.getByLabel('Filter').fill('customer=ann cents>=1495 cents<1499');
+    await page.keyboard.press('Enter');
+    await expectTable(page, ['Key|customer|cents', 'o1497|ann|1497', 'o1495|ann|1495']);
+    await page.getByText('2 of 1,499 entries').waitFor();
+    const copied = await runCopied(page, 'curl');
+    expect(JSON.parse(copied)).toMatchObject({ total: 2, entries: [{ key: 'o1497' }, { key: 'o1495' }] });
+    await page.getByLabel('Filter').fill('cents>1498');
+    await page.keyboard.press('Enter');
+    await page.getByText('Not ordered').waitFor();
   });
 
   test('filters within an index, and keeps the chosen columns in the address', async () => {

@@ -93,6 +93,8 @@ test('REST, gRPC and an injected handle page through a range of all partitions',
   grpc.close();
   const { scores } = app.get(Board);
   expect(await allKeys((cursor) => scores.range('points', { ...RANGE, limit: 7, cursor }))).toEqual(EXPECTED);
+  expect(await allKeys((cursor) => scores.find({ orderBy: 'points', ...RANGE, limit: 7, cursor }))).toEqual(EXPECTED);
+  expect(await scores.find({ orderBy: 'points', ...RANGE, limit: 0 })).toMatchObject({ total: EXPECTED.length });
 });
 
 test('the client iterates over a range, and stops at its limit', async () => {

@@ -87,6 +87,7 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
     halted: projection?.halted ?? [],
     rejection: projection?.rejection || null,
     ...(projection?.eventsSince && { eventsSince: projection.eventsSince }),
+    ...(stats?.by && { by: stats.by }),
     indexes: projection?.indexes ?? [],
     ...(projection?.sorted && { sorted: projection.sorted }),
     ...(projection?.derived && { derived: projection.derived }),
@@ -292,6 +293,7 @@ export const registerViewCommands = (program: Command): void => {
         printObject(format, {
           ...rowOf(found, (await loadingTexts(command, { withReasons: true })).get(name)),
           ...(stats?.memory && { memory: memoryText(stats.memory) }),
+          ...(stats?.by && { by: stats.by.map((fields) => `[${fields.join(', ')}]`).join(' ') }),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),

@@ -59,6 +59,7 @@ export const ListEnd = ({
     );
   if (entries.length > 0 || problem !== null || isFiltered(query)) return null;
   if (!complete) return <p class="end late">Reading…</p>;
+  if (query.find) return <p class="empty">No entry matches.</p>;
   if (query.index ?? query.prefix)
     return <p class="empty">{query.index ? 'The index has no such entry.' : 'No key has this prefix.'}</p>;
   return (

@@ -9,6 +9,7 @@ import { SORTED_MAX, entriesPath, useEntries, type ListOrder } from '../entry-li
 import { isFiltered, type EntryQuery } from '../entry-query';
 import { DEPTH_MAX, columnOf, commonFields, fieldNames } from '../fields';
 import { columnsOf, parseFilter } from '../filter';
+import { findQueryOf, isIndexed } from '../find-query';
 import { declaredFields } from '../json-schema';
 import { CopyAs, ErrorNotice } from '../parts/basics';
 import { hasEvents, useSchemas } from '../parts/schema';
@@ -34,8 +35,13 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const at = kind === 'map' ? query.get('at') : null;
   const byIndex = indexQueryOf(view, query);
   const { where, contains, ...ofRecords } = parseFilter(line);
-  const asked: EntryQuery = { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
-  const hasOrders = byIndex === null && !isFiltered(asked);
+  const ordering = /^(asc|desc):./.test(query.get('order') ?? '') ? query.get('order') : null;
+  const find = byIndex === null && contains === null && at === null ? findQueryOf(where, prefix, ordering) : null;
+  const isQuery = find !== null && (ordering !== null || isIndexed(find, view?.by));
+  const asked: EntryQuery = isQuery
+    ? { find }
+    : { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
+  const hasOrders = byIndex === null && !isQuery && !isFiltered(asked);
   const orders = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
   const order = (orders.find((each) => hasOrders && each === query.get('order')) ?? 'keys') as ListOrder;
   const list = useEntries(name, asked, order);
@@ -56,6 +62,13 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const changed = (): void => (list.isRepeated ? list.refresh() : list.restart());
   // A list of all entries is newer than the counter of the view.
   const count = list.complete && prefix === '' && hasOrders && order === 'keys' ? entries.length : (view?.entries ?? 0);
+  const orderFields = [
+    ...new Set([
+      ...(view?.by ?? []).filter(({ length }) => length > 1).map((fields) => fields.at(-1)!),
+      ...columns.filter(({ hasLists }) => !hasLists).map(({ path }) => path.join('.')),
+      ...(ordering === null ? [] : [ordering.slice(ordering.indexOf(':') + 1)]),
+    ]),
+  ];
   return (
     <>
       <div class="bar">
@@ -96,20 +109,37 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
         </form>
         <select
           aria-label="Order"
-          disabled={!hasOrders}
-          value={order}
+          disabled={find === null && ordering === null}
+          value={ordering ?? order}
           onChange={({ currentTarget }) =>
             change({ order: currentTarget.value === 'keys' ? null : currentTarget.value })
           }
         >
           <option value="keys">by key</option>
-          <option value="tree">as a tree</option>
-          {orders.includes('expiry') && <option value="expiry">expiring first</option>}
+          <option value="tree" disabled={where !== null}>
+            as a tree
+          </option>
+          {orders.includes('expiry') && (
+            <option value="expiry" disabled={where !== null}>
+              expiring first
+            </option>
+          )}
+          {orderFields.flatMap((field) => [
+            <option key={`asc:${field}`} value={`asc:${field}`}>
+              {field}, least first
+            </option>,
+            <option key={`desc:${field}`} value={`desc:${field}`}>
+              {field}, greatest first
+            </option>,
+          ])}
         </select>
         {view && <IndexFields view={view} query={query} />}
       </div>
       <div class="bar">
-        <span class="muted">{view && `${countText(count)} ${count === 1 ? 'entry' : 'entries'}`}</span>
+        <span class="muted">
+          {view &&
+            `${list.total === null ? '' : `${countText(list.total)} of `}${countText(count)} ${count === 1 ? 'entry' : 'entries'}`}
+        </span>
         {view && kind === 'map' && <AsOf view={view} at={at} />}
         <span class="grow" />
         {isWritable && (
@@ -125,6 +155,12 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
         <p class="notice bad" role="alert">
           <b>Not applied</b> <code>key:</code> and <code>type:</code> filter a topic’s log. Here, use “Keys that begin
           with”, or <code>type=…</code> for a field.
+        </p>
+      )}
+      {ordering !== null && !isQuery && (
+        <p class="notice bad" role="alert">
+          <b>Not ordered</b> An order by a field goes with conditions such as <code>author=ann</code>, and with{' '}
+          <code>&gt;=</code> and <code>&lt;</code> on that field.
         </p>
       )}
       {isFiltered(asked) && list.problem === null && <SearchProgress list={list} query={asked} />}

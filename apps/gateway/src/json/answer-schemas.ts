@@ -23,6 +23,7 @@ export const ref = (name: string) => Type.Ref(`#/components/schemas/${name}`);
 /** A page of a list. */
 export const pageOf = (content: TProperties) => object({ ...content, cursor: orNull(string) });
 
+const by = Type.Optional({ ...array(array(string)), description: 'The fields of each index that serves find' });
 const memory = Type.Optional({
   ...object(integers('entries', 'indexes', 'workingState')),
   description: 'The parts of `bytes`; absent while a host of the view runs a release before 0.5.0',
@@ -174,6 +175,7 @@ export const components = {
     ...integers('slots', 'entries', 'bytes', 'lag'),
     restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
     settings: orNull(object(viewSettings)),
+    by,
     memory,
     partitions: array(
       object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string, memory }),
@@ -186,6 +188,7 @@ export const components = {
       ...integers('version', 'deadLetters'),
       state: Type.Enum(['live', 'building', 'halted', 'rejected']),
       indexes: array(string),
+      by,
       sorted: Type.Optional(array(string)),
       archive: boolean,
       missedOutcomes: {

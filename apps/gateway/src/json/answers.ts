@@ -116,6 +116,13 @@ export const scanToJson = async (page: ScanRead, values: boolean, isJson: JsonCh
   return `{"entries":${entries},"cursor":${page.more && last ? `"${cursorOf(last).toString('base64url')}"` : 'null'}}`;
 };
 
+export const matchesToJson = async (
+  { entries, total }: ScanRead,
+  cursor: string | null,
+  isJson: JsonCheck,
+): Promise<string> =>
+  `{"entries":${await arrayToJson(entries, (entry) => entryToJson(entry, isJson))},${JSON.stringify({ total, cursor }).slice(1)}`;
+
 export const foundEntriesToJson = async (
   { entries, after, searched }: EntrySearchPage,
   values: boolean,

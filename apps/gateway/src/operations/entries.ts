@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Type } from 'typebox';
 import type { ItemElement, ItemPage } from '#api';
-import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import { TidelineError, asOffset, type Offset } from '#kernel';
 import type { JsonCheck } from '#wire';
 import { collectionPage } from '#views';
 import type { User } from '../access/user.js';
@@ -12,7 +12,6 @@ import {
   integers,
   integer,
   json,
-  readHeaders,
   object,
   orNull,
   pageOf,
@@ -22,26 +21,9 @@ import {
   string,
   valueAnswers,
 } from '../json/answer-schemas.js';
-import {
-  commandToJson,
-  historyToJson,
-  readToJson,
-  scanToJson,
-  writtenToJson,
-  foundEntriesToJson,
-} from '../json/answers.js';
+import { commandToJson, historyToJson, readToJson, writtenToJson } from '../json/answers.js';
 import { flag, parameters, reject, text, wholeNumberOr } from '../json/request-schema.js';
-import {
-  acks,
-  consistencyAsked,
-  consistencyParameters,
-  momentOf,
-  scanOf,
-  scanParameters,
-  ttlMsOf,
-  entryFilterOf,
-  entryFilterParameters,
-} from '../json/requests.js';
+import { acks, consistencyAsked, consistencyParameters, momentOf, ttlMsOf } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntryRead } from '../service/reads/read-path.js';
 import { opOfJson } from '../service/records/record-json.js';
@@ -177,50 +159,6 @@ export const entryOperations = (services: GatewayServices) => {
         const page = collectionPage(entry, { from, limit, bytesMax, contains: Buffer.from(contains) });
         const items = page.items.map(({ index, elements }) => ({ index, elements: elements.map(elementOf) }));
         return { json: { ...page, offset: entry.offset, items } satisfies ItemPage };
-      },
-    }),
-    operation({
-      id: 'scanEntries',
-      route: 'GET /v1/views/:view/entries',
-      pattern: 'scan',
-      summary: 'Lists entries in key order or in the order of a sorted index, paginated',
-      description:
-        'Keys are in byte order across all partitions, and a cursor survives concurrent writes. ' +
-        'A derived view with `partitioned` is read one partition at a time, each at its own moment.\n\n' +
-        'A sorted index is also read across all partitions, and `from` and `to` mean the same in either order. ' +
-        'Numbers come before strings, strings sort by their UTF-8 bytes, and equal values by key. ' +
-        'An entry whose value changes between two pages may be missed or come twice.\n\n' +
-        '`where`, `contains` and `valuesAt` examine every entry that the other parameters select, for up to one second a page. ' +
-        'So a page may be empty although its `cursor` is not null; `searched` counts the entries that it has examined.',
-      query: parameters({ ...scanParameters(limits), ...entryFilterParameters }),
-      answers: {
-        200: json('A page', pageOf({ entries: array(ref('Entry')), searched: Type.Optional(integer) }), {
-          ...dataHeaders,
-          ...readHeaders,
-        }),
-      },
-      run: async ({ view, ...query }, { user, reserve }) => {
-        const { values, timeoutMs } = query;
-        const [scan, consistency, filter] = [scanOf(query, limits), consistencyAsked(query), entryFilterOf(query)];
-        if (filter !== null) await reserve(limits.scanBytesMax);
-        const page = await (filter === null
-          ? reads.scan(user, view, scan, consistency, timeoutMs)
-          : services.entrySearch.page(user, { ...filter, view, scan, consistency, timeoutMs }));
-        const { readPositions } = page;
-        const [{ position, term, node, consistency: given }] = readPositions;
-        const offsets = readPositions.map((each) => `${each.partition}:${each.position.offset}`).join(',');
-        return {
-          json: await ('searched' in page
-            ? foundEntriesToJson(page, values, services.jsonCheckOf(view))
-            : scanToJson(page, values, services.jsonCheckOf(view))),
-          reflects: {
-            offset: readPositions.length === 1 ? position.offset : offsets,
-            term,
-            node,
-            ...(given && { consistency: given }),
-          },
-          logTime: asLogTime(Math.max(...readPositions.map(({ time }) => time))),
-        };
       },
     }),
     operation({

@@ -5,6 +5,7 @@ import { deadLetterOperations } from './dead-letters.js';
 import { entryOperations } from './entries.js';
 import { groupOperations } from './groups.js';
 import { historyOperations } from './history.js';
+import { listOperations } from './lists.js';
 import { openTransactionOperations } from './open-transactions.js';
 import type { AnyOperation } from './operation.js';
 import { recordOperations } from './records.js';
@@ -18,6 +19,7 @@ import { viewOperations } from './views.js';
 /** Returns all request-response operations. Streams are registered separately. */
 export const operationsOf = (services: GatewayServices, users: UserAdministration): readonly AnyOperation[] => [
   ...entryOperations(services),
+  ...listOperations(services),
   ...transactionOperations(services),
   ...topicOperations(services),
   ...clusterOperations(services),

@@ -296,8 +296,10 @@ export class DerivedVersions implements ServedView {
   }
 
   stats(): ViewStats {
+    const { by } = (this.serving()?.dataflow.plan ?? this.plans[0]).definition.result;
     return {
       view: this.name,
+      ...(by.length > 0 && { by }),
       topic: firstTopicOf(this.plans[0]),
       kind: 'projection',
       slots: SLOTS,

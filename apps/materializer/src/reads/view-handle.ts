@@ -10,10 +10,14 @@ import {
   ViewDirectory,
   ViewScans,
   cursorOf,
+  findSelectionOf,
   partitionsOf,
   type Consistency,
   type ReadableView,
+  type ScanRequest,
+  type ScannedPage,
 } from '#view-reads';
+import { cursorAfter, findRequestOf, type OrderFieldOf, type QueryOptions } from '#views';
 import type { Entry, Selection, ViewQuery, WatchEvent } from '#views';
 import { defer, endWith, map, merge, mergeMap, takeWhile, type Observable } from 'rxjs';
 
@@ -121,6 +125,20 @@ export class ViewHandle<State = unknown> {
     );
   }
 
+  /** Runs a query like the client's `find`. With `total: false`, the total is NaN. */
+  async find<const Order extends OrderFieldOf<State> = '$key', Row extends State = State>(
+    options: QueryOptions<NoInfer<Row>, Order> & ReadOptions = {},
+  ): Promise<StatePage<State> & { readonly total: number }> {
+    const request = findRequestOf(options, ['stale', 'timeoutMs']);
+    const {
+      entries,
+      more,
+      total = NaN,
+    } = await this.scanned({ ...request, selection: findSelectionOf(request) }, options);
+    const cursor = more ? cursorAfter(cursorOf(entries[entries.length - 1]), request.query) : null;
+    return { entries: entries.map((entry) => stateOf<State>(entry)), total, cursor };
+  }
+
   /** States by a declared index, ascending by key. */
   lookup(index: string, value: string | number | boolean, options: PageOptions = {}): Promise<StatePage<State>> {
     return this.page({ kind: 'lookup', index, value: String(value) }, options);
@@ -161,14 +179,25 @@ export class ViewHandle<State = unknown> {
     return new ItemStream(batches);
   }
 
+  private scanned(
+    request: Pick<ScanRequest, 'selection' | 'after' | 'limit'>,
+    options: ReadOptions,
+  ): Promise<ScannedPage> {
+    return this.read(options, (readable, consistency, deadlineMs) => {
+      const bytesMax = readable.topic.partitions * PARTITION_PAGE_BYTES_MAX;
+      return this.scans.scan(
+        readable,
+        { ...request, values: true, partition: null, bytesMax },
+        consistency,
+        deadlineMs,
+      );
+    });
+  }
+
   private async page(selection: Selection, options: PageOptions): Promise<StatePage<State>> {
     const { limit = PAGE_LIMIT, cursor = null } = options;
     const after = cursor === null ? null : Buffer.from(cursor, 'base64url');
-    const request = { selection, after, limit, values: true, partition: null };
-    const { entries, more } = await this.read(options, (readable, consistency, deadlineMs) => {
-      const bytesMax = readable.topic.partitions * PARTITION_PAGE_BYTES_MAX;
-      return this.scans.scan(readable, { ...request, bytesMax }, consistency, deadlineMs);
-    });
+    const { entries, more } = await this.scanned({ selection, after, limit }, options);
     return {
       entries: entries.map((entry) => stateOf<State>(entry)),
       cursor: more ? cursorOf(entries[entries.length - 1]).toString('base64url') : null,

@@ -53,9 +53,11 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
       }),
     };
   });
+  const by = partitions.find(isOpen)?.content.fields?.by;
   return {
     view: name,
     topic,
+    ...(by && { by }),
     kind: definition === null ? 'map' : 'projection',
     slots: SLOTS,
     ...totalsOf(stats),

@@ -50,7 +50,7 @@ export class FieldIndexes {
 
   constructor(
     private readonly rows: IndexedRows,
-    private readonly by: FieldLists,
+    readonly by: FieldLists,
     private readonly read: RowReader,
   ) {
     this.restart(read === readJsonRow ? null : new ItemChecksums());

@@ -85,7 +85,8 @@ const viewStats = joined(
     bytes: varint,
     partitions: list(viewPartitionStats),
   }),
-  memory,
+  // `by` has the fields of each index, if there are any.
+  joined(memory, optionalField<'by', readonly (readonly string[])[]>(LEVEL_OF.queries, 'by', list(list(text)))),
 );
 export type ViewStatsMessage = Decoded<typeof viewStats>;
 

@@ -20,6 +20,10 @@
     - option "by key" [selected]
     - option "as a tree"
     - option "expiring first"
+    - option "item, least first"
+    - option "item, greatest first"
+    - option "qty, least first"
+    - option "qty, greatest first"
   - text: # entries as of
   - slider "as of": "#"
   - status: now

@@ -1,0 +1,149 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { ClientTCP } from '@nestjs/microservices';
+import { firstValueFrom } from 'rxjs';
+import { z } from 'zod';
+import { TidelineClient } from '#client';
+import { View, fold, table, topic } from '#views';
+import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { ask, call } from '../../sim/nodes/rest-calls.js';
+
+const article = z.object({
+  author: z.object({ name: z.string() }),
+  tags: z.array(z.string()),
+  at: z.coerce.date(),
+  state: z.enum(['draft', 'public']).default('public'),
+  body: z.string().optional(),
+});
+const articles = topic('articles', { value: article, partitions: 3, by: [['tags', 'at'], ['author.name']] });
+const cards = table(articles)
+  .map(({ author, tags }) => ({ name: author.name, tagCount: tags.length }))
+  .view({ name: 'cards', version: 1, by: [['name', 'tagCount']] });
+const votes = topic('votes', { events: { cast: z.object({}) } });
+const scores = fold(votes, {
+  name: 'scores',
+  version: 1,
+  initial: { n: 0 },
+  on: ({ n }) => ({ n: n + 1 }),
+  by: [['n']],
+});
+
+let node: TestNode;
+let rest: { httpAddress: string };
+let client: TidelineClient;
+const keysOf = ({ entries }: { entries: readonly { key: string }[] }) => entries.map(({ key }) => key);
+
+beforeAll(async () => {
+  node = await startTestNode({ views: [articles, cards, votes, scores], topics: ['plain:2'] });
+  ({ client } = node);
+  rest = { httpAddress: new URL(node.url).host };
+  for (let n = 0; n < 6; n++) {
+    const value = { author: { name: n % 2 ? 'ann' : 'bob' }, tags: n < 4 ? ['a', 'b'] : ['b'], at: 1000 * (10 - n) };
+    await call(rest, `/v1/views/articles/entries/${n < 3 ? 'acme' : 'other'}-${n}`, { method: 'PUT', body: value });
+  }
+});
+afterAll(() => node.stop());
+
+test('the client, REST and Nest TCP answer one query alike, and share its cursor', async () => {
+  const query = { where: { tags: ['a'], state: 'public' }, orderBy: 'at', from: new Date(8000), limit: 2 } as const;
+  const typed = await client.topic(articles).find(query);
+  expect([keysOf(typed), typed.total, typed.entries[0].value.at]).toEqual([['acme-2', 'acme-1'], 3, new Date(8000)]);
+  const same = { entries: [{ key: 'acme-2' }, { key: 'acme-1' }], total: 3, cursor: typed.cursor };
+  expect(await call(rest, '/v1/views/articles/find', { body: query })).toMatchObject(same);
+  const tcp = new ClientTCP({ host: '127.0.0.1', port: node.nestPort });
+  const last = await firstValueFrom(
+    tcp.send({ cmd: 'find' }, { view: 'articles', ...query, cursor: typed.cursor, total: false }),
+  );
+  tcp.close();
+  expect(last).toEqual({ entries: [expect.objectContaining({ key: 'acme-0' })], cursor: null });
+  const wrong = await ask(rest, '/v1/views/articles/find', { body: { where: { at: { gt: 1 } } } });
+  expect([wrong.status, wrong.json]).toMatchObject([400, { details: { parameter: 'where.at' } }]);
+});
+
+test('topics, projections and derived views have the last write, and describe their indexes', async () => {
+  await client.topic(articles).set('other-6', { author: { name: 'cy' }, tags: [], at: new Date(0) });
+  expect(await client.topic(articles).first({ 'author.name': 'cy' })).toMatchObject({ key: 'other-6' });
+  expect((await client.view(cards).first({ name: 'cy' }))!.value).toEqual({ name: 'cy', tagCount: 0 });
+  await client.topic(articles).del('other-6');
+  expect(await client.view(cards).first({ name: 'cy' })).toBeNull();
+  await client.topic(votes).append(['a', 'b', 'b'].map((key) => ({ key, type: 'cast', value: {} })));
+  expect(keysOf(await client.view(scores).find({ orderBy: 'n', order: 'desc' }))).toEqual(['b', 'a']);
+  const described = await Promise.all(
+    ['articles', 'cards', 'scores'].map((view) => call<{ by: unknown }>(rest, `/v1/views/${view}`)),
+  );
+  expect(described.map(({ by }) => by)).toEqual([articles.by, [['name', 'tagCount']], [['n']]]);
+});
+
+test('wrong names and values do not compile, and undefined is refused', async () => {
+  const handle = client.topic(articles);
+  const mistakes = () => [
+    // @ts-expect-error The field is misspelt.
+    handle.find({ where: { tag: 'a' } }),
+    // @ts-expect-error The state is none of the schema's.
+    handle.find({ where: { state: 'gone' } }),
+    // @ts-expect-error A list gives no order.
+    handle.find({ orderBy: 'tags' }),
+    // @ts-expect-error The bound has another type than the field.
+    client.view(cards).find({ orderBy: 'tagCount', from: 'a' }),
+    // @ts-expect-error The nested field is misspelt.
+    handle.first({ 'author.nam': 'a' }),
+    // @ts-expect-error A projection's state has no such field.
+    client.view(scores).find({ where: { m: 1 } }),
+    // @ts-expect-error The field of the index is misspelt.
+    topic('t', { value: article, by: [['tags', 'when']] }),
+    // @ts-expect-error The row has no such field.
+    table(articles).view({ name: 'v', version: 1, by: [['name']] }),
+    // @ts-expect-error The state has no such field.
+    fold(votes, { name: 'v', version: 1, initial: { n: 0 }, on: (state) => state, by: [['m']] }),
+    // @ts-expect-error The state has no such field.
+    View<{ n: number }>({ topic: 'votes', name: 'v', version: 1, by: [['m']] }),
+  ];
+  void mistakes;
+  await expect(handle.find({ where: { state: undefined as never } })).rejects.toThrow('where.state is undefined');
+  await expect(handle.first(undefined as never)).rejects.toThrow('where is an object');
+  expect(await handle.find({ where: { tags: [] } })).toEqual({ entries: [], total: 0, cursor: null });
+});
+
+test('a page is full however large its entries are, and a query beyond the bound prints its index', async () => {
+  const plain = client.view<{ n: number; text?: string }>('plain');
+  await Promise.all(Array.from({ length: 12 }, (_, n) => plain.set(`large-${n}`, { n, text: 'x'.repeat(900_000) })));
+  const page = await plain.find({ orderBy: 'n', offset: 1, limit: 10 });
+  expect([page.entries.map(({ value }) => value.n), page.total]).toEqual([[1, 2, 3, 4, 5, 6, 7, 8, 9, 10], 12]);
+  await client.append(
+    'plain',
+    Array.from({ length: 11_000 }, (_, n) => ({ key: `k${n}`, value: JSON.stringify({ n }) })),
+  );
+  await expect(plain.find({ where: { n: 1 } })).rejects.toMatchObject({
+    code: 'no-index',
+    message: expect.stringContaining("by: [['n']]"),
+    details: { by: [['n']] },
+  });
+  expect(await plain.find({ limit: 1, offset: 11_011 })).toMatchObject({
+    entries: [{ key: 'large-9' }],
+    total: 11_012,
+  });
+});
+
+test('a reader of some keys finds and counts only among those', async () => {
+  const addUser = async (name: string, rule: string, token?: string) =>
+    (
+      await call<{ token: string }>(rest, '/v1/users', {
+        body: { name, allow: [rule], token: true },
+        ...(token && { token }),
+      })
+    ).token;
+  const token = await addUser('acme', 'read articles/acme-*', await addUser('root', 'admin'));
+  const reader = await TidelineClient.connect({ addresses: [node.address], token });
+  const handle = reader.topic(articles);
+  try {
+    expect(await handle.find({ prefix: 'acme-', where: { tags: 'b' }, limit: 0 })).toMatchObject({ total: 3 });
+    expect(await handle.find({ where: { $key: ['acme-1', 'acme-9'] } })).toMatchObject({ total: 1 });
+    for (const query of [
+      { where: { tags: 'b' }, limit: 0 },
+      { prefix: 'a' },
+      { where: { $key: ['acme-1', 'other-4'] } },
+    ])
+      await expect(handle.find(query)).rejects.toMatchObject({ code: 'forbidden' });
+  } finally {
+    await reader.close();
+  }
+});
