@@ -57,6 +57,7 @@ const layers = {
     'derived',
     'projection',
     'topics',
+    'ranges',
     'queries',
     'boundary',
     'map',

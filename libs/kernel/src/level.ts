@@ -129,6 +129,8 @@ export const LEVEL_OF = {
   largeStates: 7,
   /** 0.5.0: the calls of queries, and the indexes of fields in descriptions. */
   queries: 7,
+  /** 0.5.0: transactions with conditions on ranges, and the call that reads those in a view. */
+  rangeConditions: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -253,6 +253,10 @@ export class FoldingViews implements ViewQuery {
     return Promise.reject(new TidelineError('bad-request', 'there are no data types here'));
   }
 
+  checkRanges(): Promise<never> {
+    return this.tryWrites();
+  }
+
   tryWrites(): Promise<never> {
     return this.readCommands();
   }

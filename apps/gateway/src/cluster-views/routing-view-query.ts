@@ -130,6 +130,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly getMany = this.read('getMany');
   readonly readCommands = this.read('readCommands');
   readonly tryWrites = this.read('tryWrites');
+  readonly checkRanges = this.read('checkRanges');
   readonly page = this.read('page');
   readonly scanHashes = this.read('scanHashes');
   readonly results = this.read('results');

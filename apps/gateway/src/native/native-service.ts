@@ -38,6 +38,7 @@ import { checkRecord } from '../service/records/record-json.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
 import { findRequestOf, queryOf, type PagedEntry } from '#views';
+import { withCheckedQueries } from '../transactions/transaction-request.js';
 import { ReleasedClients, wholeBatchRefusal } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
@@ -120,7 +121,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       transact: async ({ request, timeoutMs }) => {
         checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);
-        return services.transactor.run(user, request, timeoutMs);
+        return services.transactor.run(user, withCheckedQueries(request), timeoutMs);
       },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {

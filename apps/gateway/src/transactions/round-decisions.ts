@@ -10,7 +10,7 @@ import {
   type TransactionMarker,
 } from '#kernel';
 import type { Entrant } from './round-queue.js';
-import type { TransactionOutcome } from './transaction-request.js';
+import type { TransactionOutcome, TransactionRequest } from './transaction-request.js';
 
 const ROUND_PREFIX = 'r/';
 const ANSWER_PREFIX = 'k/';
@@ -43,6 +43,11 @@ const answerEntry = ({ request, digest }: Entrant, end: StoredAnswer[1]): NonNul
   value: Buffer.from(JSON.stringify([digest, end])),
   ttlMs: Math.min((request.retryForMs ?? Infinity) + ANSWER_MARGIN_MS, IDEMPOTENCY_KEY_MS),
 });
+
+const isFinal = ({ ranges, retryForMs }: TransactionRequest, { details }: TidelineError): boolean =>
+  'range' in details
+    ? ranges![details['range'] as number].isProvisional !== true
+    : retryForMs === null || 'command' in details;
 
 const keyOf = ({ producerId, number }: RoundName): string =>
   `${ROUND_PREFIX}${producerId - TRANSACTIONAL_ID_MIN}/${number}`;
@@ -121,15 +126,13 @@ export class RoundDecisions {
 
   /**
    * Resolves when no copy of these requests can commit while their conditions fail, since no successor runs one. If a caller has chosen the
-   * key itself, the failure is stored as its answer. So is a command's, since a late copy might find the entry mended.
+   * key itself, the failure is stored as its answer. So is a command's or a range's, since a late copy might find the entry mended, or
+   * the range as it was.
    * @throws (rejects) as `CoordinatorTerm.write`
    */
   async refuse(failed: ReadonlyMap<Entrant, TidelineError>): Promise<void> {
     const puts = [...failed]
-      .filter(
-        ([{ request }, { details }]) =>
-          request.idempotencyKey !== null && (request.retryForMs === null || 'command' in details),
-      )
+      .filter(([{ request }, error]) => request.idempotencyKey !== null && isFinal(request, error))
       .map(([entrant, { code, message, details }]) => answerEntry(entrant, { code, message, details }));
     await (puts.length > 0 ? this.write({ puts }) : this.term.confirm());
   }

@@ -1,7 +1,16 @@
 import { viewOffsetOf, type AppendResult, type CommandLog, type Target } from '#command-log';
 import type { TransactionPlace } from '#groups';
-import { COMMANDS_MAX, TidelineError, waitsFor, asOffset, newCountIn, pause, type TransactionMarker } from '#kernel';
-import type { ReadPoint, ViewQuery } from '#views';
+import {
+  COMMANDS_MAX,
+  TidelineError,
+  waitsFor,
+  asOffset,
+  isTidelineError,
+  newCountIn,
+  pause,
+  type TransactionMarker,
+} from '#kernel';
+import type { ApplyResult, CheckedPart, KeyCommand, ReadPoint, ViewQuery } from '#views';
 import { CHECK_IF, encodeCondition, encodeRound, type RecordInput } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import { rejectionOf } from '../service/records/commands.js';
@@ -10,7 +19,7 @@ import { commandFailed, conditionFailed } from './transaction-checks.js';
 
 export interface RoundPartitionsParts {
   readonly log: CommandLog;
-  readonly views: Pick<ViewQuery, 'readCommands' | 'readCommandsNow' | 'tryWrites'>;
+  readonly views: Pick<ViewQuery, 'readCommands' | 'readCommandsNow' | 'tryWrites' | 'checkRanges'>;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
 }
@@ -19,6 +28,23 @@ export interface RoundPartitionsParts {
 const FAILED_PAUSE_MS = 20;
 
 const targetOf = ({ topic, topicId: id, partition }: TransactionPlace): Target => ({ topic, id, partition });
+
+const commandsOf = ({ conditions }: PlannedPart): KeyCommand[] =>
+  conditions.map(({ key, condition }) => ({ key, name: CHECK_IF, args: [encodeCondition(condition)] }));
+
+/** Returns the error of a part's first condition that does not hold, or null. The results of its commands begin at `start`. */
+const failureOf = ({ conditions }: PlannedPart, results: readonly ApplyResult[], start = 0): TidelineError | null => {
+  let failure: TidelineError | null = null;
+  for (const [i, condition] of conditions.entries()) {
+    const found = results[start + i];
+    if (found.value?.tag !== 'integer') throw rejectionOf(found);
+    if (found.value.value >= 0) failure ??= conditionFailed(condition, Number(found.value.value));
+  }
+  return failure;
+};
+
+/** The ranges of a part and its first failed condition, read at one position, or the error by which no host reads those ranges. */
+export type RangesRead = (CheckedPart & { readonly failure: TidelineError | null }) | TidelineError;
 
 /** Runs the steps of a round in the log and the view of one partition. */
 export class RoundPartitions {
@@ -37,7 +63,10 @@ export class RoundPartitions {
     return { offset: asOffset(firstOffset - 1), time: logTime };
   }
 
-  /** Returns for each part the error of its first condition that does not hold, or null. A part is checked at one position of the view. */
+  /**
+   * Returns for each part the error of its first condition that does not hold, or null. A part is checked at one position of the view, so
+   * one with ranges is left to `readRanges`.
+   */
   async check(parts: readonly PlannedPart[], at: ReadPoint, timeoutMs: number): Promise<(TidelineError | null)[]> {
     const pages: PlannedPart[][] = [];
     let room = 0;
@@ -50,6 +79,44 @@ export class RoundPartitions {
       pages.at(-1)!.push(part);
     }
     return (await Promise.all(pages.map((page) => this.checkPage(page, at, timeoutMs)))).flat();
+  }
+
+  /** Reads the parts that have ranges. A query that no index serves fails only its own part. */
+  async readRanges(
+    parts: readonly PlannedPart[],
+    at: ReadPoint,
+    timeoutMs: number,
+  ): Promise<ReadonlyMap<PlannedPart, RangesRead>> {
+    const ranged = parts.filter(({ ranges }) => ranges.size > 0);
+    const read = new Map<PlannedPart, RangesRead>();
+    const ask = async (asked: readonly PlannedPart[]): Promise<void> => {
+      const [{ place, partitions }] = parts;
+      const last = asked.at(-1)!;
+      const wanted = new Set(asked);
+      const sent = parts.slice(0, parts.indexOf(last) + 1);
+      try {
+        const answer = await this.parts.views.checkRanges({
+          view: place.topic,
+          partition: place.partition,
+          at: { ...at, partitions },
+          timeoutMs,
+          parts: sent.map((part) => ({
+            commands: wanted.has(part) ? commandsOf(part) : [],
+            ranges: wanted.has(part) ? [...part.ranges.values()] : [],
+            records: part === last ? [] : part.records,
+          })),
+        });
+        for (const [i, { results, ...checked }] of answer.parts.entries())
+          if (wanted.has(sent[i])) read.set(sent[i], { ...checked, failure: failureOf(sent[i], results) });
+      } catch (error) {
+        if (!isTidelineError(error, 'no-index')) throw error;
+        if (asked.length === 1) return void read.set(last, error);
+        const half = asked.length >> 1;
+        await Promise.all([ask(asked.slice(0, half)), ask(asked.slice(half))]);
+      }
+    };
+    await ask(ranged);
+    return read;
   }
 
   /**
@@ -107,20 +174,15 @@ export class RoundPartitions {
 
   private async checkPage(parts: PlannedPart[], at: ReadPoint, timeoutMs: number): Promise<(TidelineError | null)[]> {
     const { views } = this.parts;
-    const commands = parts.flatMap(({ conditions }) =>
-      conditions.map(({ key, condition }) => ({ key, name: CHECK_IF, args: [encodeCondition(condition)] })),
-    );
+    const commands = parts.flatMap((part) => (part.ranges.size === 0 ? commandsOf(part) : []));
     if (commands.length === 0) return parts.map(() => null);
     const asked = { view: parts[0].place.topic, partition: parts[0].place.partition, commands, at };
     const { results } = views.readCommandsNow?.(asked) ?? (await views.readCommands({ ...asked, timeoutMs }));
     let next = 0;
-    return parts.map(({ conditions }) => {
-      let failure: TidelineError | null = null;
-      for (const condition of conditions) {
-        const found = results[next++];
-        if (found.value?.tag !== 'integer') throw rejectionOf(found);
-        if (found.value.value >= 0) failure ??= conditionFailed(condition, Number(found.value.value));
-      }
+    return parts.map((part) => {
+      if (part.ranges.size > 0) return null;
+      const failure = failureOf(part, results, next);
+      next += part.conditions.length;
       return failure;
     });
   }

@@ -2,7 +2,7 @@ import { recordBytes } from '#client';
 import type { LogTopic } from '#command-log';
 import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
 import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf } from '#kernel';
-import { otherKeysOf } from '#views';
+import { KEY_FIELD, otherKeysOf, type RangeCondition } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
 import { placeOfLetters } from '../groups/group-offsets.js';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
@@ -13,6 +13,8 @@ export interface PlannedPart {
   /** The topic's count of partitions by which the keys were placed. */
   readonly partitions: number;
   readonly conditions: TopicCondition[];
+  /** The ranges that may have entries here, by their indexes among the request's. */
+  readonly ranges: Map<number, RangeCondition>;
   readonly records: RecordInput[];
   /** The index of each record among the request's writes. */
   readonly indexes: number[];
@@ -34,11 +36,15 @@ export interface RoundPlan {
 }
 
 /** Returns the names of all topics of a request. */
-export const topicNamesOf = ({ conditions, writes, consumed }: TransactionRequest): string[] => [
-  ...new Set([...conditions, ...writes, ...(consumed ? [consumed] : [])].map(({ topic }) => topic)),
+export const topicNamesOf = ({ conditions, ranges = [], writes, consumed }: TransactionRequest): string[] => [
+  ...new Set([...conditions, ...ranges, ...writes, ...(consumed ? [consumed] : [])].map(({ topic }) => topic)),
 ];
 
-export const bytesOf = ({ conditions, writes }: TransactionRequest): number =>
+const bytesOfRange = ({ query, after, through }: RangeCondition): number =>
+  Buffer.byteLength(JSON.stringify(query)) + (after?.length ?? 0) + (through?.length ?? 0);
+
+export const bytesOf = ({ conditions, ranges = [], writes }: TransactionRequest): number =>
+  ranges.reduce((sum, range) => sum + bytesOfRange(range), 0) +
   writes.reduce((sum, { record }) => sum + recordBytes(record), 0) +
   conditions.reduce((sum, { key }) => sum + key.length, 0);
 
@@ -55,9 +61,19 @@ const partitionOfRecord = ({ key, op }: RecordInput, partitions: number, idempot
   throw new TidelineError('cross-partition', `the keys of one ${name} are in different partitions`);
 };
 
+/** A query may have matches in every partition, unless it names its keys. @throws TidelineError `request-too-large` */
+const partitionsOfRange = ({ query }: RangeCondition, { name, partitions }: LogTopic): number[] => {
+  const keys = query.where[KEY_FIELD] as readonly string[] | undefined;
+  if (keys !== undefined) return keys.map((key) => partitionOf(Buffer.from(key), partitions));
+  const limit = TRANSACTION_PARTITIONS_MAX;
+  if (partitions <= limit) return Array.from({ length: partitions }, (_, partition) => partition);
+  const message = `a query reads all ${partitions} partitions of topic ${name}, and a transaction has at most ${limit}`;
+  throw new TidelineError('request-too-large', message, { details: { topic: name, limit } });
+};
+
 /** Divides a request among partitions. @throws TidelineError `request-too-large` · `cross-partition` · `unknown-partition` */
 export const planOf = (request: TransactionRequest, topicOf: (name: string) => LogTopic): RoundPlan => {
-  const { conditions, writes, consumed, idempotencyKey } = request;
+  const { conditions, ranges = [], writes, consumed, idempotencyKey } = request;
   const parts = new Map<string, PlannedPart>();
   const partAt = ({ name: topic, id: topicId, partitions }: LogTopic, partition: number): PlannedPart => {
     const place = { topic, topicId, partition };
@@ -65,13 +81,17 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
     if (!part)
       parts.set(
         placeName(place),
-        (part = { place, partitions, conditions: [], records: [], indexes: [], needsTrial: false }),
+        (part = { place, partitions, conditions: [], ranges: new Map(), records: [], indexes: [], needsTrial: false }),
       );
     return part;
   };
   for (const condition of conditions) {
     const topic = topicOf(condition.topic);
     partAt(topic, partitionOf(condition.key, topic.partitions)).conditions.push(condition);
+  }
+  for (const [index, range] of ranges.entries()) {
+    const topic = topicOf(range.topic);
+    for (const partition of partitionsOfRange(range, topic)) partAt(topic, partition).ranges.set(index, range);
   }
   for (const [index, { topic: name, record }] of writes.entries()) {
     const topic = topicOf(name);

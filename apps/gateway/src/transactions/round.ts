@@ -2,6 +2,7 @@ import type { AppendResult } from '#command-log';
 import { placeName, type CoordinatorTerm, type GroupStore, type TransactionPlace } from '#groups';
 import { TidelineError, asOffset, newCountIn, toTidelineError } from '#kernel';
 import type { GatewayTime } from '../service/gateway-options.js';
+import { RangeFindings } from './range-findings.js';
 import { markerOf, type Decision, type RoundDecisions, type RoundName } from './round-decisions.js';
 import type { RoundPartitions } from './round-partitions.js';
 import type { PlannedPart } from './round-plan.js';
@@ -38,8 +39,10 @@ type Appends = ReadonlyMap<string, AppendResult>;
 /** The requests whose conditions do not hold or whose commands fail, and the partitions that have not told. */
 interface Findings {
   readonly failed: Map<Entrant, TidelineError>;
-  /** The requests with a command that fails only behind other requests of the round. */
+  /** The requests with a command that fails only behind other requests of the round, or with a range that those may change. */
   readonly hindered: readonly Entrant[];
+  /** The requests with a query that no index serves. */
+  readonly unserved: ReadonlyMap<Entrant, TidelineError>;
   readonly silent: readonly (readonly [Share, TidelineError])[];
 }
 
@@ -50,7 +53,7 @@ interface Findings {
  *                  └────────────┴─ a failure ─► abort markers; the requests that are not to blame wait for another round
  *
  * A view stops before the round's open records, so the second check sees exactly the state that they follow. The first check only keeps
- * aborts rare. A check reads the conditions, and tries the commands of the requests that are `allOrNothing`.
+ * aborts rare. A check reads the conditions and the ranges, and tries the commands of the requests that are `allOrNothing`.
  */
 export class Round {
   /** The requests that are neither answered nor waiting again. */
@@ -159,33 +162,51 @@ export class Round {
     const { partitions } = this.parts;
     const failed = new Map<Entrant, TidelineError>();
     const unfit = new Map<Entrant, TidelineError | null>();
-    const isChecked = ({ conditions, needsTrial }: PlannedPart): boolean => conditions.length > 0 || needsTrial;
+    const unserved = new Map<Entrant, TidelineError>();
+    const ranged = new Map<Entrant, RangeFindings>();
+    for (const entrant of this.entrants) {
+      const { request, plan } = entrant;
+      if (request.ranges?.length) ranged.set(entrant, new RangeFindings(request.ranges, plan.parts.values()));
+    }
+    const isChecked = ({ conditions, ranges, needsTrial }: PlannedPart): boolean =>
+      conditions.length + ranges.size > 0 || needsTrial;
     const silent = await this.inEach(isChecked, async ({ name, place, entrants, parts }) => {
       const own = appends.get(name);
       const at = own ? partitions.before(own) : await partitions.present(place, this.stepMs);
-      const [failures, tried] = await Promise.all([
+      const [failures, rangesRead, tried] = await Promise.all([
         partitions.check(parts, at, this.stepMs),
+        parts.some(({ ranges }) => ranges.size > 0) ? partitions.readRanges(parts, at, this.stepMs) : null,
         parts.some(({ needsTrial }) => needsTrial) ? partitions.tryCommands(parts, at, this.stepMs) : null,
       ]);
       for (const [i, entrant] of entrants.entries()) {
         if (failures[i] !== null) failed.set(entrant, failures[i]);
+        const read = rangesRead?.get(parts[i]);
+        if (read instanceof TidelineError) unserved.set(entrant, read);
+        else if (read?.failure) failed.set(entrant, read.failure);
+        else if (read) ranged.get(entrant)!.add(parts[i], read);
         if (tried?.has(parts[i])) unfit.set(entrant, unfit.get(entrant) ?? tried.get(parts[i])!);
       }
     });
+    for (const [entrant, findings] of ranged) {
+      const verdict = findings.verdict();
+      if (verdict === 'unknown') unfit.set(entrant, null);
+      else if (verdict !== 'holds' && !failed.has(entrant)) failed.set(entrant, verdict);
+    }
     // A caller whose reads have changed may choose other commands, so a command's error counts only if all conditions hold.
     for (const [{ entrants }] of silent) for (const entrant of entrants) unfit.delete(entrant);
     for (const [entrant, error] of unfit) if (error !== null && !failed.has(entrant)) failed.set(entrant, error);
-    return { failed, hindered: [...unfit.keys()].filter((entrant) => !failed.has(entrant)), silent };
+    return { failed, hindered: [...unfit.keys()].filter((entrant) => !failed.has(entrant)), unserved, silent };
   }
 
   /** The round does not wait for the answers of those that leave it. */
-  private dismiss({ failed, hindered, silent }: Findings): void {
+  private dismiss({ failed, hindered, unserved, silent }: Findings): void {
     const refused = new Map([...failed].filter(([entrant]) => this.entrants.delete(entrant)));
     if (refused.size > 0)
       this.parts.decisions.refuse(refused).then(
         () => refused.forEach((error, entrant) => entrant.reject(error)),
         (thrown: unknown) => refused.forEach((_error, entrant) => entrant.reject(notRun(toTidelineError(thrown)))),
       );
+    for (const [entrant, error] of unserved) if (this.entrants.delete(entrant)) entrant.reject(notRun(error));
     if (hindered.length > 0) this.again(hindered, null);
     for (const [share, error] of silent) this.setAside(share, error, true);
   }

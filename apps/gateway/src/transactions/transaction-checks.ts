@@ -1,12 +1,15 @@
 import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, isErrorCode, isTidelineError } from '#kernel';
-import { isReadCommand, failedConditionText } from '#views';
+import { isReadCommand, failedConditionText, type RangeCondition } from '#views';
 import { decodeOp, nameOfOp } from '#wire';
 import type { User } from '../access/user.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
+import { allowSelection } from '../service/reads/read-path.js';
 import { checkCommand } from '../service/records/commands.js';
 import { checkKey } from '../service/records/record-json.js';
 import { bytesOf } from './round-plan.js';
 import type { TopicCondition, TopicWrite, TransactionRequest } from './transaction-request.js';
+
+const RANGES_MAX = 256;
 
 const tooLarge = (what: string, limit: number): TidelineError =>
   new TidelineError('request-too-large', `a transaction has at most ${limit} ${what}`, { details: { limit } });
@@ -15,16 +18,19 @@ const isCount = (number: number): boolean => Number.isSafeInteger(number + 1) &&
 
 /** Checks what needs no knowledge of the topics: limits, commands and read rights. @throws TidelineError `forbidden` · `bad-request` … */
 export const checkTransaction = (user: User, request: TransactionRequest, limits: GatewayLimits): void => {
-  const { conditions, writes, consumed } = request;
-  if (conditions.length + writes.length === 0 && consumed === null)
+  const { conditions, writes, consumed, ranges = [] } = request;
+  if (conditions.length + ranges.length + writes.length === 0 && consumed === null)
     throw new TidelineError('bad-request', 'a transaction needs a condition, a write or a consumed record');
   if (conditions.length > COMMANDS_MAX) throw tooLarge('conditions', COMMANDS_MAX);
   if (writes.length > COMMANDS_MAX) throw tooLarge('writes', COMMANDS_MAX);
+  if (ranges.length > RANGES_MAX) throw tooLarge('queries', RANGES_MAX);
   if (bytesOf(request) > REQUEST_BYTES_MAX) throw tooLarge('bytes', REQUEST_BYTES_MAX);
   for (const { topic, key } of conditions) {
     checkKey(key, limits);
     user.allow('read', topic, key);
   }
+  for (const { topic, query } of ranges)
+    allowSelection(user, topic, { kind: 'find', query, counts: false, offset: 0, partitions: 1 });
   for (const { record } of writes) {
     const { key, op, value } = record;
     if (op !== undefined) {
@@ -44,6 +50,12 @@ export const checkTransaction = (user: User, request: TransactionRequest, limits
 export const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: number): TidelineError =>
   new TidelineError('condition-failed', `in topic ${topic}, ${failedConditionText(key)}`, {
     details: { topic, key: key.toString(), entryOffset },
+  });
+
+/** `range` is the index among the request's ranges. */
+export const rangeFailed = ({ topic }: RangeCondition, range: number): TidelineError =>
+  new TidelineError('condition-failed', `in topic ${topic}, the matches of a query have changed`, {
+    details: { topic, range },
   });
 
 export const commandFailed = (

@@ -1,5 +1,5 @@
 import type { Offset } from '#kernel';
-import type { ApplyResult } from '#views';
+import { queryOf, type ApplyResult, type RangeCondition } from '#views';
 import type { KeyCondition, RecordInput } from '#wire';
 
 export interface TopicCondition extends KeyCondition {
@@ -32,7 +32,19 @@ export interface TransactionRequest {
   readonly retryForMs: number | null;
   /** If true, a command that fails on its entry rejects the transaction. Otherwise the other writes still take effect. */
   readonly allOrNothing?: boolean;
+  /** Conditions on the matches of queries. A request that has one always takes a round. */
+  readonly ranges?: readonly RangeCondition[];
 }
+
+type ReceivedRequest = Omit<TransactionRequest, 'ranges'> & {
+  readonly ranges?: readonly (Omit<RangeCondition, 'query'> & { readonly query: unknown })[];
+};
+
+/** Checks the queries of a request that has come over the wire. @throws TidelineError `bad-request` */
+export const withCheckedQueries = (request: ReceivedRequest): TransactionRequest =>
+  request.ranges === undefined
+    ? (request as TransactionRequest)
+    : { ...request, ranges: request.ranges.map((range) => ({ ...range, query: queryOf(range.query) })) };
 
 export interface WriteOutcome {
   readonly topic: string;

@@ -38,6 +38,9 @@ export interface TransactorParts {
 const digestOf = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('base64url').slice(0, 22);
 
+const readsOf = ({ conditions, ranges }: TransactionRequest): readonly { readonly topic: string }[] =>
+  ranges === undefined ? conditions : [...conditions, ...ranges];
+
 /** Runs the transactions of all doors: in one batch if one partition has all their keys, and otherwise in a round of the coordinator. */
 export class Transactor {
   private readonly awaited: AwaitedResults;
@@ -60,6 +63,7 @@ export class Transactor {
       );
     level.assert(LEVEL_OF.transactions, 'transactions across partitions');
     if (request.allOrNothing) level.assert(LEVEL_OF.allOrNothing, 'transactions that a failing command rejects');
+    if (request.ranges?.length) level.assert(LEVEL_OF.rangeConditions, 'queries in transactions');
     if (request.consumed !== null) groups.allow(user, request.consumed.group);
     const allowed = request.writes.map(({ topic, record }) =>
       admission.allow(user, topic, recordsOfCommand(record as EntryCommand)),
@@ -84,7 +88,7 @@ export class Transactor {
     const found = new Map<string, LogTopic>();
     for (const name of topicNamesOf(request)) {
       const hasCommands = request.writes.some(({ topic, record }) => topic === name && record.op);
-      const needsView = hasCommands || request.conditions.some(({ topic }) => topic === name);
+      const needsView = hasCommands || readsOf(request).some(({ topic }) => topic === name);
       // A projection or a derived view is refused with its reason.
       const isComputed = topics.known(name) === null && topics.knownView(name) !== null;
       found.set(name, await (needsView || isComputed ? topics.view(name) : topics.topic(name)));
@@ -116,7 +120,7 @@ export class Transactor {
     { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
     const { admission, system } = this.parts;
-    const foreign = [...given.conditions, ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
+    const foreign = [...readsOf(given), ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
     if (foreign !== undefined)
       throw new TidelineError(
         'cross-partition',
@@ -157,7 +161,7 @@ export class Transactor {
     if (writes.length === 0 && consumed === null) return { idempotencyKey: null, retryForMs: null, digest: '' };
     if (key === null)
       return { idempotencyKey: randomIdempotencyKey(rng), retryForMs: limits.writeTimeoutMs, digest: '' };
-    const digest = digestOf(encodeTransactionRequest({ ...request, retryForMs: null }));
+    const digest = digestOf(encodeTransactionRequest({ ...request, retryForMs: null, ranges: [] }));
     return { idempotencyKey: digestOf(`${user.name}\0${key}`), retryForMs, digest };
   }
 
@@ -198,7 +202,7 @@ export class Transactor {
  */
 const mayTakeOneBatch = (user: User, request: TransactionRequest, topics: ReadonlyMap<string, LogTopic>): boolean => {
   const { conditions, writes, consumed, idempotencyKey } = request;
-  if (topics.size > 1 || writes.length === 0 || consumed !== null) return false;
+  if (topics.size > 1 || writes.length === 0 || consumed !== null || request.ranges?.length) return false;
   // A batch cannot take back its other records when a command fails.
   if (request.allOrNothing && writes.length > 1 && writes.some(({ record }) => record.op)) return false;
   const [{ name, view, partitions, splits }] = topics.values();

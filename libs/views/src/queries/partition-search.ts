@@ -8,7 +8,16 @@ import type { FieldIndexes } from './field-indexes.js';
 import { formEndIn, textAbove, type RowReader } from './fields.js';
 import { FirstPlaces } from './first-places.js';
 import { QueryMatcher } from './query-matcher.js';
-import { SEARCH_LIMITS, bestPlanOf, indexPlanOf, keyPlanOf, noIndexFor, rangeIn } from './query-plan.js';
+import {
+  ITEMS_PER_ROW,
+  SEARCH_LIMITS,
+  bestPlanOf,
+  costOf,
+  indexPlanOf,
+  keyPlanOf,
+  noIndexFor,
+  rangeIn,
+} from './query-plan.js';
 import type { ItemRange, PlanNeeds, QueryPlan, SearchLimits } from './query-plan.js';
 
 const ALWAYS = asLogTime(0);
@@ -84,6 +93,13 @@ export class PartitionSearch {
   /** Whether the query has to wait for the indexes to be built. */
   get lacksIndexes(): boolean {
     return this.plan === null && this.matcher.keys === null && this.rows.fields?.isBuilt === false;
+  }
+
+  /** The work that `page` has taken, in items of an index. Parsed rows are counted, and passed items are estimated. */
+  get work(): number {
+    const { plan, needs, left } = this;
+    const items = plan === null ? this.matcher.keys!.size : plan.needsRows ? plan.ranges.length : costOf(plan, needs);
+    return Math.min(items, needs.limits.items) + (needs.limits.rows - left.rows) * ITEMS_PER_ROW;
   }
 
   /** @throws TidelineError `no-index` · `not-ready` while indexes are built, or very many expired rows wait for their removal */

@@ -7,7 +7,7 @@ import type { QueryMatcher } from './query-matcher.js';
 /** The work that one query may take in all partitions together. Parsing a row costs about as much as passing twenty items of an index. */
 export const SEARCH_LIMITS = { rows: 10_000, rowBytes: 64 * 1024 * 1024, items: 200_000 } as const;
 export type SearchLimits = Readonly<Record<keyof typeof SEARCH_LIMITS, number>>;
-const ITEMS_PER_ROW = SEARCH_LIMITS.items / SEARCH_LIMITS.rows;
+export const ITEMS_PER_ROW = SEARCH_LIMITS.items / SEARCH_LIMITS.rows;
 /** The most combinations of listed values that each get a range of their own. */
 const RANGES_MAX = 10_000;
 
@@ -90,7 +90,7 @@ export interface PlanNeeds {
 }
 
 /** Returns the items that a plan passes at worst, or as many as cost the same as the rows that it parses. */
-const costOf = (plan: QueryPlan, { wanted, counts }: PlanNeeds): number => {
+export const costOf = (plan: QueryPlan, { wanted, counts }: PlanNeeds): number => {
   const endsEarly = wanted === 0 ? plan.isExact : plan.isOrdered && (plan.isExact || (!counts && !plan.needsRows));
   if (endsEarly) return Math.min(plan.size, plan.ranges.length + wanted);
   return plan.size * (plan.needsRows ? ITEMS_PER_ROW : 1);

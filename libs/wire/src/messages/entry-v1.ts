@@ -162,6 +162,20 @@ export type ReadPoint = Decoded<typeof readPoint>;
 /** Every read of one partition of a view begins with these fields. */
 export const viewRead = { view: text, partition: varint, at: readPoint, timeoutMs: u32 };
 
+/** The receiver checks a query with `queryOf` in libs/views. */
+export const jsonQuery: Codec<unknown> = {
+  bytesMin: 1,
+  write: (writer, query) => text.write(writer, JSON.stringify(query)),
+  read: (reader) => {
+    const json = text.read(reader);
+    try {
+      return JSON.parse(json) as unknown;
+    } catch (cause) {
+      throw new TidelineError('malformed-frame', 'a query is no JSON', { cause });
+    }
+  },
+};
+
 /** The result of a record with an op, as the view gave it. */
 export const result = message({
   /** False if the command had no effect; `code` gives the reason. */

@@ -1,4 +1,4 @@
-import { LEVEL_OF, TidelineError } from '#kernel';
+import { LEVEL_OF } from '#kernel';
 import {
   bool,
   bytes,
@@ -18,7 +18,7 @@ import {
   type Decoded,
 } from '../codec.js';
 import { requestCall } from '../service-call.js';
-import { entry, position, viewRead } from './entry-v1.js';
+import { entry, jsonQuery, position, viewRead } from './entry-v1.js';
 import { page, pageRange } from './view-service-v1.js';
 
 /** The calls about projections, version 1; part of a materializer's service (view-service-v1.ts). */
@@ -202,19 +202,6 @@ export const sortedRange = { index: text, from: optional(text), to: optional(tex
 export const placedEntry = joined(entry, message({ place: bytes }));
 export type PlacedEntry = Decoded<typeof placedEntry>;
 
-/** The receiver checks a query with `queryOf` in libs/views. */
-const jsonQuery: Codec<unknown> = {
-  bytesMin: 1,
-  write: (writer, query) => text.write(writer, JSON.stringify(query)),
-  read: (reader) => {
-    const json = text.read(reader);
-    try {
-      return JSON.parse(json) as unknown;
-    } catch (cause) {
-      throw new TidelineError('malformed-frame', 'a query is no JSON', { cause });
-    }
-  },
-};
 /** The matches of a query from `offset` on. In a page of them, `after` is the place of an entry. */
 export const queryRange = { query: jsonQuery, counts: bool, offset: varint };
 /** The `total` of a query that does not count is 0. */

@@ -1,4 +1,4 @@
-import { LEVEL_OF } from '#kernel';
+import { LEVEL_OF, TidelineError } from '#kernel';
 import {
   bool,
   bytes,
@@ -13,10 +13,11 @@ import {
   u64,
   varint,
   type Codec,
+  type Decoded,
 } from '../codec.js';
 import { decodeCondition, encodeCondition, type EntryCondition } from '../op-v1.js';
 import type { RecordInput } from '../record-batch-v1.js';
-import { result } from './entry-v1.js';
+import { jsonQuery, result } from './entry-v1.js';
 
 /** A transaction across topics and its outcome, version 1. The fields are described in apps/gateway/src/transactions/transaction-request.ts. */
 
@@ -60,6 +61,31 @@ export const groupPartition = { group: text, topic: text, partition: varint };
 /** The log of a dead letter that is given again, as `nextReplay` names it. The offset is then the letter's. */
 export const letterLog = optionalField(LEVEL_OF.groupFailures, 'letterLog', text);
 
+/** The fields are described in libs/views/src/ranges/range-condition.ts. */
+export const readRange = {
+  query: jsonQuery,
+  after: optional(bytes),
+  through: optional(bytes),
+  limit: varint,
+  total: optional(varint),
+};
+
+const rangeCondition = joined(
+  message({ topic: text, ...readRange, digest: bytes }),
+  optionalField(LEVEL_OF.rangeConditions, 'isProvisional', bool),
+);
+const rangesField = optionalField(LEVEL_OF.rangeConditions, 'ranges', list(rangeCondition));
+
+/** An earlier program would commit the transaction without the conditions that it has not received. */
+const ranges: Codec<Decoded<typeof rangesField>> = {
+  ...rangesField,
+  write(writer, given) {
+    if (given.ranges?.length && writer.level < LEVEL_OF.rangeConditions)
+      throw new TidelineError('unsupported-version', 'a gateway before 0.5.0 knows no queries in transactions');
+    rangesField.write(writer, given);
+  },
+};
+
 export const transactionRequest = joined(
   message({
     conditions: list(message({ topic: text, key: bytes, condition })),
@@ -68,7 +94,7 @@ export const transactionRequest = joined(
     idempotencyKey: optional(text),
     retryForMs: optional(u32),
   }),
-  optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool),
+  joined(optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool), ranges),
 );
 
 export const transactionOutcome = message({

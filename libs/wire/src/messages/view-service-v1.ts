@@ -22,7 +22,7 @@ import {
 import { offsetBlocks } from '../offset-set.js';
 import { requestCall, streamCall } from '../service-call.js';
 import { entry, position, result, statedPartitions, viewRead, watchEvents } from './entry-v1.js';
-import { record } from './transaction-request-v1.js';
+import { readRange, record } from './transaction-request-v1.js';
 
 /** The materializer service, version 1. */
 
@@ -205,6 +205,23 @@ export const viewServiceV1 = {
     0x030f,
     message({ ...viewRead, runs: list(list(record)) }),
     message({ failures: list(list(message({ index: varint, code: text, message: text }))), position }),
+  ),
+  /**
+   * Reads the ranges and answers the commands of a round's requests at one position, and tells whether the records of earlier ones may change
+   * the ranges; see libs/views/src/ranges/range-check.ts. `at` states the count of partitions. Level 7.
+   */
+  checkRanges: requestCall(
+    0x0312,
+    message({
+      ...viewRead,
+      parts: list(message({ commands: keyCommands, ranges: list(message(readRange)), records: list(record) })),
+    }),
+    message({
+      parts: list(
+        message({ results: list(result), shares: list(message({ digest: bytes, total: varint })), isUntouched: bool }),
+      ),
+      position,
+    }),
   ),
   stats: requestCall(0x0304, nothing, list(viewStats)),
   /** Returns archived entries in order of expiry, without those still waiting to be archived. Empty for a view without an archive. */
