@@ -50,7 +50,7 @@ const layers = {
   ],
   'apps/materializer': ['streams', 'derived', 'projections', 'split', 'maintenance', 'reads', 'partition', 'memory'],
   'libs/backup': ['taking', 'founding', 'format'],
-  'libs/client': ['transactions', 'rounds', 'producer', 'routing'],
+  'libs/client': ['transactions', 'rounds', 'live', 'producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
   'libs/views': [

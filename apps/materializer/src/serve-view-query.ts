@@ -3,6 +3,7 @@ import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#ne
 import { queryOf } from '#views';
 import {
   archiveServiceV1,
+  changeServiceV1,
   feedServiceV1,
   memoryServiceV1,
   projectionServiceV1,
@@ -51,6 +52,12 @@ export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMa
           ),
       },
     ),
+    ...servedCalls(changeServiceV1, {
+      changes: (request, producer) =>
+        sendChunks(producer, query.watch({ ...request, prefix: Buffer.alloc(0), current: false }), (chunk, level) =>
+          changeServiceV1.changes.encodeItem(chunk.changes ?? [], level),
+        ),
+    }),
     ...servedCalls({ ...snapshotServiceV1, ...archiveServiceV1 }, query.upkeep),
     ...servedCalls(viewBackupServiceV1, query.backups),
     ...servedCalls(feedServiceV1, {

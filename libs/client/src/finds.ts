@@ -22,12 +22,15 @@ export interface FoundPart<Entry> {
 
 const READ_OPTIONS: readonly (keyof ReadOptions)[] = ['consistency', 'maxLagMs', 'minOffset', 'timeoutMs'];
 
+/** @throws TidelineError `bad-request` */
+export const checkedFind = (options: FindOptions): FindRequest => findRequestOf(options, READ_OPTIONS);
+
 /** Reads a page. A gateway's answer also ends at a limit on bytes, and a short page would make the next offset skip entries. */
 export const findAll = async <Entry>(
   options: FindOptions,
   ask: (request: FindRequest) => Promise<FoundPart<Entry>>,
 ): Promise<Found<Entry>> => {
-  const request = findRequestOf(options, READ_OPTIONS);
+  const request = checkedFind(options);
   let part = await ask(request);
   const total = request.counts ? part.total : NaN;
   let entries = [...part.entries];

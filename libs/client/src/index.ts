@@ -44,6 +44,7 @@ export { refillingRecords, restoredRecord } from './restored-record.js';
 export * from './tideline-client.js';
 export type { By, FieldOf, QueryOptions, Where } from '#views';
 export type { FindOptions, Found } from './finds.js';
+export type { LiveOptions } from './live/live-queries.js';
 export type { Page, PageOptions } from './pages.js';
 export { FoldedStates, type Decision } from './rounds/decide.js';
 export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';

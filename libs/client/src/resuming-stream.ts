@@ -10,7 +10,7 @@ export interface ResumingStreamOptions<Item> {
   readonly rng: Rng;
   readonly call: Pick<StreamCall<unknown, Item>, 'method' | 'decodeItem'>;
   /** Builds the request that resumes after the last item. It is called each time the stream is opened. */
-  readonly request: (level: number) => Pieces;
+  readonly request: (level: number, gateway: Gateway) => Pieces;
   readonly creditBytes: number;
   /** `release` gives the item's bytes back as credit; calling it again does nothing. */
   readonly item: (item: Item, release: () => void) => void;
@@ -90,7 +90,7 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
       hasItems = false;
       subscription = connection.openStream(
         call.method,
-        options.request(level),
+        options.request(level, gateway),
         { creditBytes },
         {
           item: (payload) => received(payload, level),

@@ -65,6 +65,9 @@ import type { FindOptions, Found } from './finds.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
 import { checkFailureOptions } from './handler-failures.js';
+import { LiveQueries, type LiveOptions } from './live/live-queries.js';
+import { currentRun, refuseInLive, type ViewReads } from './live/live-run.js';
+import { SharedWatches } from './live/shared-watches.js';
 import { GatewayPool } from './routing/gateway-pool.js';
 import { GatewayRouter } from './routing/gateway-router.js';
 import { unreachable } from './routing/unreachable.js';
@@ -111,6 +114,8 @@ export class TidelineClient {
   private readonly pool: GatewayPool;
   private readonly writer: RecordWriter;
   private readonly reader: ViewReader;
+  private readonly watches: SharedWatches;
+  private readonly liveQueries: LiveQueries;
   private readonly rounds: KeyRounds;
   private readonly transactions: Transactions;
   private readonly clock: Clock;
@@ -160,6 +165,8 @@ export class TidelineClient {
       onWrite: (topic, key) => this.transactions.noteBypass(topic, key),
     });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
+    this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader });
+    this.liveQueries = new LiveQueries({ clock, scheduler, rng });
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
@@ -225,6 +232,7 @@ export class TidelineClient {
     records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions = {},
   ): Promise<readonly AppendedRange[]> {
+    refuseInLive('write');
     const span = sendSpan(topic, Array.isArray(records) ? records.length : 1);
     const appended = this.writer.append(topic, records, options, span);
     return (span?.until(appended) ?? appended).catch(atCallerWith(options?.idempotencyKey));
@@ -256,6 +264,7 @@ export class TidelineClient {
     options: { readonly acks?: ProducerAcks; readonly partition?: number },
     done: SentCallback,
   ): void {
+    refuseInLive('write');
     this.writer.send(topic, recordInput(record), options, done);
   }
 
@@ -274,12 +283,14 @@ export class TidelineClient {
    * Errors: as `append` · `condition-failed` (`details.offset` is the entry's offset, 0 if there is no entry) · `wrong-type`
    */
   set(view: string, key: KeyInput, value: ValueInput, options: SetOptions = NO_OPTIONS): Promise<Written> {
+    refuseInLive('write');
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
     return this.writer.submit(view, acks, () => setRecord(key, value, options), asWritten).catch(atCallerOf(view, key));
   }
 
   /** Deletes an entry. Without a condition, it also succeeds if there is no entry. Errors: as `set` */
   del(view: string, key: KeyInput, options: DeleteOptions = {}): Promise<Written> {
+    refuseInLive('write');
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
     return this.writer.submit(view, acks, () => deleteRecord(key, options), asWritten).catch(atCallerOf(view, key));
   }
@@ -298,9 +309,10 @@ export class TidelineClient {
   ): Promise<CommandResult<Result>> {
     const bytes = argumentBytes(args);
     if (isReadCommand(name))
-      return await this.reader
+      return await this.reads
         .readCommand<Result>(view, { key: toBuffer(keyBytes(key)), name, args: bytes }, options)
         .catch(atCallerOf(view, key));
+    refuseInLive('write');
     if (options !== NO_READ_OPTIONS) throw new TidelineError('bad-request', `${name} writes: it takes no options`);
     if (keyBytes(key).length === 0 && !REMOVING_COMMANDS.has(name)) throw emptyKey();
     const record = { key: keyBytes(key), op: encodeOp(name, bytes) };
@@ -334,6 +346,7 @@ export class TidelineClient {
    */
   transaction(view: string, transaction: Transaction): Promise<TransactionResult>;
   transaction(first: string | TransactionFunction<unknown>, second?: object): Promise<unknown> {
+    refuseInLive('run a transaction');
     if (typeof first === 'function') return this.transactions.run(first, second);
     const transaction = second as Transaction;
     const span = sendSpan(first, transaction?.commands?.length);
@@ -343,23 +356,49 @@ export class TidelineClient {
 
   /* ---- reading ---- */
 
+  private get reads(): ViewReads {
+    return currentRun()?.readsOf(this.watches) ?? this.reader;
+  }
+
   /**
    * Resolves with the entry under a key, or null if there is none or it has expired. Gets made in one turn of the event loop share a
    * request, unless they are `bounded` or have `minOffset` or `timeoutMs`.
    * Errors: `unknown-view` · `no-leader` · `timeout` (the view did not catch up in time) …
    */
   get(view: string, key: KeyInput, options: ReadOptions = NO_READ_OPTIONS): Promise<ViewEntry | null> {
-    return this.reader.get(view, key, options).catch(atCaller);
+    return this.reads.get(view, key, options).catch(atCaller);
   }
 
   /** Reads one page of entries in key order. While `more` is true, pass the last key as `after` for the next page. Errors: as `get` */
   scan(view: string, options: ScanOptions = {}): Promise<ScanPage> {
-    return this.reader.scan(view, options).catch(atCaller);
+    return this.reads.scan(view, options).catch(atCaller);
   }
 
   /** Runs a query like `TypedView.find`, without types. */
   find(view: string, options: FindOptions = {}): Promise<Found<ViewEntry>> {
-    return this.reader.find(view, options).catch(atCaller);
+    return this.reads.find(view, options).catch(atCaller);
+  }
+
+  /**
+   * Runs a function that reads, and runs it again whenever something that it has read changes. The stream has the first result, and then
+   * each that differs from the last in its enumerable fields or `toJSON`. It is an Observable, which Nest's `@Sse` takes, and serves `for await`.
+   *
+   *     client.live(() => client.topic(articles).find({ where: { author }, limit: 20 })).subscribe(show)
+   *
+   * - `get`, `entry`, `find`, `first` and read commands are followed exactly. A scan or page runs again after any change under its prefix,
+   *   and a `lookup` or `range` after any change of its view. Other inputs, such as a cache or the time, are not followed.
+   * - The reads are linearizable, whatever their options say, but no snapshot: a result may mix two moments until the next run corrects it.
+   *   Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
+   * - Each subscription has its own runs, one at a time and in the subscriber's async context. Changes that come meanwhile share one run.
+   * - The live queries of a client share one watch of each view. After a failover, a split or a new version they all run again, 100 at a time.
+   * - The stream waits while the cluster cannot be reached, and a run whose read fails for such a reason is repeated. It ends when the client
+   *   is closed, and with the error when the function throws.
+   *
+   * Errors: the function's own · `unknown-view`, also once the topic is deleted · `forbidden`, also once the right is revoked ·
+   * `view-halted` · `unsupported-version` · `overloaded` (every node has `--tail-subscribers-max` watches)
+   */
+  live<Result>(read: () => Result, options: LiveOptions = {}): ItemStream<Awaited<Result>> {
+    return this.liveQueries.stream(read, options);
   }
 
   /** Returns the typed handle of a declared topic, without I/O: `client.topic(tenants).get('acme')`. */
@@ -412,6 +451,7 @@ export class TidelineClient {
    * nothing. Errors: as `get` · errors of the archive's database
    */
   async *archive(view: string, options: ArchiveOptions = {}): AsyncGenerator<ArchivedViewEntry, void, undefined> {
+    refuseInLive('read the archive');
     const { key, from, to, newestFirst = false } = options;
     let left = options.limit ?? Number.POSITIVE_INFINITY;
     for (let cursor: string | null = null; ;) {
@@ -471,6 +511,7 @@ export class TidelineClient {
     readonly commitOffset: number;
     readonly logStartOffset: number;
   }> {
+    refuseInLive('read the log');
     const partition = options.partition ?? 0;
     const target = { topic, partition };
     const maxWaitMs = Math.min(options.maxWaitMs ?? 0, FETCH_WAIT_MS_MAX);
@@ -503,6 +544,7 @@ export class TidelineClient {
 
   /** Streams records as they are committed: see {@link RecordTail}. Nothing is requested until the tail is subscribed to or iterated. */
   tail(topic: string, options: TailOptions = {}): RecordTail {
+    refuseInLive('read the log');
     return new RecordTail((given) => this.tailBatches(topic, given), options);
   }
 
@@ -515,6 +557,7 @@ export class TidelineClient {
   async consume(topic: string, options: ConsumeOptions, handler: RecordHandler): Promise<void> {
     if (typeof options?.group !== 'string' || typeof handler !== 'function')
       throw new TidelineError('bad-option', 'consume takes (topic, { group }, handler); `tail` reads without a group');
+    refuseInLive('read the log');
     checkFailureOptions(topic, options);
     await this.router.topic(topic);
     if (options.deadLetterTopic !== undefined)
@@ -528,6 +571,7 @@ export class TidelineClient {
 
   /** Like `tail`, but emits encoded batches, for callers that forward or decode the bytes themselves. Each item must be released. */
   tailBatches(topic: string, options: TailOptions = {}): Observable<TailBatches> {
+    refuseInLive('read the log');
     return tailBatches({ router: this.router, rng: this.rng }, topic, options);
   }
 
@@ -537,17 +581,20 @@ export class TidelineClient {
    * `unknown-view` · `overloaded` (every node has `--tail-subscribers-max` watches)
    */
   watch(view: string, options: WatchOptions = {}): ItemStream<ViewWatchEvent> {
+    refuseInLive('watch');
     return watchView({ router: this.router, rng: this.rng }, view, options);
   }
 
   /** Resolves with the offset after the newest committed record of a partition. */
   async endOffset(topic: string, partition = 0): Promise<number> {
+    refuseInLive('read the log');
     const target = { topic, partition };
     return (await this.router.ask(gatewayServiceV1.barrier, target, target)).offset + 1;
   }
 
   /** Resolves with the first offset whose log time is at or after `time`, a Date, ms since the epoch, or text such as `2h ago`. */
   async offsetAtTime(topic: string, time: Date | number | string, partition = 0): Promise<number> {
+    refuseInLive('read the log');
     const target = { topic, partition };
     return this.router.ask(
       gatewayServiceV1.offsetAtTime,
@@ -615,6 +662,7 @@ export class TidelineClient {
 
   /** Resolves with the first and last committed offsets of a partition. Errors: `unknown-topic` · `unknown-partition` · `no-leader` */
   async extent(topic: string, partition = 0): Promise<{ readonly firstOffset: number; readonly lastOffset: number }> {
+    refuseInLive('read the log');
     const target = { topic, partition };
     return this.router.ask(gatewayServiceV1.extent, target, target);
   }
@@ -643,8 +691,9 @@ export class TidelineClient {
     return this.router.description;
   }
 
-  /** Rejects new writes, waits for pending ones (for about `timeoutMs` at most), ends tails and watches, and disconnects. */
+  /** Rejects new writes, waits for pending ones (for about `timeoutMs` at most), ends tails, watches and live queries, and disconnects. */
   close(): Promise<void> {
+    this.liveQueries.close();
     const close = (): Promise<void> => this.producer.close().then(() => this.router.close());
     const running = [this.rounds.close(), this.transactions.close()].filter((each) => each !== null);
     this.closing ??= running.length === 0 ? close() : Promise.all(running).then(close);

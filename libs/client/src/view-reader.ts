@@ -16,6 +16,7 @@ import { JointGets, type JointConsistency, type JointTarget } from './joint-gets
 import type { AppendTarget } from './producer/append-port.js';
 import { toBuffer } from './record-inputs.js';
 import { asCommandResult, commandError, type RecordWriter } from './record-writer.js';
+import type { Gateway } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { ViewEntry, keyBytes, type KeyInput } from './values.js';
 
@@ -40,9 +41,18 @@ export class ViewReader {
     private readonly router: GatewayRouter,
     private readonly writer: RecordWriter,
     readonly options: { readonly clock: Clock; readonly scheduler: Scheduler; readonly timeoutMs: number },
+    private readonly only?: () => Gateway | undefined,
   ) {
     this.jointGets = new JointGets(this);
   }
+
+  /** Returns a reader that asks no other gateway than this one. */
+  through(only: () => Gateway | undefined): ViewReader {
+    return new ViewReader(this.router, this.writer, this.options, only);
+  }
+
+  private readonly ask: GatewayRouter['ask'] = (call, request, near, options) =>
+    this.router.ask(call, request, near, options, this.only);
 
   get(view: string, key: KeyInput, options: ReadOptions): Promise<ViewEntry | null> {
     if (!isKey(key)) return Promise.reject(wrongKey(key));
@@ -68,7 +78,7 @@ export class ViewReader {
 
   async getAlone(view: string, key: Buffer, options: ReadOptions): Promise<ViewEntry | null> {
     const target = this.writer.targetIfKnown(view, key);
-    const { entry, partition, position } = await this.router.ask(
+    const { entry, partition, position } = await this.ask(
       gatewayServiceV1.get,
       (timeoutMs) => ({ view, partition: null, key, ...this.readOf(view, options, target, timeoutMs) }),
       target,
@@ -84,7 +94,7 @@ export class ViewReader {
     consistency: JointConsistency,
   ): Promise<readonly (FoundEntryMessage | null | undefined)[]> {
     const { topic: view, partition, partitions } = target;
-    const { found, position } = await this.router.ask(
+    const { found, position } = await this.ask(
       gatewayServiceV1.getMany,
       (timeoutMs) => ({
         view,
@@ -147,7 +157,7 @@ export class ViewReader {
         to: to?.toString() ?? null,
         descending: order === 'desc',
       };
-      const found = await this.router.ask(
+      const found = await this.ask(
         gatewayServiceV1.range,
         (timeoutMs) => ({ ...rangeOf(timeoutMs), ...bounds }),
         target,
@@ -157,13 +167,13 @@ export class ViewReader {
       return { ...pageOf(found), ...(place && { place }) };
     }
     const found = await (index === undefined
-      ? this.router.ask(
+      ? this.ask(
           gatewayServiceV1.scan,
           (timeoutMs) => ({ ...rangeOf(timeoutMs), prefix: toBuffer(keyBytes(prefix ?? '')) }),
           target,
           { ...options, kind: `scan ${this.kindOf(view, options)}` },
         )
-      : this.router.ask(
+      : this.ask(
           gatewayServiceV1.lookup,
           (timeoutMs) => ({ ...rangeOf(timeoutMs), index: index.name, value: String(index.value) }),
           target,
@@ -175,7 +185,7 @@ export class ViewReader {
   find(view: string, options: FindOptions): Promise<Found<ViewEntry>> {
     const target = this.router.topicIfKnown(view)?.partitions.length === 1 ? { topic: view, partition: 0 } : null;
     return findAll(options, async (request) => {
-      const { entries, more, total, positions } = await this.router.ask(
+      const { entries, more, total, positions } = await this.ask(
         gatewayServiceV1.find,
         (timeoutMs) => ({
           view,
@@ -213,7 +223,7 @@ export class ViewReader {
     // The answer does not name the partition, so the topic is looked up. An unknown view fails in the request below.
     if (this.router.topicIfKnown(view) === undefined) await this.router.topic(view).catch(() => undefined);
     const target = this.writer.targetIfKnown(view, command.key);
-    const { results, position } = await this.router.ask(
+    const { results, position } = await this.ask(
       gatewayServiceV1.readCommands,
       (timeoutMs) => ({ view, commands: [command], ...this.readOf(view, options, target, timeoutMs) }),
       target,

@@ -138,7 +138,15 @@ export { mergeStreamFigures } from './state/stream-figures.js';
 export { encodeErasure, isErasureIn, type Erasure } from './removal/erasure.js';
 export { totalsOf } from './state/view-totals.js';
 export { rowReaderOf } from './topics/topic-rows.js';
-export { fieldIn, formOf, formsOf, type FieldLists, type FieldValue, type RowReader } from './queries/fields.js';
+export {
+  fieldIn,
+  formOf,
+  formsOf,
+  isFieldName,
+  type FieldLists,
+  type FieldValue,
+  type RowReader,
+} from './queries/fields.js';
 export * from './queries/query.js';
 export type * from './queries/query-types.js';
 export { QueryMatcher } from './queries/query-matcher.js';

@@ -12,6 +12,7 @@ import {
 import {
   archiveServiceV1,
   backupServiceV1,
+  changeServiceV1,
   channelServiceV1,
   clusterServiceV1,
   decodeCondition,
@@ -34,6 +35,7 @@ import {
 const calls: object[] = [
   archiveServiceV1,
   backupServiceV1,
+  changeServiceV1,
   channelServiceV1,
   clusterServiceV1,
   gatewayServiceV1,

@@ -185,6 +185,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   nextReplay: [[READ, WRITE], { group: 'default', ...target, deadLetterTopic: 'default', handled: null }],
   tail: [READ, { ...target, topicGroup: asGroupId(0), from: asOffset(1) }],
   watch: [READ, { ...view, prefix: Buffer.alloc(0) }],
+  changes: [READ, { view: 'default', fields: [] }],
 };
 
 const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {

@@ -2,6 +2,7 @@ import { NO_OFFSET, isTidelineError } from '#kernel';
 import { ask, readChunks, type Connection, type ReconnectingPeer } from '#net';
 import type { PageRequest, Selection, ViewQuery, ViewUpkeep, WatchChunk } from '#views';
 import {
+  changeServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
   viewBackupServiceV1,
@@ -62,12 +63,18 @@ type WatchRequest = Parameters<ViewQuery['watch']>[0];
 
 /** Opens a watch on a host in another process. */
 export const watchAt = (host: ReconnectingPeer, { from, ...request }: WatchRequest): Observable<WatchChunk> => {
-  const { view, partition, after } = request;
+  const { view, partition, after, fields } = request;
   if (from !== undefined) {
     // The messages of a watch have no read point, so a read of no keys waits for it on the same host.
     const read = { view, partition, ...from, keys: [], bytesMax: 0 };
     const reached = defer(() => askHost(host, 'getMany', read, from.timeoutMs + ANSWER_SLACK_MS));
     return reached.pipe(switchMap(() => watchAt(host, request)));
+  }
+  if (fields !== undefined) {
+    const asked = { view, partition, partitions: request.partitions!, fields };
+    return new Observable(readChunks(host, changeServiceV1.changes, asked, WATCH_CREDIT_BYTES)).pipe(
+      map(({ item: changes, release }) => ({ events: [], changes, release })),
+    );
   }
   if (after === undefined) return withoutPositions(host, request);
   const asked = { current: true, ...request, after };

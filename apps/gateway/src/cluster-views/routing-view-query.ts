@@ -44,6 +44,7 @@ import {
   type Request,
   type Response,
 } from './host-calls.js';
+import { FollowedHosts } from './followed-hosts.js';
 import { HostFailures } from './host-failures.js';
 import { mergeArchivePages, mergeProjections, mergeStats } from './merged-views.js';
 import { ShownOffsets } from './shown-offsets.js';
@@ -105,6 +106,7 @@ export class RoutingViewQuery implements ViewQuery {
   private readonly descriptions = ViewDescriptions.of(this);
   private readonly shown = new ShownOffsets((view) => this.options.local?.views.isShared?.(view) === true);
   private readonly firstAnswer: FirstAnswer;
+  private readonly followed = new FollowedHosts<Host>();
   private closed = false;
 
   constructor(private readonly options: RoutingViewQueryOptions) {
@@ -173,11 +175,13 @@ export class RoutingViewQuery implements ViewQuery {
   /** Watches one host. If the host is lost, the stream ends with a `retriable` error and must restart: its positions are that host's. */
   watch(request: Parameters<ViewQuery['watch']>[0]): Observable<WatchChunk> {
     const { local, clock } = this.options;
+    const open = (host: Host): Observable<WatchChunk> => {
+      const chunks = host === HERE ? local!.views.watch(request) : watchAt(host, request);
+      return request.fields === undefined ? chunks : this.followed.follow(request, host, chunks);
+    };
     return defer(() => {
-      if (local?.views.isReady(request.view, request.partition)) return local.views.watch(request);
-      return from(this.hostFor(request, firstRound(), clock.monotonicMs() + STATS_TIMEOUT_MS)).pipe(
-        switchMap((host) => (host === HERE ? local!.views.watch(request) : watchAt(host, request))),
-      );
+      if (local?.views.isReady(request.view, request.partition)) return open(HERE);
+      return from(this.hostFor(request, firstRound(), clock.monotonicMs() + STATS_TIMEOUT_MS)).pipe(switchMap(open));
     });
   }
 
@@ -297,6 +301,7 @@ export class RoutingViewQuery implements ViewQuery {
         return response;
       };
       if (!local?.views.isReady(request.view, request.partition)) return this.ask(name, request, request).then(note);
+      this.followed.noteAnswer(request, HERE);
       return answerHere(local.views, name, request).then(note, (thrown: unknown) => {
         if (!this.mayAskAnother(toTidelineError(thrown), request)) throw thrown;
         return this.ask(name, request, request).then(note);
@@ -319,10 +324,14 @@ export class RoutingViewQuery implements ViewQuery {
       });
       const isOverdue = clock.monotonicMs() >= deadline;
       try {
-        if (host === HERE) return await answerHere(local!.views, name, request);
         const askOne = (each: ReconnectingPeer): Promise<Response<N>> =>
           askHost(each, name, request, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
-        if (!this.hosts.hasSeveralRegions || !(name === 'page' || name in viewServiceV1)) return await askOne(host);
+        const isHedged = this.hosts.hasSeveralRegions && (name === 'page' || name in viewServiceV1);
+        if (host === HERE || !isHedged || this.followed.hostOf(part) !== null) {
+          const response = await (host === HERE ? answerHere(local!.views, name, request) : askOne(host));
+          this.followed.noteAnswer(part, host);
+          return response;
+        }
         const place = { topic: this.knownTopicOf(part.view), partition: part.partition };
         return await this.firstAnswer.ask({
           kind: name,
@@ -398,7 +407,9 @@ export class RoutingViewQuery implements ViewQuery {
     const isHere = local !== null && !failedHosts.has(HERE) && (this.hosts.isHere(place) || !this.hosts.knows(topic));
     if (isHere && local.views.isReady(view, partition)) return HERE;
     const isWanted = (peer: ReconnectingPeer): boolean => !failedHosts.has(peer);
+    const followed = this.followed.hostOf({ view, partition });
     return (
+      (followed && this.hosts.choose(place, (peer) => peer === followed && isWanted(peer))) ??
       this.hosts.choose(place, (peer) => isWanted(peer) && !this.firstAnswer.isSlow(peer)) ??
       this.hosts.choose(place, isWanted) ??
       (isHere ? HERE : null)

@@ -35,6 +35,7 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
 import { outlineOf } from '../service/schema-outline.js';
 import { checkRecord } from '../service/records/record-json.js';
+import type { ChangeStream } from '../service/streams/change-stream.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
 import { findRequestOf, queryOf, type PagedEntry } from '#views';
@@ -89,6 +90,11 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
     const positions = page.readPositions.map(({ partition, position }) => ({ partition, ...position }));
     return { entries: page.entries, more: page.more, total: page.total ?? 0, positions };
   };
+  const endAfter = (serving: Promise<void>, producer: StreamProducer): void =>
+    void serving.then(
+      () => producer.end(null),
+      (thrown: unknown) => producer.end(disclosedError(toTidelineError(thrown), user.mayRead)),
+    );
   return serveCalls(
     'gateway',
     servedCalls(gatewayServiceV1, {
@@ -183,12 +189,8 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
           .pipe(takeUntil(new Observable((subscriber) => streams.add('tails', (error) => subscriber.error(error)))));
         sendChunks(producer, released?.untilSplit(topic, chunks) ?? chunks, gatewayServiceV1.tail.encodeItem);
       },
-      watch: (request, producer) => {
-        serveWatch(services, user, request, producer).then(
-          () => producer.end(null),
-          (thrown: unknown) => producer.end(disclosedError(toTidelineError(thrown), user.mayRead)),
-        );
-      },
+      watch: (request, producer) => endAfter(serveWatch(services, user, request, producer), producer),
+      changes: (request, producer) => endAfter(serveChanges(services.changes(user, request), producer), producer),
     }).concat(servedCalls(backupServiceV1, backupSourceFor(user, services.backupParts))),
   );
 };
@@ -277,6 +279,20 @@ export const serveGateway = (
       handlerOf(connection).stream(method, payload, producer, connection),
     post: () => undefined,
   };
+};
+
+const serveChanges = async (starting: Promise<ChangeStream>, producer: StreamProducer): Promise<void> => {
+  const stream = await starting;
+  let resume = (): void => undefined;
+  producer.onCancel(() => stream.end(null));
+  producer.onCredit(() => producer.credit > 0 && resume());
+  await stream.giveTo({
+    take: (changes) => {
+      producer.item(gatewayServiceV1.changes.encodeItem(changes, producer.level));
+      return producer.credit > 0;
+    },
+    whenReady: (callback) => (resume = callback),
+  });
 };
 
 /** Collects events into items. An item is sent when it is full or the turn of the event loop ends, provided that there is credit. */

@@ -1,4 +1,4 @@
-import { TidelineError, type NodeId, type Rng } from '#kernel';
+import { LEVEL_OF, TidelineError, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type Beats, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
 import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
@@ -38,6 +38,7 @@ import { TopicSearch } from './history/topic-search.js';
 import { Transactions } from '../transactions/transactions.js';
 import { Transactor } from '../transactions/transactor.js';
 import type { User } from '../access/user.js';
+import { ChangeStream, type ChangeRequest } from './streams/change-stream.js';
 import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
 import { WritePath, type EntryWrite } from './writes/write-path.js';
 import { EntrySearch } from './reads/entry-search.js';
@@ -278,6 +279,13 @@ export class GatewayServices {
   /** Starts a watch. @throws (rejects) `forbidden` · `unknown-view` · `overloaded` … */
   watch(user: User, request: WatchRequest): Promise<WatchStream> {
     return WatchStream.start(this.streamParts, user, request);
+  }
+
+  /** Starts the watch of a client's live queries. @throws (rejects) as `watch` · `unsupported-version` */
+  async changes(user: User, request: ChangeRequest): Promise<ChangeStream> {
+    user.allowSome('read', request.view);
+    this.level.assert(LEVEL_OF.queries, 'live queries');
+    return ChangeStream.start(this.streamParts, user, request);
   }
 
   /** Whether stored bytes with a JSON content type are valid JSON, and so can be embedded in an answer. */

@@ -1,5 +1,6 @@
 import { TidelineError, type Offset, type Scheduler } from '#kernel';
 import { blocksOf, type IndexedTable, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
+import { bytesOfChange, type RowChange } from '#wire';
 import { Observable } from 'rxjs';
 import type { RecentChanges } from '../partition/recent-changes.js';
 import type { BacklogShare } from './watch-backlog.js';
@@ -17,6 +18,8 @@ const EVENT_OVERHEAD_BYTES = 64;
 const POSITION_INTERVAL_MS = 5_000;
 /** Keys sorted per turn, before the first page of a view that was never scanned. */
 const PREPARED_KEYS = 2048;
+
+type Queued = WatchEvent | RowChange;
 
 /**
  * Streams the entries of one partition, then its changes, at the reader's pace. Each page of entries is read, in key order, only when the
@@ -39,14 +42,17 @@ export const watchPartition = (
     readonly backlog?: Pick<BacklogShare, 'keeps'>;
     /** If false, the watch begins with `live`, without the current entries. Default true. */
     readonly current?: boolean;
+    /** Set if the reader wants changes with only these fields of the rows. `current` must be false. */
+    readonly fields?: readonly string[] | undefined;
     /** Set if the reader wants positions: the partition's recent changes, and the reader's last position (null for a new reader). */
     readonly resume?: { readonly recent: Pick<RecentChanges, 'read' | 'since'>; readonly after: Offset | null };
   },
 ): Observable<WatchChunk> =>
   new Observable((subscriber) => {
     const { partition, prefix, scheduler, changesMax = WATCH_CHANGES_WAITING_MAX, current = true, resume } = options;
+    const { fields } = options;
     /** Queued events, each with the view's offset before it. */
-    let waiting: { readonly event: WatchEvent; readonly after: Offset }[] = [];
+    let waiting: { readonly event: Queued; readonly after: Offset }[] = [];
     let head = 0;
     let waitingBytes = 0;
     /** The last position sent; null if the reader wants none, or none was sent yet. */
@@ -70,7 +76,6 @@ export const watchPartition = (
     let isEnded = false;
 
     const take = (change: ViewChange): void => {
-      if (isEnded || failure !== null) return;
       const key = change.type === 'put' ? change.entry.key : change.key;
       const isToCome = lastKeySent !== undefined && (lastKeySent === null || Buffer.compare(key, lastKeySent) > 0);
       // A resuming reader may hold an entry that no later page shows, so it gets removals of later keys too.
@@ -85,6 +90,11 @@ export const watchPartition = (
               offset: change.offset,
               ...(change.type === 'expire' && change.evicted && { evicted: true }),
             };
+      queue(event);
+    };
+
+    const queue = (event: Queued): void => {
+      if (isEnded || failure !== null) return;
       waiting.push({ event, after: view.offset });
       waitingBytes += bytesOf(event);
       const isKept = waitingBytes <= WATCH_BYTES_WAITING_MAX && options.backlog?.keeps(waitingBytes) !== false;
@@ -126,13 +136,13 @@ export const watchPartition = (
       else if (lastKeySent !== undefined) schedule();
     };
 
-    const emit = (events: readonly WatchEvent[]): void => {
+    const emit = (events: readonly Queued[]): void => {
       unreleased++;
       let released = false;
       const isFirst = sentPosition === null;
       if (resume !== undefined) sentPosition = position();
       subscriber.next({
-        events,
+        ...(fields ? { events: [], changes: events.filter(isRowChange) } : { events: events as WatchEvent[] }),
         ...(sentPosition !== null && { position: sentPosition, isRestart: isFirst && isRestart }),
         release: () => {
           if (released) return;
@@ -144,7 +154,7 @@ export const watchPartition = (
       schedule();
     };
 
-    const changes = (): WatchEvent[] => {
+    const changes = (): Queued[] => {
       const from = head;
       let bytes = 0;
       while (head < waiting.length && head - from < CHUNK_EVENTS_MAX && bytes < CHUNK_BYTES_MAX) {
@@ -182,7 +192,8 @@ export const watchPartition = (
       if (isIdle && sentPosition !== null && sentPosition < view.offset) emit([]);
     };
     let cancelPosition = resume === undefined ? undefined : scheduler.after(POSITION_INTERVAL_MS, sendPositionIfIdle);
-    const stopListening = view.onChange(take, prefix);
+    const restart = (): void => end(new TidelineError('not-ready', 'the topic has another declaration; watch again'));
+    const stopListening = fields ? view.rowChanges.add({ fields, take: queue, restart }) : view.onChange(take, prefix);
     const end = (why: TidelineError): void => {
       if (isEnded) return;
       failure ??= why;
@@ -235,7 +246,10 @@ const missedSince = (
   return events;
 };
 
-const bytesOf = (event: WatchEvent): number => {
+const isRowChange = (event: Queued): event is RowChange => !('type' in event);
+
+const bytesOf = (event: Queued): number => {
+  if (isRowChange(event)) return EVENT_OVERHEAD_BYTES + bytesOfChange(event);
   if (event.type === 'live') return EVENT_OVERHEAD_BYTES;
   if (event.type !== 'put') return EVENT_OVERHEAD_BYTES + event.key.length;
   const { entry } = event;

@@ -308,7 +308,8 @@ export class ViewReader implements ViewQuery {
     return Promise.resolve(this.parts.views.reports(request?.places).map(({ description }) => description));
   }
 
-  watch({ view, partition, prefix, current, after, partitions, from }: RequestOf<'watch'>): Observable<WatchChunk> {
+  watch(asked: RequestOf<'watch'>): Observable<WatchChunk> {
+    const { view, partition, prefix, current, fields, after, partitions, from } = asked;
     return new Observable((subscriber) => {
       const open = ({ content, watches, recentChanges }: ReadablePartition): Subscription => {
         if (subscriber.closed) return subscriber;
@@ -316,7 +317,7 @@ export class ViewReader implements ViewQuery {
         const backlog = this.watchBacklog.open(watches);
         subscriber.add(backlog.close);
         const options = { partition, prefix, current, scheduler: this.parts.scheduler, watches, resume, backlog };
-        return watchPartition(content, options).subscribe(subscriber);
+        return watchPartition(content, { ...options, fields }).subscribe(subscriber);
       };
       const request = { view, partition, statedCount: partitions, timeoutMs: 0, ...from };
       this.read(request, open).catch((error: unknown) => subscriber.error(error));

@@ -17,6 +17,7 @@ import { wrongKind } from '../argument-checks.js';
 import { callerContext } from '../caller-context.js';
 import { OwnError } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
+import { refuseInLive } from '../live/live-run.js';
 import { bytesOfRecord, recordInput } from '../record-inputs.js';
 import type { RecordWriter } from '../record-writer.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
@@ -255,6 +256,7 @@ export class KeyRounds {
     run: Call<State>['run'],
     options: RoundOptions,
   ): Promise<RoundResult & { readonly state: State }> {
+    refuseInLive('write');
     const { topic, key } = subject;
     const span = sendSpan(topic);
     const runChecked = (state: State, nowMs: number): Turn<State> => {

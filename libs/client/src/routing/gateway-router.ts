@@ -63,6 +63,8 @@ interface Call<Request, Response> {
   readonly attemptTimeoutMs?: number;
   /** Set for reads that may be hedged to a second gateway. Reads of one kind usually take equally long. */
   readonly kind?: string;
+  /** Returns the only gateway that may answer. It is called before each attempt. */
+  readonly only?: (() => Gateway | undefined) | undefined;
 }
 
 /**
@@ -317,6 +319,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       readonly repeatable?: boolean;
       readonly kind?: string;
     } = {},
+    only?: Call<Request, Response>['only'],
   ): Promise<Response> {
     return this.send({
       call,
@@ -325,7 +328,8 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       repeatable: options.repeatable ?? true,
       timeoutMs: options.timeoutMs ?? this.options.timeoutMs,
       ...(options.attemptTimeoutMs !== undefined && { attemptTimeoutMs: options.attemptTimeoutMs }),
-      ...(options.kind !== undefined && { kind: options.kind }),
+      ...(options.kind !== undefined && only === undefined && { kind: options.kind }),
+      only,
     });
   }
 
@@ -340,7 +344,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     let detour: Gateway | null = null;
     let behindOpen: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
-      const gateway: Gateway = detour?.isOpen ? detour : this.chooseFor(call, avoided);
+      const gateway: Gateway = call.only?.() ?? (detour?.isOpen ? detour : this.chooseFor(call, avoided));
       let error: TidelineError;
       try {
         const { kind } = call;

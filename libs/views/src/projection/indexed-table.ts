@@ -9,6 +9,7 @@ import { latin1Of } from '../memory/sorted-page.js';
 import { FieldIndexes } from '../queries/field-indexes.js';
 import { readJsonRow, type FieldLists, type RowReader } from '../queries/fields.js';
 import { PartitionSearch, type SearchedRows } from '../queries/partition-search.js';
+import { RowChanges } from '../queries/row-changes.js';
 import type {
   ApplyResult,
   Entry,
@@ -53,6 +54,7 @@ export class IndexedTable implements SearchedRows {
   /** The indexes of `by`; null if there are none. The host takes their `buildStep`s. */
   fields: FieldIndexes | null = null;
   readRow: RowReader = readJsonRow;
+  readonly rowChanges: RowChanges = new RowChanges(this);
 
   constructor(
     readonly map: MapView,
@@ -66,6 +68,7 @@ export class IndexedTable implements SearchedRows {
   /** Gives the rows another reader and other indexes. */
   declare(by: FieldLists, readRow: RowReader): void {
     this.fields?.close();
+    if (readRow !== this.readRow) this.rowChanges.restart();
     this.readRow = readRow;
     const fields = (this.fields = by.length === 0 ? null : new FieldIndexes(this, by, readRow));
     const { indexes } = this;

@@ -7,6 +7,7 @@ import type {
   WatchEventMessage,
   Position,
   ReadPoint,
+  RowChange,
   projectionServiceV1,
   snapshotServiceV1,
   viewBackupServiceV1,
@@ -42,6 +43,8 @@ export type {
 /** A piece of a watch. The source sends no more than a few until they are released. */
 export interface WatchChunk {
   readonly events: readonly WatchEventMessage[];
+  /** The changes of a watch with `fields`, in place of events. */
+  readonly changes?: readonly RowChange[];
   /** The position at which a reader resumes after these events, if it asked for positions. */
   readonly position?: Offset;
   /** True in the first chunk if the changes since the reader's position are unknown here, so that the watch starts afresh. */
@@ -172,6 +175,8 @@ export interface ViewQuery extends Reads {
     readonly prefix: Buffer;
     /** If false, the watch begins with `live`, without the current entries. Default true. */
     readonly current?: boolean;
+    /** Asks for `changes` with these fields of the rows. It needs `partitions`, no prefix and `current: false`. */
+    readonly fields?: readonly string[];
     /** A position of the partition, or null for a new reader that wants positions. */
     readonly after?: Offset | null;
     /** The reader's count of partitions. A host with another one refuses with `not-ready`. */

@@ -24,6 +24,7 @@ import {
   type FieldValues,
 } from '../codec.js';
 import { requestCall, streamCall } from '../service-call.js';
+import { rowChanges } from './change-service-v1.js';
 import {
   clusterDescription,
   compact,
@@ -196,4 +197,6 @@ export const gatewayServiceV1 = {
   /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
   tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),
+  /** The changes of the rows that the user may read. Gateways before 0.5.0 do not have this call. */
+  changes: streamCall(0x0412, message({ view: text, fields: list(text) }), rowChanges),
 } as const;

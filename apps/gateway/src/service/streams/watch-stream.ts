@@ -8,6 +8,12 @@ import { LARGE_CHUNK_BYTES, ReaderStream, type StreamParts } from './reader-stre
 import { formatPosition, type StreamPosition } from './stream-position.js';
 import { type TopicDirectory } from '../topic-directory.js';
 
+export interface WatchParts extends StreamParts {
+  readonly views: ViewQuery;
+  readonly topics: TopicDirectory;
+  readonly points: ReadPoints;
+}
+
 export interface WatchRequest {
   readonly view: string;
   readonly partition: number | null;
@@ -47,18 +53,14 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
   private isRestart = false;
 
   private constructor(
-    protected override readonly parts: StreamParts & {
-      readonly views: ViewQuery;
-      readonly topics: TopicDirectory;
-      readonly points: ReadPoints;
-    },
+    protected override readonly parts: WatchParts,
     private readonly request: WatchRequest,
   ) {
     super(parts);
   }
 
   /** Resolves when the positions are known, if they are wanted. @throws (rejects) `forbidden` · `unknown-view` · `unknown-partition` · `not-ready` */
-  static async start(parts: WatchStream['parts'], user: User, request: WatchRequest): Promise<WatchStream> {
+  static async start(parts: WatchParts, user: User, request: WatchRequest): Promise<WatchStream> {
     const stream = new WatchStream(parts, request);
     stream.open('watches', user, () => user.allowAll('read', request.view, request.prefix));
     try {

@@ -1,0 +1,135 @@
+import { TidelineError, disclosedError, toTidelineError, type ErrorCode } from '#kernel';
+import { LINEARIZABLE, isScattered, partitionsOf, type ReadableView } from '#view-reads';
+import { isFieldName, type WatchChunk } from '#views';
+import { CHANGE_FIELDS_MAX, bytesOfChange, type RowChange } from '#wire';
+import { Observable, Subscription, catchError, concatWith, defer, repeat, switchMap, throwError } from 'rxjs';
+import type { User } from '../../access/user.js';
+import { heldIn } from '../memory/held-chunks.js';
+import { ReaderStream } from './reader-stream.js';
+import type { WatchParts } from './watch-stream.js';
+
+export interface ChangeRequest {
+  readonly view: string;
+  readonly fields: readonly string[];
+}
+
+/** The interval at which the followed hosts must show that they keep up with the log. */
+const CHECK_INTERVAL_MS = 2_000;
+const NO_PREFIX = Buffer.alloc(0);
+
+/**
+ * The failures of one partition after which the reader begins again. Only the directory tells whether a view is gone. The message of
+ * `too-slow` is dropped too, since it counts keys that the user may not read.
+ */
+const RESTARTING: readonly ErrorCode[] = [
+  'repartitioned',
+  'unknown-partition',
+  'unknown-view',
+  'unknown-topic',
+  'too-slow',
+];
+
+const restart = (why: string): TidelineError => new TidelineError('not-ready', `${why}; watch again`);
+
+const restarting = (thrown: unknown): TidelineError => {
+  const error = toTidelineError(thrown);
+  return RESTARTING.includes(error.code) ? restart(`a partition's watch has ended with ${error.code}`) : error;
+};
+
+const bytesOfChunk = ({ changes = [] }: WatchChunk): number =>
+  changes.reduce((sum, change) => sum + bytesOfChange(change), 0);
+
+/**
+ * Streams the changes of the rows that a user may read, for a client's live queries. The first item comes when all partitions are followed.
+ * A later linearizable read at this gateway sees every change that the stream lacks. The stream fails rather than miss a change.
+ */
+export class ChangeStream extends ReaderStream<WatchChunk, readonly RowChange[]> {
+  private readonly unopened = new Set<number>();
+  private isScattered = false;
+
+  private constructor(
+    protected override readonly parts: WatchParts,
+    private readonly user: User,
+    private readonly request: ChangeRequest,
+  ) {
+    super(parts);
+  }
+
+  /** @throws (rejects) TidelineError `forbidden` · `unknown-view` · `overloaded` · `bad-request` */
+  static async start(parts: WatchParts, user: User, request: ChangeRequest): Promise<ChangeStream> {
+    if (request.fields.length > CHANGE_FIELDS_MAX || !request.fields.every(isFieldName))
+      throw new TidelineError('bad-request', `fields has at most ${CHANGE_FIELDS_MAX} names of fields`);
+    const stream = new ChangeStream(parts, user, request);
+    stream.open('watches', user, () => user.allowSome('read', request.view));
+    try {
+      stream.endWithRights();
+      stream.subscribe(await parts.topics.current(request.view));
+    } catch (error) {
+      stream.end(null);
+      throw disclosedError(error, user.mayRead);
+    }
+    return stream;
+  }
+
+  /** Other rights may give any read another answer. */
+  private endWithRights(): void {
+    let checks = 0;
+    const check = (): void => {
+      if (checks++ > 0) throw restart('the rights of the user have changed');
+    };
+    this.whileOpen(new Subscription(this.user.whileAllowed(check, (error) => this.end(error))));
+  }
+
+  private subscribe(readable: ReadableView): void {
+    const { view, topic } = readable;
+    const { points, views, memory } = this.parts;
+    const deadlineMs = points.deadlineMs(undefined);
+    const asked = { view, partitions: topic.partitions, prefix: NO_PREFIX, current: false };
+    this.isScattered = isScattered(topic);
+    for (const partition of partitionsOf(topic)) {
+      this.unopened.add(partition);
+      const chunks = defer(() => points.watchFrom(topic, partition, LINEARIZABLE, deadlineMs)).pipe(
+        switchMap((from) => views.watch({ ...asked, partition, from, fields: this.request.fields })),
+        concatWith(throwError(() => restart('a host has stopped'))),
+        catchError((thrown) => throwError(() => restarting(thrown))),
+        heldIn(memory, bytesOfChunk),
+      );
+      this.follow(partition, chunks);
+    }
+    const checks = new Observable((subscriber) =>
+      this.parts.time.scheduler.after(CHECK_INTERVAL_MS, () => subscriber.complete()),
+    ).pipe(concatWith(defer(() => this.check(readable))), repeat());
+    this.whileOpen(checks.subscribe({ error: (thrown: unknown) => this.end(restarting(thrown)) }));
+  }
+
+  /** A host that is cut off from its log reports no changes. A read of no keys shows this, since reads go to the followed host. */
+  private async check({ view, topic }: ReadableView): Promise<void> {
+    const { points, views, topics } = this.parts;
+    const { topic: now } = await topics.readable(view);
+    if (now.id !== topic.id || now.partitions !== topic.partitions || isScattered(now) !== this.isScattered)
+      throw restart(`view ${view} has changed`);
+    const deadlineMs = points.deadlineMs(undefined);
+    const reads = partitionsOf(now).map(async (partition) => {
+      const at = await points.pointOfAll(now, partition, LINEARIZABLE, deadlineMs);
+      await views.getMany({ view, partition, at, keys: [], bytesMax: 0, timeoutMs: points.remainingMs(deadlineMs) });
+    });
+    await Promise.all(reads);
+  }
+
+  protected override bytesOf(chunk: WatchChunk): number {
+    return bytesOfChunk(chunk);
+  }
+
+  protected override *itemsOf(partition: number, { changes = [] }: WatchChunk): Generator<readonly RowChange[]> {
+    const { user, unopened } = this;
+    const { view } = this.request;
+    if (unopened.size > 0) {
+      unopened.delete(partition);
+      if (unopened.size === 0) yield [];
+      return;
+    }
+    const shown = user.may('read', view) ? changes : changes.filter(({ key }) => user.mayReadKey(view, key));
+    // The key of a scattered topic may have its former row in another partition.
+    if (shown.length > 0) yield this.isScattered ? shown.map((change) => ({ ...change, before: '' })) : shown;
+  }
+}
