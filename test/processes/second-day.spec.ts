@@ -259,6 +259,8 @@ const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
     try {
       await clients[0].set('default', 'text', 'a');
       expect(await failures()).toEqual(['unknown', 'unknown']);
+      const found = () => clients[0].transaction(async (tx) => (await tx.find('default', { prefix: 'text' })).total);
+      await expect(found()).rejects.toMatchObject({ code: 'unsupported-version', outcome: 'rejected' });
       let [transfers, isUpgrading] = [0, true];
       const loads = clients.map(async (client) => {
         for (; isUpgrading; transfers++) await transfer(client, 'ann', 'bob');
@@ -266,6 +268,7 @@ const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
       await Promise.all([...loads, upgrade(nodes).finally(() => (isUpgrading = false))]);
       expect(await failures()).toEqual(['rejected', 'unknown']);
       expect(await Promise.all(['ann', 'bob', 'lost'].map(numberOf))).toEqual([-transfers, transfers, -3]);
+      expect(await found()).toBe(1);
     } finally {
       await clients[1].close();
     }

@@ -8,6 +8,7 @@ import {
   type Scheduler,
   type TopicReads,
 } from '#kernel';
+import type { FindRequest } from '#views';
 import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
 import { QUERY_OPTIONS, isKey, refuseIgnored, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
@@ -183,24 +184,30 @@ export class ViewReader {
   }
 
   find(view: string, options: FindOptions): Promise<Found<ViewEntry>> {
-    const target = this.router.topicIfKnown(view)?.partitions.length === 1 ? { topic: view, partition: 0 } : null;
     return findAll(options, async (request) => {
-      const { entries, more, total, positions } = await this.ask(
-        gatewayServiceV1.find,
-        (timeoutMs) => ({
-          view,
-          ...request,
-          bytesMax: FOUND_BYTES_MAX,
-          values: true,
-          ...this.pageReadOf(view, options, target, timeoutMs),
-        }),
-        target,
-        { ...options, kind: `scan ${this.kindOf(view, options)}` },
-      );
-      this.noteSeen(view, positions);
+      const { entries, more, total } = await this.findPart(view, request, options);
       const next = more ? (entries.at(-1)?.place ?? null) : null;
       return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), total, next };
     });
+  }
+
+  /** Resolves with one answer of a gateway, which may end before the limit. */
+  async findPart(view: string, request: FindRequest, options: ReadOptions) {
+    const target = this.router.topicIfKnown(view)?.partitions.length === 1 ? { topic: view, partition: 0 } : null;
+    const found = await this.ask(
+      gatewayServiceV1.find,
+      (timeoutMs) => ({
+        view,
+        ...request,
+        bytesMax: FOUND_BYTES_MAX,
+        values: true,
+        ...this.pageReadOf(view, options, target, timeoutMs),
+      }),
+      target,
+      { ...options, kind: `scan ${this.kindOf(view, options)}` },
+    );
+    this.noteSeen(view, found.positions);
+    return found;
   }
 
   private pageReadOf(view: string, options: ReadOptions, target: AppendTarget | null, timeoutMs: number) {

@@ -143,6 +143,7 @@ export {
   formOf,
   formsOf,
   isFieldName,
+  readJsonRow,
   type FieldLists,
   type FieldValue,
   type RowReader,

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
-import { TidelineClient, topic } from '#client';
+import { TidelineClient, topic, type Where } from '#client';
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
@@ -170,6 +170,15 @@ test('a transaction may have as many partitions as the limit says', async () => 
   expect(new Set(results.map(({ partition }) => partition)).size).toBe(WIDE);
 });
 
+test('a query takes all partitions of its topic unless it names its keys, and none of another Kafka', async () => {
+  const query = (name: string, where: Where<unknown>) =>
+    node.client.transaction(async (tx) => tx.set('mails', 'queried', String((await tx.find(name, { where })).total)));
+  await expect(query('wide', {})).rejects.toThrow(`${WIDE} partitions, and this one has ${WIDE + 1}`);
+  await expect(query('foreign', {})).rejects.toThrow('topic foreign is of another Kafka');
+  await query('wide', { $key: ['absent', 'missing'] });
+  expect((await node.client.get('mails', 'queried'))?.text()).toBe('0');
+});
+
 test.each<[string, object]>([
   ['a misspelled condition', { conditions: [{ topic: 'accounts', key: 'k', ifMatch: '*', ifAbsent: true }] }],
   ['a condition that says nothing', { conditions: [{ topic: 'accounts', key: 'k' }] }],
@@ -235,5 +244,21 @@ describe('with users', () => {
     await write('k');
     await own.close();
     expect([await client.get('mails', 'other'), (await client.get('mails', 'k'))?.text()]).toEqual([null, '1']);
+  });
+
+  test('a query in a transaction needs the right to all its keys, also at the commit', async () => {
+    const own = await TidelineClient.connect({ addresses: [node.address], ...clerk });
+    const grant = (allow: string[]) =>
+      fetch(`${node.url}/v1/users/clerk`, {
+        method: 'PUT',
+        headers: { 'content-type': 'application/json', authorization: basic(root) },
+        body: JSON.stringify({ password: clerk.password, allow }),
+      });
+    const count = (prefix: string, meanwhile = (): unknown => null) =>
+      own.transaction(async (tx) => [(await tx.find('accounts', { prefix })).total, await meanwhile()][0]);
+    await expect(count('')).rejects.toMatchObject({ code: 'forbidden' });
+    expect(await count('k-none')).toBe(0);
+    await expect(count('k-none', () => grant(['read accounts/kk*']))).rejects.toMatchObject({ code: 'forbidden' });
+    await own.close();
   });
 });

@@ -8,7 +8,7 @@ import type { PendingCommand, TransactionFunction, TransactionScope } from './tr
  * A transaction that begins within the function of another joins that one's run. The result is as if each inner function had run to its
  * end where it was called:
  *
- *     inner functions run one after another, and a `get` of the outer one waits for them, so none works on a value that another replaces
+ *     inner functions run one after another, and a read of the outer one waits for them, so none works on a value that another replaces
  *     the outer function ends only with its inner ones, also those that it has not awaited
  *     an inner function that throws takes its writes back; its reads remain conditions, since the outer one may act on the error
  */
@@ -108,14 +108,16 @@ export class Level implements TransactionScope {
     return ended.then((result) => result);
   }
 
-  async get(...args: Arguments<'get'>): Promise<never> {
-    const level = this.calling('get');
-    for (;;) {
-      while (level.innersEnded < level.innersBegun) await level.lastInner;
-      const { innersBegun } = level;
-      const value = await this.calling('get').run.get(...args);
-      if (level.innersBegun === innersBegun) return value;
-    }
+  get(...args: Arguments<'get'>): Promise<never> {
+    return this.read('get', (run) => run.get(...args));
+  }
+
+  find(...args: Arguments<'find'>): Promise<never> {
+    return this.read('find', (run) => run.find(...args));
+  }
+
+  first(...args: Arguments<'first'>): Promise<never> {
+    return this.read('first', (run) => run.first(...args));
   }
 
   set(...args: Arguments<'set'>): void {
@@ -132,6 +134,16 @@ export class Level implements TransactionScope {
 
   command<Result>(...args: Arguments<'command'>): PendingCommand<Result> {
     return this.write('command', (run) => run.command<Result>(...args));
+  }
+
+  private async read(method: string, ask: (run: TransactionRun) => Promise<never>): Promise<never> {
+    const level = this.calling(method);
+    for (;;) {
+      while (level.innersEnded < level.innersBegun) await level.lastInner;
+      const { innersBegun } = level;
+      const value = await ask(this.calling(method).run);
+      if (level.innersBegun === innersBegun) return value;
+    }
   }
 
   private write<Result>(method: string, add: (run: TransactionRun) => Result): Result {

@@ -1,14 +1,26 @@
+import { isUtf8 } from 'node:buffer';
 import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError, asLogTime, asOffset } from '#kernel';
-import { isDeclaredTopic, isReadCommand, otherKeysOf, type DeclaredTopic, type ValueTopic } from '#views';
+import {
+  QueryMatcher,
+  findRequestOf,
+  isDeclaredTopic,
+  isReadCommand,
+  otherKeysOf,
+  parsedValue,
+  readJsonRow,
+} from '#views';
+import type { DeclaredTopic, FindRequest, RangeCondition, ValueTopic } from '#views';
 import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
 import { CONDITIONS, wrongKind } from '../argument-checks.js';
 import type { ArgumentInput, RecordToAppend } from '../client-requests.js';
+import type { Found } from '../finds.js';
 import { recordBytes } from '../producer/record-limits.js';
 import { recordInput, setRecord, toBuffer } from '../record-inputs.js';
 import { commandError, resultValue } from '../record-writer.js';
 import { encodeRecord, encodeValue } from '../topic-records.js';
 import { EditedValue } from '../unknown-fields.js';
 import { ViewEntry, keyBytes, type KeyInput, type ValueInput } from '../values.js';
+import { findWithOwn, type PlacedPage } from './transaction-find.js';
 import type { PendingCommand, TransactionScope, TransactionSetOptions } from './transaction-scope.js';
 
 type GivenTopic = string | DeclaredTopic;
@@ -36,6 +48,10 @@ export interface Write {
 export interface EntryReader {
   /** Reads an entry linearizably. */
   read(topic: string, key: Buffer): Promise<ViewEntry | null>;
+  /** Reads a page of a query linearizably. */
+  find(topic: string, request: FindRequest): Promise<PlacedPage>;
+  /** Whether the nodes have a schema of the topic. */
+  isDeclared(topic: string): Promise<boolean>;
 }
 
 const refused = (message: string): TidelineError => new TidelineError('bad-request', message);
@@ -46,8 +62,14 @@ export const calledAfterEnd = (method: string): TidelineError =>
 /** Names an entry among those of all topics. A topic's name has no slash. */
 export const entryName = (topic: string, key: Uint8Array): string => `${topic}/${toBuffer(key).toString('latin1')}`;
 
+/** Names a query among the entries and queries of all topics. A topic's name has no space. */
+export const queryName = ({ topic, query }: RangeCondition): string => `${topic} ${JSON.stringify(query)}`;
+
 export const describeEntry = (topic: string, key: Uint8Array): string =>
   `key ${JSON.stringify(toBuffer(key).toString())} of topic ${topic}`;
+
+const followsCommand = (method: string, topic: string, key: Buffer): TidelineError =>
+  refused(`tx.${method} cannot follow a command on ${describeEntry(topic, key)}, which runs at the commit`);
 
 /** @throws TidelineError `bad-request` */
 const nameOf = (topic: GivenTopic, method: string, kind: DeclaredTopic['kind'] | null): string => {
@@ -77,21 +99,23 @@ const entryOf = ({ key, value, headers }: RecordInput): ViewEntry | null => {
 export class TransactionRun implements TransactionScope {
   /** The keys are the entries' names. */
   readonly reads = new Map<string, Read>();
+  /** The conditions of the queries, by their JSON, so that a repeated query adds none. */
+  readonly ranges = new Map<string, RangeCondition>();
   writes: Write[] = [];
   /** The last record for each entry, by its name. */
   readonly written = new Map<string, RecordInput>();
-  /** The names of the entries that the function has read, and then written without `tx`. */
+  /** The names of the entries and queries that the function has read, and then written without `tx`. */
   readonly bypassed = new Set<string>();
   /** The errors with which reads have failed. */
   readonly readErrors = new Set<unknown>();
   private readonly entries = new Map<string, Promise<ViewEntry | null>>();
-  /** The values that typed gets have given, by their entries' names. */
+  /** The values that typed reads have given, by their entries' names. */
   private readonly edited = new Map<string, EditedValue>();
   /** The values that deletions have removed from `edited`. They return there if a deletion is taken back. */
   private readonly forgotten = new Map<Write, EditedValue>();
   private readonly results = new Map<Write, ApplyResultMessage | null>();
   private bytes = 0;
-  private pendingGets = 0;
+  private pendingReads = 0;
   private isEnded = false;
 
   constructor(
@@ -106,16 +130,76 @@ export class TransactionRun implements TransactionScope {
     this.checkOpen('get');
     const bytes = Buffer.from(keyBytes(key));
     const found = this.entry(nameOf(topic, 'get', 'values'), bytes);
-    this.pendingGets++;
+    this.pendingReads++;
     try {
       const entry = await found;
-      if (typeof topic === 'string' || entry === null) return entry as never;
-      const edited = new EditedValue(topic as ValueTopic, { key: bytes, type: null }, entry.value);
-      this.edited.set(entryName(topic.name, bytes), edited);
-      return edited.value as never;
+      return (typeof topic === 'string' || entry === null ? entry : this.valueOf(topic, bytes, entry)) as never;
     } finally {
-      this.pendingGets--;
+      this.pendingReads--;
     }
+  }
+
+  find(topic: GivenTopic, options: unknown = {}): Promise<never> {
+    return this.query('find', topic, options) as Promise<never>;
+  }
+
+  async first(topic: GivenTopic, where: unknown, options?: object): Promise<never> {
+    // A missing argument must not select every entry.
+    const { entries } = await this.query('first', topic, { ...options, where: where ?? null, limit: 1, total: false });
+    return (entries[0] ?? null) as never;
+  }
+
+  private async query(method: 'find' | 'first', topic: GivenTopic, options: unknown): Promise<Found<unknown>> {
+    this.checkOpen(method);
+    const name = nameOf(topic, method, 'values');
+    const request = findRequestOf(options);
+    const own = this.ownEntries(method, name, new QueryMatcher(request.query));
+    const isNamed = typeof topic === 'string';
+    const failed = (error: unknown): never => {
+      this.readErrors.add(error);
+      throw error;
+    };
+    const rowOf = ({ key, value }: ViewEntry): unknown =>
+      isNamed ? readJsonRow(key, value.toString()) : parsedValue(topic, { key, type: null }, value);
+    const ask = (asked: FindRequest): Promise<PlacedPage> => this.reader.find(name, asked).catch(failed);
+    this.pendingReads++;
+    try {
+      if (isNamed && [...own.values()].some(Boolean) && (await this.reader.isDeclared(name).catch(failed)))
+        throw refused(
+          `only the schema of ${name} tells if the transaction's writes match: give tx.${method} its declaration`,
+        );
+      const { conditions, ...found } = await findWithOwn({ name, own, rowOf, ask }, request, method === 'find');
+      if (!this.isEnded) for (const condition of conditions) this.ranges.set(JSON.stringify(condition), condition);
+      if (isNamed) return found;
+      const entries = found.entries.map((entry) => ({
+        key: entry.keyText(),
+        value: this.valueOf(topic, entry.key, entry),
+      }));
+      return { ...found, entries };
+    } finally {
+      this.pendingReads--;
+    }
+  }
+
+  /** Returns the run's sets and deletions of the keys that a query may have. */
+  private ownEntries(method: string, topic: string, matcher: QueryMatcher): Map<string, ViewEntry | null> {
+    const own = new Map<string, ViewEntry | null>();
+    for (const [name, record] of this.written) {
+      const key = name.slice(topic.length + 1);
+      if (!name.startsWith(`${topic}/`) || !matcher.hasKey(key)) continue;
+      const bytes = Buffer.from(key, 'latin1');
+      if (record.op) throw followsCommand(method, topic, bytes);
+      if (!isUtf8(bytes))
+        throw refused(`tx.${method} cannot follow a write to a key of topic ${topic} that is no text`);
+      own.set(key, entryOf(record));
+    }
+    return own;
+  }
+
+  private valueOf(topic: DeclaredTopic, key: Buffer, entry: ViewEntry): unknown {
+    const edited = new EditedValue(topic as ValueTopic, { key, type: null }, entry.value);
+    this.edited.set(entryName(topic.name, key), edited);
+    return edited.value;
   }
 
   set(topic: GivenTopic, key: KeyInput, value: unknown, options: TransactionSetOptions = {}): void {
@@ -183,10 +267,10 @@ export class TransactionRun implements TransactionScope {
     for (const write of this.writes) this.noteWritten(write);
   }
 
-  /** Refuses further calls. Returns false if a get is still under way. */
+  /** Refuses further calls. Returns false if a read is still under way. */
   end(): boolean {
     this.isEnded = true;
-    return this.pendingGets === 0;
+    return this.pendingReads === 0;
   }
 
   /**
@@ -210,8 +294,7 @@ export class TransactionRun implements TransactionScope {
   private entry(topic: string, key: Buffer): Promise<ViewEntry | null> {
     const name = entryName(topic, key);
     const own = this.written.get(name);
-    if (own?.op)
-      throw refused(`tx.get cannot follow a command on ${describeEntry(topic, key)}, which runs at the commit`);
+    if (own?.op) throw followsCommand('get', topic, key);
     if (own !== undefined) return Promise.resolve(entryOf(own));
     const found =
       this.entries.get(name) ??

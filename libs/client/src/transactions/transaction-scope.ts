@@ -1,10 +1,20 @@
-import type { EventTopic, OutputOf, ValueTopic } from '#views';
+import type { EventTopic, OrderFieldOf, OutputOf, QueryOptions, ValueTopic, Where } from '#views';
 import type { ArgumentInput, RecordToAppend, SetOptions } from '../client-requests.js';
+import type { Found } from '../finds.js';
 import type { EventOf, WritableOf } from '../topic-records.js';
 import type { KeyInput, ValueInput, ViewEntry } from '../values.js';
 
 /** An entry as a transaction sees it. It has no offset and no times, because it may be the transaction's own write. */
 export type TransactionEntry = Omit<ViewEntry, 'offset' | 'logTime' | 'expiresAt'>;
+
+/** An entry that a query of a declared topic has found in a transaction. It has no offset, because it may be the transaction's own write. */
+export interface TransactionMatch<Value> {
+  readonly key: string;
+  readonly value: Value;
+}
+
+type RowOf<Topic extends ValueTopic> = OutputOf<Topic['value']>;
+type FirstOptions<Row, Order> = Omit<QueryOptions<Row, Order>, 'where' | 'limit' | 'total'>;
 
 export type TransactionSetOptions = Pick<SetOptions, 'ttlMs' | 'contentType'>;
 
@@ -25,7 +35,36 @@ export interface TransactionScope {
   get<Topic extends ValueTopic>(topic: Topic, key: string): Promise<OutputOf<Topic['value']> | null>;
   get(topic: string, key: KeyInput): Promise<TransactionEntry | null>;
 
-  /** Sets an entry at the commit. After a typed `get` of that key, it keeps the fields that the schema does not know, as `update` does. */
+  /**
+   * Reads a page of a topic's matches as `TypedView.find` does, with the transaction's own sets and deletions. The transaction commits only
+   * if the matches up to the page's end are unchanged then, and their total too, unless `total` is false.
+   *
+   *     const { total } = await tx.find(members, { where: { team }, limit: 0 });
+   *     if (total < 3) tx.set(members, id, { team });
+   *
+   * The commit runs the query again, and counts all partitions of the topic among the transaction's 64, unless the query has `$key`. A
+   * transaction has up to 256 queries, and a counted one behind own writes is two. `offset` and `limit` are at most 10,000 together.
+   * Errors: `no-index` · `bad-request`, also behind a command on a key that the query may have · `unsupported-version` beside a node of 0.4.0
+   */
+  find<Topic extends ValueTopic, const Order extends OrderFieldOf<RowOf<Topic>> = '$key'>(
+    topic: Topic,
+    options?: QueryOptions<NoInfer<RowOf<Topic>>, Order>,
+  ): Promise<Found<TransactionMatch<RowOf<Topic>>>>;
+  find(topic: string, options?: QueryOptions): Promise<Found<TransactionEntry>>;
+
+  /** Resolves with the first entry that `find` would give, or null. The transaction commits only if that is still the answer. */
+  first<Topic extends ValueTopic, const Order extends OrderFieldOf<RowOf<Topic>> = '$key'>(
+    topic: Topic,
+    where: Where<NoInfer<RowOf<Topic>>>,
+    options?: FirstOptions<NoInfer<RowOf<Topic>>, Order>,
+  ): Promise<TransactionMatch<RowOf<Topic>> | null>;
+  first(
+    topic: string,
+    where: Where<unknown>,
+    options?: FirstOptions<unknown, string>,
+  ): Promise<TransactionEntry | null>;
+
+  /** Sets an entry at the commit. After a typed read of that key, it keeps the fields that the schema does not know, as `update` does. */
   set<Topic extends ValueTopic>(
     topic: Topic,
     key: string,

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { LEVEL_OF, TidelineError, isTidelineError, randomBelow, toTidelineError, type Scheduler } from '#kernel';
+import { QueryMatcher, type FindRequest, type RangeCondition } from '#views';
 import { gatewayServiceV1 } from '#wire';
 import { OwnError, atCaller } from '../caller-errors.js';
 import type { RecordWriter } from '../record-writer.js';
@@ -7,14 +8,17 @@ import { LATEST, rejected, type RoundParts } from '../rounds/key-rounds.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
 import { sendSpan, type SendSpan } from '../tracing.js';
 import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
+import type { ViewReader } from '../view-reader.js';
 import { KeyTurns, type Turn } from './key-turns.js';
 import { Level, Nesting } from './nesting.js';
-import { TransactionRun, describeEntry, entryName, type Consumed, type Read } from './transaction-run.js';
+import type { PlacedPage } from './transaction-find.js';
+import { TransactionRun, describeEntry, entryName, queryName, type Consumed, type Read } from './transaction-run.js';
 import type { TransactionFunction, TransactionOptions } from './transaction-scope.js';
 
 export interface TransactionParts extends Omit<RoundParts, 'beforeWrite'> {
   readonly router: GatewayRouter;
   readonly writer: RecordWriter;
+  readonly reader: Pick<ViewReader, 'findPart'>;
   readonly scheduler: Scheduler;
 }
 
@@ -27,8 +31,8 @@ interface Call<Result> {
   span: SendSpan | null;
 }
 
-/** Reads of a run, by their entries' names. */
-type Reads = readonly (readonly [name: string, read: Read])[];
+/** Reads of a run, by the names of their entries or queries. */
+type Reads = readonly (readonly [name: string, read: Read | RangeCondition])[];
 
 /** The end of one run. `isChanged` is false if the run was not sent, because it is another transaction's turn at the entries. */
 type Ending<Result> = { readonly result: Result | null } | { readonly contested: Reads; readonly isChanged: boolean };
@@ -53,19 +57,31 @@ const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void =>
     );
 };
 
+const queriesOf = ({ ranges }: TransactionRun): Reads =>
+  Array.from(ranges.values(), (range) => [queryName(range), range]);
+
+const readsOf = (run: TransactionRun): Reads => [...run.reads, ...queriesOf(run)];
+
 /** Returns the reads that a `condition-failed` may be about. */
-const blamedBy = ({ details }: TidelineError, { reads }: TransactionRun): Reads => {
-  const named = [...reads].filter(
-    ([, { topic, key }]) => topic === details['topic'] && key.toString() === details['key'],
-  );
-  return named.length > 0 ? named : [...reads];
+const blamedBy = ({ details }: TidelineError, run: TransactionRun): Reads => {
+  const named = [
+    ...[...run.reads].filter(([, { topic, key }]) => topic === details['topic'] && key.toString() === details['key']),
+    ...queriesOf(run).filter((_, index) => index === details['range']),
+  ];
+  return named.length > 0 ? named : readsOf(run);
 };
 
-const keepsBypassing = ({ topic, key }: Read, runs: number): TidelineError =>
+const describeRead = (read: Read | RangeCondition): string =>
+  'key' in read ? describeEntry(read.topic, read.key) : `the matches of a query of topic ${read.topic}`;
+
+const detailsOf = (read: Read | RangeCondition): object =>
+  'key' in read ? { topic: read.topic, key: read.key.toString() } : { topic: read.topic, query: read.query };
+
+const keepsBypassing = (read: Read | RangeCondition, runs: number): TidelineError =>
   new TidelineError(
     'timeout',
-    `the transaction's own function has changed ${describeEntry(topic, key)} in ${BYPASSING_RUNS_MAX} runs, by calls of the client that commit by themselves: write it with tx`,
-    { outcome: 'rejected', details: { topic, key: key.toString(), runs, limit: BYPASSING_RUNS_MAX } },
+    `the transaction's own function has changed ${describeRead(read)} in ${BYPASSING_RUNS_MAX} runs, by calls of the client that commit by themselves: write it with tx`,
+    { outcome: 'rejected', details: { ...detailsOf(read), runs, limit: BYPASSING_RUNS_MAX } },
   );
 
 /**
@@ -134,6 +150,9 @@ export class Transactions {
     const name = entryName(topic, keyBytes(key));
     const read = run.reads.get(name) ?? null;
     if (read !== null) run.bypassed.add(name);
+    for (const range of run.ranges.values())
+      if (range.topic === topic && new QueryMatcher(range.query).hasKey(name.slice(topic.length + 1)))
+        run.bypassed.add(queryName(range));
     return read;
   }
 
@@ -169,6 +188,21 @@ export class Transactions {
     } catch (thrown) {
       throw rejected(thrown);
     }
+  }
+
+  async find(topic: string, request: FindRequest): Promise<PlacedPage> {
+    const { reader, router } = this.parts;
+    try {
+      await this.parts.needLevel(LEVEL_OF.rangeConditions, 'queries in transactions');
+      if (router.topicIfKnown(topic) === undefined) await this.lookUp(topic);
+      return await reader.findPart(topic, request, LATEST);
+    } catch (thrown) {
+      throw rejected(thrown);
+    }
+  }
+
+  async isDeclared(topic: string): Promise<boolean> {
+    return (await this.parts.router.ask(gatewayServiceV1.declaration, { topic }, null)) !== 'null';
   }
 
   /** Only a topic's own view can decide a condition. @throws (rejects) TidelineError `unknown-topic` · `bad-request` */
@@ -223,11 +257,11 @@ export class Transactions {
           ))
         )
           continue;
-        const [[, { topic, key }]] = contested;
-        const what = `${describeEntry(topic, key)}${contested.length > 1 ? ', or others that the transaction reads,' : ''}`;
+        const [[, read]] = contested;
+        const what = `${describeRead(read)}${contested.length > 1 ? ', or others that the transaction reads,' : ''}`;
         throw new TidelineError('timeout', `other writers have kept changing ${what} for ${timeoutMs} ms (timeoutMs)`, {
           outcome: 'rejected',
-          details: { topic, key: key.toString(), runs, limit: timeoutMs },
+          details: { ...detailsOf(read), runs, limit: timeoutMs },
         });
       }
     } finally {
@@ -247,12 +281,16 @@ export class Transactions {
     if (!run.end())
       throw new TidelineError(
         'bad-request',
-        "the transaction's function has returned before a tx.get has resolved: await each",
+        "the transaction's function has returned before a tx.get or tx.find has resolved: await each",
       );
     const changed = [...run.reads].filter(([name]) => run.written.has(name) && !turn?.has(name));
-    const awaited = changed.filter(([name]) => this.turns.isTaken(name));
+    // A query has turns only after a conflict, since most writes to its topic leave its matches as they are.
+    const queried = queriesOf(run).filter(
+      ([name, { topic }]) => !turn?.has(name) && run.writes.some((write) => write.topic === topic),
+    );
+    const awaited = [...changed, ...queried].filter(([name]) => this.turns.isTaken(name));
     if (awaited.length > 0) return { contested: awaited, isChanged: false };
-    if (run.reads.size === 0 && run.writes.length === 0 && consumed === null) return { result };
+    if (run.reads.size + run.ranges.size === 0 && run.writes.length === 0 && consumed === null) return { result };
     // Another run that has read these entries would be sent in vain.
     const sending = this.turns.take(
       changed.map(([name]) => name),
@@ -270,10 +308,11 @@ export class Transactions {
         throw writesNothing ? rejected(error) : error;
       const blamed = blamedBy(error, run);
       // An unanswered copy of the request may still arrive. An entry never gets an old offset back, but it may be missing again.
+      // The failure of a range is stored as the answer to all copies.
       const mayStillCommit =
-        error.outcome === 'unknown' && blamed.some(([, { condition }]) => condition.kind === 'absent');
+        error.outcome === 'unknown' && blamed.some(([, read]) => 'key' in read && read.condition.kind === 'absent');
       if (mayStillCommit && !writesNothing && consumed === null) throw error;
-      return { contested: run.writes.length === 0 ? [...run.reads] : blamed, isChanged: true };
+      return { contested: run.writes.length === 0 ? readsOf(run) : blamed, isChanged: true };
     } finally {
       sending.end();
     }
@@ -313,11 +352,11 @@ export class Transactions {
   private async afterThrow(run: TransactionRun, thrown: unknown, consumed: Consumed | null): Promise<Ending<never>> {
     if (run.readErrors.has(thrown)) throw new OwnError(thrown);
     try {
-      if (run.reads.size > 1) await this.send(run, [], null);
+      if (run.reads.size > 1 || run.ranges.size > 0) await this.send(run, [], null);
       const position = consumed && (await this.parts.router.ask(gatewayServiceV1.committedOffset, consumed, null));
       if (position !== null && position > consumed!.offset) return { result: null };
     } catch (error) {
-      if (isTidelineError(error, 'condition-failed')) return { contested: [...run.reads], isChanged: true };
+      if (isTidelineError(error, 'condition-failed')) return { contested: readsOf(run), isChanged: true };
       throw rejected(error);
     }
     throw new OwnError(thrown);
@@ -325,7 +364,7 @@ export class Transactions {
 
   /** The router repeats the request while its outcome is unknown, and the idempotency key makes it take effect once. */
   private send(
-    { reads }: TransactionRun,
+    { reads, ranges }: TransactionRun,
     writes: TransactionRun['writes'],
     consumed: Consumed | null,
     allOrNothing = false,
@@ -337,7 +376,8 @@ export class Transactions {
     const first =
       conditions.at(0) ?? (writes.length === 0 ? null : { topic: writes[0].topic, key: writes[0].record.key });
     const near = first?.key ? writer.targetIfKnown(first.topic, first.key) : null;
-    const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing };
+    const queries = ranges.size > 0 && { ranges: [...ranges.values()] };
+    const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing, ...queries };
     return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near);
   }
 }
