@@ -1,6 +1,7 @@
 import type { Replacement } from '../mutants.js';
 
 const NODE_REQUESTS = 'libs/cluster/src/node-requests.js';
+const ROUND = 'apps/gateway/src/transactions/round.js';
 const TOPIC_DIRECTORY = 'apps/gateway/src/service/topic-directory.js';
 
 /** Races that whole nodes must find. Each of them once made a test of real processes fail now and then. */
@@ -69,5 +70,16 @@ export const NODE_MUTANTS = {
       find: 'attemptMs: 4_000,\n        afterSilenceMs: 2_000',
       replace: '',
     },
+  ],
+  /** A round takes a request whose range an earlier one of the round writes to. */
+  'ranges-overlap': [
+    { file: 'libs/views/src/ranges/range-check.js', find: '!this.mayBeTouched(ranges)', replace: 'true' },
+  ],
+  /** Ranges are read only before the round's records are appended, so a plain write can come between. */
+  'ranges-read-once': [
+    { file: ROUND, find: 'findings.verdict()', replace: "appends.size > 0 ? 'holds' : findings.verdict()" },
+  ],
+  'ranges-ignore-totals': [
+    { file: 'apps/gateway/src/transactions/range-findings.js', find: 'total !== null', replace: 'false' },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;

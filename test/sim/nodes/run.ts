@@ -14,6 +14,7 @@ import type { RunResult } from '../run.js';
 import { Balancer } from './balancer.js';
 import { addUsers, newTopics } from './chores/metadata.js';
 import { absentReplica, fullDisks, killedNode, lostLeader, silentNode } from './chores/outages.js';
+import { racingQueries } from './chores/racing-queries.js';
 import type { SeededChore } from './chores/seeded-chore.js';
 import { slowTransaction } from './chores/slow-transaction.js';
 import { founding, lostSnapshots } from './chores/starts.js';
@@ -55,6 +56,7 @@ const SEEDED_CHORES: Readonly<Record<string, SeededChore>> = {
   'killed node': killedNode,
   'silent node': silentNode,
   'full disks': fullDisks,
+  'racing queries': racingQueries,
 };
 
 export const CHORE_NAMES = Object.keys(SEEDED_CHORES);
