@@ -177,6 +177,9 @@ export const HEAP_REMEDY =
 export const isMemoryFull = ({ code, details }: Pick<TidelineError, 'code' | 'details'>): boolean =>
   code === 'storage-full' && (details['option'] === 'memory-max' || details['option'] === 'max-old-space-size');
 
+/** Whether a write has broken `unique` or `belongsTo`. */
+export const isViolation = (code: ErrorCode): boolean => code === 'not-unique' || code === 'missing-parent';
+
 /** Converts any thrown value to a TidelineError. Other errors become `internal`, with the original as `cause`. */
 export const toTidelineError = (error: unknown): TidelineError =>
   error instanceof TidelineError
@@ -188,8 +191,9 @@ export const toTidelineError = (error: unknown): TidelineError =>
  * unknown, even if the last attempt was rejected.
  */
 export const errorOfCall = (error: TidelineError, inDoubt: boolean, outOfTime: boolean): TidelineError => {
-  // `repartitioned` proves that no attempt has appended the batch.
-  if (!inDoubt || error.outcome === 'unknown' || error.code === 'repartitioned') return error;
+  // `repartitioned` proves that no attempt has appended the batch. A violation is stored as the answer to all attempts.
+  if (!inDoubt || error.outcome === 'unknown' || error.code === 'repartitioned' || isViolation(error.code))
+    return error;
   if (outOfTime && error.code !== 'transaction-open') {
     return new TidelineError('timeout', `no answer in time; at last: ${error.message}`, {
       cause: error,

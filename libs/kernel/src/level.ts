@@ -131,6 +131,8 @@ export const LEVEL_OF = {
   queries: 7,
   /** 0.5.0: transactions with conditions on ranges, and the call that reads those in a view. */
   rangeConditions: 7,
+  /** 0.5.0: `unique` and `belongsTo`: their errors, the guards and refusals of rounds, and the constraints in beats. */
+  constraints: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

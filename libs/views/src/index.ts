@@ -121,6 +121,7 @@ export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares
 export * from './declarations.js';
 export { isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
 export { validate, type InputOf, type Misfit, type OutputOf, type Schema } from './topics/schema.js';
+export { conditionHolds } from './types/conditions.js';
 export * from './topics/constraints.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';

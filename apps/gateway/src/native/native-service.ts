@@ -40,7 +40,7 @@ import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
 import { findRequestOf, queryOf, type PagedEntry } from '#views';
 import { withCheckedQueries } from '../transactions/transaction-request.js';
-import { ReleasedClients, wholeBatchRefusal } from './released-clients.js';
+import { ReleasedClients, asInvalidValue, wholeBatchRefusal } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
 const TAIL_READ_AHEAD_BYTES = 256 * 1024;
@@ -77,6 +77,8 @@ const withPlaces = <Page extends { readonly entries: readonly PagedEntry[] }>(pa
 const serveUser = (services: GatewayServices, user: User, level: number, older: ReleasedClients): ConnectionHandler => {
   const released = level < LEVEL_OF.splits ? older : null;
   const { groups, limits, reads, records, writes, topics, streams } = services;
+  const inKnownTerms = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
+    level >= LEVEL_OF.constraints ? answer : answer.catch(asInvalidValue);
   const entriesOf = async (
     request: GatewayRead &
       Pick<GatewayScanRequest, 'seen'> &
@@ -108,7 +110,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       alterTopic: ({ name, ...changes }) => topics.alter(user, name, changes),
       deleteTopic: ({ name }) => topics.delete(user, name),
       append: ({ topic, partition, batch, ...options }) => {
-        const appended = writes.appendBatch(user, { topic, partition }, batch, options);
+        const appended = inKnownTerms(writes.appendBatch(user, { topic, partition }, batch, options));
         if (level >= LEVEL_OF.declaredTopics) return appended;
         return appended.catch((error: unknown) => {
           if (isTidelineError(error, 'invalid-value')) throw wholeBatchRefusal(error, batch);
@@ -127,7 +129,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
       transact: async ({ request, timeoutMs }) => {
         checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);
-        return services.transactor.run(user, withCheckedQueries(request), timeoutMs);
+        return inKnownTerms(services.transactor.run(user, withCheckedQueries(request), timeoutMs));
       },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {

@@ -1,6 +1,6 @@
 import { tap, type Observable } from 'rxjs';
 import type { TailChunk } from '#command-log';
-import { TidelineError, newCountIn } from '#kernel';
+import { TidelineError, isViolation, newCountIn } from '#kernel';
 import { batchPayloadCrc, batchRecordCount, batchSequence, batchSessionLow, fencedCountIn } from '#wire';
 import { TopicDirectory } from '../service/topic-directory.js';
 
@@ -43,6 +43,12 @@ const gained = (partitions: number): TidelineError =>
     `the topic has ${partitions} partitions now, and this client has used the old count: try again`,
     { details: { partitions } },
   );
+
+/** Clients before 0.5.0 do not know the codes of constraints. After `invalid-value` they fail only the calls that the error lists. */
+export const asInvalidValue = (error: unknown): never => {
+  if (!(error instanceof TidelineError) || !isViolation(error.code)) throw error;
+  throw new TidelineError('invalid-value', error.message, { details: error.details });
+};
 
 /** Clients before 0.4.0 do not know the code `invalid-value`, and give a batch's error to every call in it. */
 export const wholeBatchRefusal = ({ message, details }: TidelineError, batch: Buffer): TidelineError => {

@@ -18,6 +18,8 @@ import { Admission, EXCEPTIONS } from './writes/admission.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
 import { UNLIMITED_MEMORY, type HostMemory } from './writes/host-memory.js';
 import type { MisplacedKeys } from './writes/misplaced-keys.js';
+import { ConstrainedAppends } from '../constraints/constrained-appends.js';
+import { ConstrainedCommits } from '../constraints/constrained-commits.js';
 import { DeadLetterReplays } from '../groups/dead-letter-replays.js';
 import { Groups } from '../groups/groups.js';
 import { JoinedKeys } from './joined-keys.js';
@@ -109,6 +111,7 @@ export class GatewayServices {
   readonly declared: DeclaredTopics;
   readonly admission: Admission;
   readonly hostMemory: HostMemory;
+  readonly commits: ConstrainedCommits;
   readonly writes: WritePath;
   /** The path of Redis scripts. Their batches wait behind no other writes of this gateway. */
   readonly scriptWrites: WritePath;
@@ -186,7 +189,13 @@ export class GatewayServices {
       level,
     };
     this.admission = new Admission({ ...basics, declared, hostMemory, misplacedKeys });
-    const parts = { ...basics, admission: this.admission };
+    this.commits = new ConstrainedCommits(this, ports.groups);
+    const parts = {
+      ...basics,
+      admission: this.admission,
+      commits: this.commits,
+      constrained: new ConstrainedAppends(this),
+    };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.scriptProducer = new GatewayProducer({ ...parts, cluster });

@@ -44,10 +44,12 @@ const answerEntry = ({ request, digest }: Entrant, end: StoredAnswer[1]): NonNul
   ttlMs: Math.min((request.retryForMs ?? Infinity) + ANSWER_MARGIN_MS, IDEMPOTENCY_KEY_MS),
 });
 
-const isFinal = ({ ranges, retryForMs }: TransactionRequest, { details }: TidelineError): boolean =>
-  'range' in details
-    ? ranges![details['range'] as number].isProvisional !== true
-    : retryForMs === null || 'command' in details;
+const isFinal = ({ ranges, retryForMs, refusal }: TransactionRequest, error: TidelineError): boolean => {
+  const { code, details } = error;
+  if (code === 'repartitioned' || 'isProvisional' in details) return false;
+  if ('range' in details) return ranges![details['range'] as number].isProvisional !== true;
+  return retryForMs === null || 'command' in details || error === refusal;
+};
 
 const keyOf = ({ producerId, number }: RoundName): string =>
   `${ROUND_PREFIX}${producerId - TRANSACTIONAL_ID_MIN}/${number}`;
@@ -96,7 +98,8 @@ export class RoundDecisions {
           outcome: 'rejected',
           details: end.details,
         });
-      const writes = end.map(([partition, offset], i) => ({
+      // The earlier copy may have had more deletions of a cascade.
+      const writes = end.slice(0, request.writes.length).map(([partition, offset], i) => ({
         topic: request.writes[i].topic,
         partition,
         offset: asOffset(offset),

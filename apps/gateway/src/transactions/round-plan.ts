@@ -1,7 +1,7 @@
 import { recordBytes } from '#client';
 import type { LogTopic } from '#command-log';
 import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
-import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf } from '#kernel';
+import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf, repartitioned } from '#kernel';
 import { KEY_FIELD, otherKeysOf, type RangeCondition } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
 import { placeOfLetters } from '../groups/group-offsets.js';
@@ -33,6 +33,8 @@ export interface RoundPlan {
   /** The partition of the consumed record, or null. */
   readonly source: PartitionOfTopic | null;
   readonly bytes: number;
+  /** The error of a request that must not commit, or null. */
+  readonly refusal: TidelineError | null;
 }
 
 /** Returns the names of all topics of a request. */
@@ -116,7 +118,17 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
     writes: [...writes.flatMap(({ topic, record: { key } }) => (key ? [entryName(topic, key)] : [])), ...offset],
     source,
     bytes: bytesOf(request),
+    refusal: request.refusal ?? misplacedBy(request, topicOf),
   };
+};
+
+const misplacedBy = (
+  { writes, partitions }: TransactionRequest,
+  topicOf: (name: string) => LogTopic,
+): TidelineError | null => {
+  if (partitions === undefined) return null;
+  const present = topicOf(writes[0].topic).partitions;
+  return present > partitions ? repartitioned(present) : null;
 };
 
 const sourceOf = ({ name, id: topicId, partitions }: LogTopic, partition: number): PartitionOfTopic => {

@@ -166,6 +166,7 @@ export class Round {
     const ranged = new Map<Entrant, RangeFindings>();
     for (const entrant of this.entrants) {
       const { request, plan } = entrant;
+      if (plan.refusal !== null) unfit.set(entrant, plan.refusal);
       if (request.ranges?.length) ranged.set(entrant, new RangeFindings(request.ranges, plan.parts.values()));
     }
     const isChecked = ({ conditions, ranges, needsTrial }: PlannedPart): boolean =>

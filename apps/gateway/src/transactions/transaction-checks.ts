@@ -47,9 +47,9 @@ export const checkTransaction = (user: User, request: TransactionRequest, limits
     throw new TidelineError('bad-request', "the consumed record's partition and offset are whole numbers from 0");
 };
 
-export const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: number): TidelineError =>
+export const conditionFailed = ({ topic, key, isProvisional }: TopicCondition, entryOffset: number): TidelineError =>
   new TidelineError('condition-failed', `in topic ${topic}, ${failedConditionText(key)}`, {
-    details: { topic, key: key.toString(), entryOffset },
+    details: { topic, key: key.toString(), entryOffset, ...(isProvisional && { isProvisional }) },
   });
 
 /** `range` is the index among the request's ranges. */

@@ -1,9 +1,11 @@
-import type { Offset } from '#kernel';
+import { TidelineError, type ErrorCode, type Offset } from '#kernel';
 import { queryOf, type ApplyResult, type RangeCondition } from '#views';
 import type { KeyCondition, RecordInput } from '#wire';
 
 export interface TopicCondition extends KeyCondition {
   readonly topic: string;
+  /** True for one of `RoundTerms.guards`. */
+  readonly isProvisional?: boolean;
 }
 
 /** A put, a deletion, a command of a data type, or any other record. */
@@ -34,7 +36,34 @@ export interface TransactionRequest {
   readonly allOrNothing?: boolean;
   /** Conditions on the matches of queries. A request that has one always takes a round. */
   readonly ranges?: readonly RangeCondition[];
+  /** Only the coordinator has these two; see `RoundTerms`. */
+  readonly partitions?: number;
+  readonly refusal?: TidelineError;
 }
+
+/** The terms that a gateway adds to a request for the constraints of its topics. */
+export interface RoundTerms {
+  /** Further conditions. The gateway may send the request again with others, so their failure is not stored. */
+  readonly guards?: readonly TopicCondition[];
+  /** The count of partitions by which the writes to the first topic were placed. A higher one refuses them with `repartitioned`. */
+  readonly partitions?: number;
+  /** The error with which the request is refused if it is no repeat and its conditions hold. `details` is JSON. */
+  readonly refusal?: { readonly code: string; readonly message: string; readonly details: string };
+}
+
+export const withTerms = (
+  request: TransactionRequest,
+  { guards, partitions, refusal }: RoundTerms,
+): TransactionRequest => ({
+  ...request,
+  ...(guards && { conditions: [...request.conditions, ...guards.map((guard) => ({ ...guard, isProvisional: true }))] }),
+  ...(partitions !== undefined && { partitions }),
+  ...(refusal && {
+    refusal: new TidelineError(refusal.code as ErrorCode, refusal.message, {
+      details: JSON.parse(refusal.details) as TidelineError['details'],
+    }),
+  }),
+});
 
 type ReceivedRequest = Omit<TransactionRequest, 'ranges'> & {
   readonly ranges?: readonly (Omit<RangeCondition, 'query'> & { readonly query: unknown })[];

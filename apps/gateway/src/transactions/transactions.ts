@@ -14,7 +14,7 @@ import type { SystemServices } from '../service/gateway-services.js';
 import { limitRefusalOf } from './limit-refusal.js';
 import { LogPartitions } from './log-partitions.js';
 import { Rounds, type RoundsParts } from './rounds.js';
-import { withCheckedQueries } from './transaction-request.js';
+import { withCheckedQueries, withTerms } from './transaction-request.js';
 import { ViewTransactionStore } from './view-transaction-store.js';
 
 export interface TransactionsParts extends Pick<LogPorts, 'cluster' | 'transactions'>, Omit<RoundsParts, 'terms'> {
@@ -39,7 +39,8 @@ export class Transactions {
     addPartitions: (request) =>
       this.producers.addPartitions(request).catch((error: unknown) => Promise.reject(limitRefusalOf(error) ?? error)),
     abortTransaction: async ({ transactionalId }) => ({ wasOpen: await this.producers.abort(transactionalId) }),
-    runInRound: ({ request, digest }) => this.rounds.run(withCheckedQueries(request), digest),
+    runInRound: ({ request, digest, ...terms }) =>
+      this.rounds.run(withTerms(withCheckedQueries(request), terms), digest),
   } satisfies Partial<GroupCalls>;
 
   constructor(private readonly parts: TransactionsParts) {

@@ -4,13 +4,14 @@ import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTide
 import type { ViewQuery } from '#views';
 import { decodeOp, encodeTransactionRequest } from '#wire';
 import type { User } from '../access/user.js';
+import type { ConstrainedCommits } from '../constraints/constrained-commits.js';
 import type { Groups } from '../groups/groups.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
 import { recordsOfCommand, recordsOfOtherKeys, type EntryCommand } from '../service/records/commands.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import type { Admission, Admitted, Allowed } from '../service/writes/admission.js';
+import { EXCEPTIONS, type Admission, type Admitted, type Allowed } from '../service/writes/admission.js';
 import { AwaitedResults } from '../service/writes/awaited-results.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
@@ -27,6 +28,7 @@ export interface TransactorParts {
   readonly writes: WritePath;
   readonly groups: Pick<Groups, 'allow'>;
   readonly admission: Admission;
+  readonly commits: ConstrainedCommits;
   readonly level: ClusterLevel;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
@@ -66,11 +68,11 @@ export class Transactor {
     if (request.ranges?.length) level.assert(LEVEL_OF.rangeConditions, 'queries in transactions');
     if (request.consumed !== null) groups.allow(user, request.consumed.group);
     const allowed = request.writes.map(({ topic, record }) =>
-      admission.allow(user, topic, recordsOfCommand(record as EntryCommand)),
+      admission.allow(user, topic, recordsOfCommand(record as EntryCommand), EXCEPTIONS.rounds),
     );
     checkTransaction(user, request, limits);
     const topics = await this.topicsOf(request);
-    if (mayTakeOneBatch(user, request, topics))
+    if (mayTakeOneBatch(user, request, topics) && !this.parts.commits.needRound(request.writes))
       try {
         return await this.inOneBatch(user, request, leftMs());
       } catch (error) {
@@ -119,7 +121,7 @@ export class Transactor {
     topics: ReadonlyMap<string, LogTopic>,
     { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
-    const { admission, system } = this.parts;
+    const { admission, system, commits } = this.parts;
     const foreign = [...readsOf(given), ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
     if (foreign !== undefined)
       throw new TidelineError(
@@ -141,7 +143,10 @@ export class Transactor {
     });
     await system.groups.open();
     return this.awaited.withRoom(targets, async () => {
-      const outcome = await calls.runInRound({ request: { ...given, writes, ...retries }, digest });
+      const request = { ...given, writes, ...retries };
+      const outcome = await (commits.needRound(writes)
+        ? commits.commit(user, { request, digest, leftMs, kind: 'transaction' })
+        : calls.runInRound({ request, digest }));
       if (outcome.isSkipped) return outcome;
       const results = await this.resultsOf(writes, outcome.writes, leftMs);
       return {

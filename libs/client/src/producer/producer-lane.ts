@@ -1,9 +1,11 @@
+import { randomUUID } from 'node:crypto';
 import { TidelineError, assert, isRegionUnreachable, toTidelineError, type Clock, type Scheduler } from '#kernel';
 import {
   BATCH_HEADER_BYTES,
   BatchBuilder,
   batchCreateTime,
   encodeBatch,
+  idempotencySession,
   recordInputsOf,
   setBatchSession,
   type BatchMemory,
@@ -117,6 +119,8 @@ export class ProducerLane<Receipt extends AppendReceipt> {
   private opening = false;
   /** True if the log has sessions. Without them, one batch is in flight at a time, and a batch in doubt is never sent again. */
   private exactlyOnce = true;
+  /** True for a topic with constraints. It has no sessions either, but a batch with an idempotency key can be sent again. */
+  private takesKeys = false;
   private scheduled = false;
   /** The time between two small batches while they overlap, or null if they do not. */
   private overlapEveryMs: number | null = null;
@@ -282,6 +286,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
         if (error.code === 'method-not-allowed') {
           // The log has no sessions.
           this.exactlyOnce = false;
+          this.takesKeys = error.details['takesKeys'] === true;
           this.pump();
           return;
         }
@@ -317,12 +322,15 @@ export class ProducerLane<Receipt extends AppendReceipt> {
       return;
     }
     const { session } = this;
-    if (session) {
-      assert(!session.retired, 'a retired producer id numbers no batches');
+    if (session || this.takesKeys) {
+      assert(!session?.retired, 'a retired producer id numbers no batches');
       // The batch is copied, because a socket or a log may still hold the bytes with the earlier session.
       if (batch.sessionsTried > 0) batch.bytes = Buffer.from(batch.bytes);
       batch.sessionsTried++;
-      setBatchSession(batch.bytes, { low: session.id, high: 0, sequence: ++session.lastSequence });
+      setBatchSession(
+        batch.bytes,
+        session ? { low: session.id, high: 0, sequence: ++session.lastSequence } : idempotencySession(randomUUID()),
+      );
     }
     batch.order = this.sent++;
     this.inflight++;

@@ -40,7 +40,13 @@ const ROUND_BYTES_MAX = 1024 * 1024;
 /** Calls that may wait for one key. A further one is refused with `overloaded`. */
 export const WAITING_CALLS_MAX = 100_000;
 /** Refusals of a transaction that one of its calls may have caused alone. */
-const FAULTS_OF_ONE: ReadonlySet<ErrorCode> = new Set(['invalid-value', 'record-too-large', 'request-too-large']);
+const FAULTS_OF_ONE: ReadonlySet<ErrorCode> = new Set([
+  'invalid-value',
+  'record-too-large',
+  'request-too-large',
+  'not-unique',
+  'missing-parent',
+]);
 export const LATEST = { consistency: 'linearizable' } as const;
 
 export interface RoundOptions {

@@ -1,5 +1,5 @@
 import { TidelineError, type LogTime } from '#kernel';
-import type { RecordInput } from '#wire';
+import { conditionOpAt, type RecordInput } from '#wire';
 import { latin1Of } from '../memory/sorted-page.js';
 import { PartitionSearch, shareOfPartition, type SearchedRows } from '../queries/partition-search.js';
 import { QueryMatcher } from '../queries/query-matcher.js';
@@ -118,7 +118,8 @@ export class RangeCheck {
   private changeOf({ key: given, value, op }: RecordInput): Change {
     if (!given) return { key: null, rows: op === undefined ? [] : null };
     const key = Buffer.from(given);
-    if (op !== undefined) return { key: latin1Of(key), rows: null };
+    // A record with a condition leaves the former row or gives its own.
+    if (op !== undefined && conditionOpAt(op, 0, op.length) === null) return { key: latin1Of(key), rows: null };
     const former = this.rows.textOf(key, this.where.time);
     const texts = [former, value ? Buffer.from(value).toString() : null].filter((text) => text !== null);
     for (const { length } of texts) this.work += WORK_OF.row + length * WORK_OF.rowByte;

@@ -1,5 +1,5 @@
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
-import type { FieldLists } from '../queries/fields.js';
+import { fieldIn, formOf, type FieldLists, type FieldValue } from '../queries/fields.js';
 import type { DeclaredTopic, ValueTopic } from './topic.js';
 
 /** A field of a child topic that holds the key of an entry in a parent topic. */
@@ -73,3 +73,36 @@ export const widthProblem = (topics: ConstrainedTopics, partitionsOf: (topic: st
 /** Says why a stream, `publishTo` or `expiredTo` cannot have this target. */
 export const ownWriterProblem = (writer: string, target: string): string =>
   `${writer} writes to topic ${target}, whose constraints it cannot obey: give it another target, and copy from there with a consumer's transaction`;
+
+const comparedIn = (row: unknown, field: string): unknown => {
+  const value = fieldIn(row, field) ?? null;
+  return value instanceof Date ? value.toJSON() : value;
+};
+
+const isComparable = (value: unknown): value is FieldValue =>
+  typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
+const isKey = (value: unknown): value is string | number => typeof value === 'string' || Number.isFinite(value);
+
+/** Returns a row's values in the fields of one `unique`, or null if the row is exempt. */
+export const valuesIn = (row: unknown, fields: readonly string[]): FieldValue[] | null => {
+  const values = fields.map((field) => comparedIn(row, field));
+  return values.every(isComparable) ? values : null;
+};
+
+/** Returns a text that is equal for equal values, as the indexes compare them. */
+export const formOfValues = (values: readonly FieldValue[]): string => values.map(formOf).join('');
+
+/** Returns the key that a field of `belongsTo` names, or null if the row is exempt. */
+export const parentKeyIn = (row: unknown, field: string): string | null => {
+  const value = comparedIn(row, field);
+  return isKey(value) ? String(value) : null;
+};
+
+/** Returns a field whose value no constraint could compare, such as a list or an object, or undefined. */
+export const incomparableIn = ({ unique = [], belongsTo = {} }: ValueTopic, row: unknown): string | undefined => {
+  const fails = (fits: (value: unknown) => boolean) => (field: string) => {
+    const value = comparedIn(row, field);
+    return value !== null && !fits(value);
+  };
+  return unique.flat().find(fails(isComparable)) ?? Object.keys(belongsTo).find(fails(isKey));
+};

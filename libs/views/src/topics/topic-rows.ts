@@ -1,6 +1,7 @@
 import { isTidelineError } from '#kernel';
 import { ITEM_BYTES_MAX, ROW_ITEMS_MAX, itemsOfRow } from '../queries/field-index.js';
 import { readJsonRow, type RowReader } from '../queries/fields.js';
+import { incomparableIn } from './constraints.js';
 import { withinSchemas } from './schema-boundary.js';
 import { checkedValue, invalidValue, type RecordName } from './topic-values.js';
 import { indexesOfTopic, type DeclaredTopic } from './topic.js';
@@ -22,8 +23,14 @@ export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
   };
 };
 
-/** Refuses a value that every query of an index would have to parse. @throws TidelineError `invalid-value` */
+/** Refuses a value that every query of an index would have to parse, or that a constraint cannot compare. @throws TidelineError `invalid-value` */
 export const checkIndexable = (declared: DeclaredTopic, record: RecordName, row: unknown): void => {
+  const field = declared.kind === 'values' && (declared.unique ?? declared.belongsTo) && incomparableIn(declared, row);
+  if (field)
+    throw invalidValue(declared, record, {
+      field,
+      problem: 'a constraint compares single values, and a key is a text or a number',
+    });
   for (const fields of indexesOfTopic(declared)) {
     if (itemsOfRow(fields, row).prefixes.length > 0) continue;
     const problem = `an index takes at most ${ITEM_BYTES_MAX} bytes of a value's fields, and ${ROW_ITEMS_MAX} elements of its lists`;

@@ -101,10 +101,13 @@ const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): s
   if (Object.keys(belongsTo).length > INDEXES_MAX) return `belongsTo has at most ${INDEXES_MAX} fields`;
   for (const [field, given] of Object.entries(belongsTo)) {
     const parent =
-      given === name ? { name, settings: { view } } : isDeclaredTopic(given) && given.kind === 'values' && given;
+      given === name
+        ? { name, settings: { view }, check: 'node' }
+        : isDeclaredTopic(given) && given.kind === 'values' && given;
     if (!isFieldName(field) || !parent) return form;
     const limit = VIEW_LIMIT_NAMES.find((each) => parent.settings.view?.[each]);
-    if (parent.settings.view?.kind === 'none') return `its parent ${parent.name} needs a view`;
+    if (parent.settings.view?.kind === 'none' || parent.check === 'client')
+      return `its parent ${parent.name} needs a view, and writes that the node checks`;
     if (limit)
       return `its parent ${parent.name} has ${limit}, and an entry that expires or is evicted would leave its rows behind`;
   }

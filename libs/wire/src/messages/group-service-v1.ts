@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '#kernel';
 import {
   bool,
+  joined,
   list,
   message,
   nothing,
@@ -15,7 +16,7 @@ import {
   type FieldValues,
 } from '../codec.js';
 import { requestCall } from '../service-call.js';
-import { transactionOutcome, transactionRequest } from './transaction-request-v1.js';
+import { roundTerms, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 
 /**
  * Consumer groups for native clients, version 1. The leader of the groups topic serves it on the port of the log service; other nodes
@@ -90,7 +91,11 @@ export const groupServiceV1 = {
   commit: requestCall(0x0703, message({ ...generation, offsets: list(committed) }), nothing),
   leave: requestCall(0x0704, message(member), nothing),
   /** Runs a transaction that a gateway has checked. The digest tells a repeat from another request under the same key. Level 6. */
-  runInRound: requestCall(0x0705, message({ request: transactionRequest, digest: text }), transactionOutcome),
+  runInRound: requestCall(
+    0x0705,
+    joined(message({ request: transactionRequest, digest: text }), roundTerms),
+    transactionOutcome,
+  ),
   /** Adds partitions to the transaction of a Kafka producer, which sends its batches to any gateway. */
   addPartitions: requestCall(0x0706, addedPartitions, nothing),
   abortTransaction: requestCall(0x0707, message({ transactionalId: text }), message({ wasOpen: bool })),

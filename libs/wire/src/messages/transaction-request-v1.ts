@@ -86,15 +86,26 @@ const ranges: Codec<Decoded<typeof rangesField>> = {
   },
 };
 
+const conditions = list(message({ topic: text, key: bytes, condition }));
+
 export const transactionRequest = joined(
   message({
-    conditions: list(message({ topic: text, key: bytes, condition })),
+    conditions,
     writes: list(message({ topic: text, record })),
     consumed: optional(joined(message({ ...groupPartition, offset: u64 }), letterLog)),
     idempotencyKey: optional(text),
     retryForMs: optional(u32),
   }),
   joined(optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool), ranges),
+);
+
+/** The terms that only a gateway can add to a request. The refusal's details are JSON. */
+export const roundTerms = joined(
+  optionalField(LEVEL_OF.constraints, 'guards', conditions),
+  joined(
+    optionalField(LEVEL_OF.constraints, 'partitions', varint),
+    optionalField(LEVEL_OF.constraints, 'refusal', message({ code: text, message: text, details: text })),
+  ),
 );
 
 export const transactionOutcome = message({

@@ -16,14 +16,18 @@ export type Allowed = RecordInput & { readonly [passed]: 'allowed' };
 /** A signed record or batch that has passed all rules. The gateway's producers accept nothing else. */
 export type Admitted<Written = RecordInput> = Written & { readonly [passed]: 'admitted' };
 
-type Rule = 'rights' | 'reserved' | 'guards' | 'schema' | 'view' | 'keys' | 'external' | 'memory';
+type Rule = 'rights' | 'reserved' | 'guards' | 'schema' | 'constraints' | 'view' | 'keys' | 'external' | 'memory';
 /** False waives a rule. `readRight` asks for that right to every key, and `keys: true` for keys in any topic. */
 export type Exception = Readonly<Partial<Record<Rule | 'readRight', boolean>>>;
 
 const NONE: Exception = {};
 export const EXCEPTIONS = {
   /** The gateway has made the guard, and the results reveal the entries. */
-  transaction: { guards: false, readRight: true },
+  transaction: { guards: false, readRight: true, constraints: false },
+  /** The caller gives a round to the records that `unique` or `belongsTo` concern. */
+  rounds: { constraints: false },
+  /** The right to delete a parent covers its rows, whose deletion only frees memory. */
+  cascade: { rights: false, schema: false, memory: false },
   /** A Redis command is judged when it is planned, and EXEC or a script may yet put it behind a guard. */
   plannedCommand: { reserved: false },
   /** Its rights may have ended since then, and EXEC may have added a guard. */
@@ -42,7 +46,7 @@ export const EXCEPTIONS = {
   trial: { schema: false },
 } as const satisfies Record<string, Exception>;
 
-interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer'> {
+interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer' | 'constrained'> {
   readonly declared: DeclaredTopics;
   readonly hostMemory: HostMemory;
   readonly misplacedKeys: MisplacedKeys | undefined;
@@ -69,7 +73,7 @@ export class Admission {
     if (except.rights !== false && !user.mayWriteAnything(topic))
       for (const record of records) rules.checkRights(user, topic, record, except.readRight);
     if (except.reserved !== false) rules.checkNotReserved(topic, records, except.guards !== false);
-    if (except.schema !== false) this.schemas.check(topic, records);
+    if (except.schema !== false) this.schemas.check(topic, records, except.constraints === false);
     return records as readonly Allowed[];
   }
 
@@ -103,6 +107,7 @@ export class Admission {
   /** Admits the record that clears any partition, for a user who may write all of the topic. */
   admitClear(user: User, topic: LogTopic): Admitted {
     const record: RecordInput = { key: null, op: encodeOp(CLEAR, []) };
+    if (this.parts.declared.constrained.has(topic.name)) this.schemas.check(topic.name, [record]);
     return this.into(user, topic, 0, EXCEPTIONS.clear)(record as Allowed);
   }
 

@@ -10,8 +10,9 @@ import {
   type DeclaredTopics,
   type WrittenRecord,
 } from '#views';
-import { RecordCursor, batchSequence, batchSessionHigh, batchSessionLow } from '#wire';
+import { RecordCursor, batchSequence, batchSessionHigh, batchSessionLow, type RecordInput } from '#wire';
 import type { TopicDirectory } from '../topic-directory.js';
+import { checkObeys } from './constrained-records.js';
 import { KAFKA_REMEDY, NATIVE_REMEDY, canMisplaceKeys } from './misplaced-keys.js';
 
 /** The most sessions with a refused batch that are remembered. */
@@ -52,10 +53,15 @@ export class DeclaredWrites {
     private readonly topics: Pick<TopicDirectory, 'known'>,
   ) {}
 
-  /** @throws TidelineError `invalid-value` */
-  check(topic: string, records: readonly WrittenRecord[]): void {
+  /** `takesRounds` tells whether the writer can obey constraints. @throws TidelineError `invalid-value` */
+  check(topic: string, records: readonly RecordInput[], takesRounds = false): void {
     const declared = this.declared.checked(topic);
-    if (declared !== undefined) for (const record of records) checkRecord(declared, record);
+    if (declared === undefined) return;
+    const constraints = this.declared.constrained.get(topic);
+    for (const record of records) {
+      if (constraints !== undefined) checkObeys(constraints, record, takesRounds);
+      checkRecord(declared, record);
+    }
   }
 
   /** Checks the keys of a Kafka producer, which has chosen their partition. @throws TidelineError `invalid-value` */
@@ -83,7 +89,9 @@ export class DeclaredWrites {
     if (declared === undefined) return;
     const { refused } = this;
     const known = this.topics.known(topic);
+    const constraints = this.declared.constrained.get(topic);
     const error = errorOfBatch(batch, (record) => {
+      if (constraints !== undefined) checkObeys(constraints, record, true);
       checkRecord(declared, record);
       if (known !== null) checkPlace(declared, record, { topic: known, partition, remedy: NATIVE_REMEDY });
     });
@@ -101,13 +109,13 @@ export class DeclaredWrites {
   }
 }
 
-const errorOfBatch = (batch: Buffer, check: (record: WrittenRecord) => void): TidelineError | null => {
+const errorOfBatch = (batch: Buffer, check: (record: RecordInput) => void): TidelineError | null => {
   const invalid = new InvalidRecords();
   const cursor = new RecordCursor().reset(batch);
   while (cursor.next()) {
-    const { key, value, type, op } = cursor;
+    const { key, value, type, op, ttlMs } = cursor;
     try {
-      check({ key, value, type, op });
+      check({ key, value, type, op, ttlMs: ttlMs < 0 ? undefined : ttlMs });
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value')) throw error;
       if (!isPosition(cursor) && !invalid.add(cursor.index, error)) break;

@@ -39,9 +39,10 @@ import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { GatewayProducer } from './gateway-producer.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
-import { RecordAppends, allProduced, inRequestOrder } from './record-appends.js';
+import { RecordAppends, allProduced, inRequestOrder, type ProducedPart } from './record-appends.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import { recordsOfTransaction, type Transaction, type TransactionAnswer } from './transaction.js';
+import type { ConstrainedAppends } from '../../constraints/constrained-appends.js';
 import type { User } from '../../access/user.js';
 
 /**
@@ -116,6 +117,7 @@ export interface WritePathParts {
   readonly level: ClusterLevel;
   readonly producer: GatewayProducer;
   readonly admission: Admission;
+  readonly constrained: ConstrainedAppends;
   /** The exception for the transactions of this path. */
   readonly except?: Exception;
   readonly limits: GatewayLimits;
@@ -128,6 +130,8 @@ export interface WritePathParts {
  *
  *     records ─► partition by key ─► producer (shares batches) ───────────────► log ─► offsets
  *                     └ Idempotency-Key: a batch of its own per partition ─┘       └─ applied, conditions, commands: ─► view's results
+ *
+ * The records of a topic with constraints go through `constrained`, which gives them a round of the coordinator if they need one.
  *
  * Once a record is in the log an error is `unknown`, whatever its code says elsewhere: the write has taken or will take effect.
  */
@@ -165,7 +169,7 @@ export class WritePath {
     given: readonly RecordInput[],
     options: WriteOptions,
   ): Promise<AppendAnswer> {
-    const allowed = this.parts.admission.allow(user, topicName, given);
+    const allowed = this.parts.admission.allow(user, topicName, given, EXCEPTIONS.rounds);
     const { acks, idempotencyKey } = options;
     const deadlineMs = this.deadlineMs();
     const topic =
@@ -181,10 +185,15 @@ export class WritePath {
       ...part,
       records: part.records.map(this.parts.admission.into(user, topic, part.partition)),
     }));
-    const write = async (): Promise<AppendAnswer> => {
-      const parts = await (idempotencyKey === null
+    const plain = (): Promise<ProducedPart[]> =>
+      idempotencyKey === null
         ? this.appends.inParts(topic.name, planned, acks)
-        : this.appends.once(topic.name, inRequestOrder(planned), idempotencyKey, place));
+        : this.appends.once(topic.name, inRequestOrder(planned), idempotencyKey, place);
+    const { constrained } = this.parts;
+    const write = async (): Promise<AppendAnswer> => {
+      const parts = await (constrained.has(topic.name)
+        ? constrained.inParts(topic.name, inRequestOrder(planned), { user, idempotencyKey, deadlineMs, plain })
+        : plain());
       const partitions = allProduced(parts).map((part) => ({
         ...part,
         ...this.parts.topics.leaderOf({ topic: topic.name, partition: part.partition }),
@@ -271,7 +280,7 @@ export class WritePath {
     idempotencyKey: string | null,
     { usesReserve = false, timeoutMs = 0 } = {},
   ): Promise<TransactionAnswer> {
-    const { topics, limits, admission, except } = this.parts;
+    const { topics, limits, admission, except, constrained } = this.parts;
     const deadlineMs = this.deadlineMs(timeoutMs);
     const { conditions } = transaction;
     const { records, places } = recordsOfTransaction(transaction, limits);
@@ -284,7 +293,11 @@ export class WritePath {
     const admitted = allowed.map(admission.into(user, topic, partition, except));
     const target = { topic: topic.name, partition };
     const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
-      const written = await this.appends.step(target, admitted, { acks: 'applied', idempotencyKey, usesReserve });
+      const plain = (): Promise<ProducedRecords> =>
+        this.appends.step(target, admitted, { acks: 'applied', idempotencyKey, usesReserve });
+      const written = await (constrained.has(topic.name)
+        ? constrained.step(topic, admitted, { user, idempotencyKey, deadlineMs, plain })
+        : plain());
       return [written, await this.results(topic.name, written, deadlineMs)] as const;
     });
     const guards = conditions.length > 0 ? 1 : 0;
@@ -322,13 +335,16 @@ export class WritePath {
     batch: Buffer,
     options: { readonly acks: WriteAcks; readonly timeoutMs: number; readonly partitions?: number },
   ): Promise<AppendedBatch> {
-    const { topics, admission } = this.parts;
+    const { topics, admission, constrained } = this.parts;
     const applied = options.acks === 'applied';
     const admitted = await admission.admitBatch(user, target, batch, applied);
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const partitions = options.partitions || undefined;
-    const append = (): Promise<AppendResult> =>
+    const plain = (): Promise<AppendResult> =>
       this.appends.encoded(target, admitted, () => ({ timeoutMs: this.remainingMs(deadlineMs), partitions }));
+    const append = constrained.has(target.topic)
+      ? () => constrained.encoded({ ...target, stated: partitions }, admitted, { user, deadlineMs, plain })
+      : plain;
     const answerOf = (appended: AppendResult, results: readonly ApplyResult[]): AppendedBatch => {
       const { firstOffset, lastOffset, logTime, duplicate } = appended;
       const { term, node } = topics.leaderOf(target);
@@ -362,7 +378,7 @@ export class WritePath {
 
   /** Appends the record that erases a key from a topic's views. @throws (rejects) `forbidden` · `unknown-topic` · `unsupported-version` … */
   async erase(user: User, name: string, key: Buffer): Promise<{ readonly partition: number; readonly offset: Offset }> {
-    const { topics, level, limits, admission, producer } = this.parts;
+    const { topics, level, limits, admission, producer, constrained } = this.parts;
     user.allowAll('admin', name);
     checkKey(key, limits);
     if (isHiddenKey(key)) throw new TidelineError('bad-request', 'a hidden key cannot be erased');
@@ -371,7 +387,11 @@ export class WritePath {
     const own = isScattered(topic) ? (await this.places.in(name, topic))(key) : partitionOf(key, topic.partitions);
     const allowed = admission.allow(user, name, [encodeErasure(name, key)], EXCEPTIONS.erasure);
     const admitted = allowed.map(admission.into(user, topic, own, EXCEPTIONS.erasure));
-    const { partition, lastOffset } = await producer.append({ topic: name, partition: own }, admitted, 'quorum');
+    const plain = (): Promise<ProducedRecords> => producer.append({ topic: name, partition: own }, admitted, 'quorum');
+    const append = { user, idempotencyKey: null, deadlineMs: this.deadlineMs(), plain };
+    const { partition, lastOffset } = await (constrained.has(name)
+      ? constrained.step(topic, admitted, append)
+      : plain());
     return { partition, offset: lastOffset };
   }
 
@@ -451,6 +471,7 @@ export class WritePath {
   async openSession(user: User, target: Target): Promise<number> {
     user.allowSome('write', target.topic);
     checkPartition(await this.parts.topics.topic(target.topic), target.partition);
+    this.parts.constrained.refuseSession(target.topic, 'method-not-allowed');
     return this.parts.sessions.openSession(target);
   }
 
@@ -460,8 +481,8 @@ export class WritePath {
     given: RecordInput,
     options: WriteOptions,
   ): Promise<EntryWrite> {
-    const { topics, producer, admission } = this.parts;
-    const [allowed] = admission.allow(user, viewName, [given]);
+    const { topics, producer, admission, constrained } = this.parts;
+    const [allowed] = admission.allow(user, viewName, [given], EXCEPTIONS.rounds);
     const deadlineMs = this.deadlineMs();
     const known = topics.known(viewName);
     const topic = known !== null && known.view.kind !== 'none' ? known : await topics.view(viewName);
@@ -470,10 +491,14 @@ export class WritePath {
       : partitionOf(given.key!, topic.partitions);
     const target = { topic: topic.name, partition };
     const record = admission.into(user, topic, partition)(allowed);
-    const append = (): Promise<ProducedRecords> =>
-      options.idempotencyKey === null
+    const { idempotencyKey } = options;
+    const plain = (): Promise<ProducedRecords> =>
+      idempotencyKey === null
         ? producer.append(target, [record], options.acks)
         : this.appends.step(target, [record], options);
+    const append = constrained.has(topic.name)
+      ? () => constrained.step(topic, [record], { user, idempotencyKey, deadlineMs, plain })
+      : plain;
     const answerOf = (
       { partition: given, lastOffset: offset }: ProducedRecords,
       result: ApplyResult | null,

@@ -1,0 +1,146 @@
+import { KEY_BYTES_MAX, TidelineError, isHiddenKey, type ErrorCode } from '#kernel';
+import {
+  formOfValues,
+  parentKeyIn,
+  rowReaderOf,
+  valuesIn,
+  type Entry,
+  type FieldValue,
+  type Query,
+  type Reference,
+} from '#views';
+import type { Judged } from './cascade.js';
+import type { Change } from './end-state.js';
+import { entryName, isMissingTopic } from './guarded-reads.js';
+
+/** The most other holders of a request's values that one attempt reads. */
+const HOLDERS_MAX = 100;
+const SHOWN_CHARS_MAX = 128;
+const DETAIL_CHARS_MAX = 1024;
+
+/** A write that breaks a constraint. */
+export interface Violation {
+  readonly index: number;
+  readonly error: TidelineError;
+  /** True if only another write of the request stands in the way. That one may be refused itself. */
+  readonly isWithinRequest?: boolean;
+}
+
+/** A row's values in the fields of one `unique`. */
+interface Claim {
+  readonly change: Change;
+  readonly values: readonly FieldValue[];
+  readonly form: string;
+  readonly isNew: boolean;
+}
+
+const shown = (key: Buffer | string): string => JSON.stringify(key.toString().slice(0, SHOWN_CHARS_MAX));
+const detailOf = (key: Buffer): string => key.toString().slice(0, DETAIL_CHARS_MAX);
+
+const violationOf = (
+  code: ErrorCode,
+  { topic, key, index }: Change,
+  { field, problem, ...details }: { readonly field: string; readonly problem: string; readonly [more: string]: string },
+): Violation => ({
+  index,
+  error: new TidelineError(code, `topic ${topic}, key ${shown(key)}, field ${field}: ${problem}`, {
+    details: { topic, key: detailOf(key), field, ...details },
+  }),
+});
+
+const hasParent = async ({ reads, changes }: Judged, topic: string, key: Buffer): Promise<boolean> => {
+  if (key.length > KEY_BYTES_MAX || isHiddenKey(key)) return false;
+  const own = changes.get(entryName(topic, key));
+  if (own !== undefined) return own.exists;
+  try {
+    const { entry } = await reads.get(topic, key);
+    reads.guardPresence(topic, key, entry);
+    return entry !== null;
+  } catch (error) {
+    if (isMissingTopic(error)) return false;
+    throw error;
+  }
+};
+
+const missingParent = async (judged: Judged, change: Change, { field, parent }: Reference): Promise<Violation[]> => {
+  const key = parentKeyIn(change.row, field);
+  if (key === null || (await hasParent(judged, parent, Buffer.from(key)))) return [];
+  const problem = `${judged.user.mayKnow(parent) ? `topic ${parent}` : 'the parent topic'} has no key ${shown(key)}`;
+  return [violationOf('missing-parent', change, { field, problem })];
+};
+
+/** Returns conditions that select exactly these values. They are few, since the field with the most different values is a list. */
+const conditionsOf = (fields: readonly string[], claims: readonly Claim[]): Query['where'][] => {
+  const counts = fields.map((_, i) => new Set(claims.map(({ values }) => values[i])).size);
+  const listed = counts.indexOf(Math.max(...counts));
+  const groups = new Map<string, Record<string, FieldValue[]>>();
+  for (const { values } of claims) {
+    const group = formOfValues(values.toSpliced(listed, 1));
+    if (groups.has(group)) groups.get(group)![fields[listed]].push(values[listed]);
+    else groups.set(group, Object.fromEntries(fields.map((field, i) => [field, [values[i]]])));
+  }
+  return [...groups.values()];
+};
+
+/** Checks one `unique` for the rows that a request leaves in its topic. */
+const duplicates = async (judged: Judged, rows: readonly Change[], fields: readonly string[]): Promise<Violation[]> => {
+  const { user, topics, reads, changes } = judged;
+  const [{ topic }] = rows;
+  const readRow = rowReaderOf(topics.get(topic)!.declared);
+  const formIn = (entry: Entry | null, key: Buffer): string | null => {
+    const values = entry && valuesIn(readRow(key, entry.value.toString()), fields);
+    return values && formOfValues(values);
+  };
+  const claimOf = async (change: Change): Promise<Claim[]> => {
+    const values = valuesIn(change.row, fields);
+    if (values === null) return [];
+    const { entry } = await reads.get(topic, change.key);
+    const form = formOfValues(values);
+    const isNew = form !== formIn(entry, change.key);
+    // Nobody else can have taken the value while the entry has it.
+    if (!isNew) reads.guardOffset(topic, change.key, entry);
+    return [{ change, values, form, isNew }];
+  };
+  const claims = (await Promise.all(rows.map(claimOf))).flat();
+  const fresh = claims.filter(({ isNew }) => isNew);
+  const found = await Promise.all(
+    conditionsOf(fields, fresh).map((where) => reads.matches(topic, where, changes.size + HOLDERS_MAX)),
+  );
+  const others = found.flatMap(({ keys }) => keys).filter((key) => !changes.has(entryName(topic, key)));
+  const holders = new Map<string | null, Buffer>(
+    await Promise.all(others.map(async (key) => [formIn((await reads.get(topic, key)).entry, key), key] as const)),
+  );
+  for (const { change, form, isNew } of claims) if (!isNew) holders.set(form, change.key);
+  const violations = fresh.flatMap(({ change, form }): Violation[] => {
+    const other = holders.get(form);
+    if (other === undefined) {
+      holders.set(form, change.key);
+      return [];
+    }
+    const isShown = user.mayReadKey(topic, other);
+    const problem = `${isShown ? `key ${shown(other)}` : 'another entry'} has this value already`;
+    const details = { field: fields.join(', '), problem, ...(isShown && { otherKey: detailOf(other) }) };
+    return [{ ...violationOf('not-unique', change, details), isWithinRequest: changes.has(entryName(topic, other)) }];
+  });
+  if (violations.length > 0 || found.every(({ areAll }) => areAll)) return violations;
+  throw new TidelineError(
+    'not-ready',
+    `too many entries of topic ${topic} share values of ${fields.join(', ')} to check this write`,
+  );
+};
+
+/** Returns the writes whose rows break a constraint when the request has taken effect, in their order. */
+export const violationsOf = async (judged: Judged): Promise<Violation[]> => {
+  const rows = [...judged.changes.values()].filter(({ exists }) => exists).sort((a, b) => a.index - b.index);
+  const checks = [...new Set(rows.map(({ topic }) => topic))].flatMap((name) => {
+    const { unique, parents } = judged.topics.get(name)!;
+    const own = rows.filter(({ topic }) => topic === name);
+    return [
+      ...unique.map((fields) => duplicates(judged, own, fields)),
+      ...parents.flatMap((reference) => own.map((change) => missingParent(judged, change, reference))),
+    ];
+  });
+  const all = (await Promise.all(checks)).flat().sort((a, b) => a.index - b.index);
+  const sure = all.filter(({ isWithinRequest }) => !isWithinRequest);
+  return sure.length > 0 ? sure : all;
+};

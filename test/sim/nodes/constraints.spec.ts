@@ -1,0 +1,170 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from '@jest/globals';
+import { TidelineClient, json, type TidelineError } from '#client';
+import { articles, comments, forumViews, users } from './constrained-app.js';
+import { ask } from './rest-calls.js';
+import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
+
+const started = async (cluster: SeededCluster, nodes = 1) => {
+  const all = await cluster.start({ nodes, views: forumViews() });
+  const client = await TidelineClient.connect({ addresses: all.map(({ nativeAddress }) => nativeAddress) });
+  const set = (topic: string, key: string, row: unknown, options = {}) => client.set(topic, key, json(row), options);
+  const keysOf = async (topic: string) =>
+    (await client.find(topic, { limit: 10_000 })).entries.map(({ key }) => String(key));
+  return { node: all[0], all, client, set, keysOf };
+};
+
+/** Resolves with `ok`, or the error's code, for each call. */
+const endsOf = (calls: readonly Promise<unknown>[]): Promise<string[]> =>
+  Promise.all(
+    calls.map((call) =>
+      call.then(
+        () => 'ok',
+        ({ code }: TidelineError) => code,
+      ),
+    ),
+  );
+
+test(
+  'unique refuses a second value as readers get it, in every kind of write, and judges a transaction by its end state',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set, keysOf } = await started(cluster);
+    const typed = client.topic(users);
+    const { offset } = await set('users', 'ann', { email: 'a@x', name: 'Ann' });
+    await set('users', 'bob', { email: 'b@x' });
+    expect((await client.get('users', 'ann'))!.offset).toBe(offset);
+    const taken = {
+      code: 'not-unique',
+      outcome: 'rejected',
+      details: { topic: 'users', key: 'cy', field: 'email', otherKey: 'ann' },
+    };
+    const cy = { email: 'A@X' };
+    await expect(set('users', 'cy', cy)).rejects.toMatchObject(taken);
+    await expect(set('users', 'cy', cy, { ifAbsent: true })).rejects.toMatchObject(taken);
+    await expect(client.append('users', { key: 'cy', value: json(cy) }, { idempotencyKey: 'k' })).rejects.toMatchObject(
+      taken,
+    );
+    await expect(typed.transaction({ commands: [{ key: 'cy', value: cy }] })).rejects.toMatchObject(taken);
+    let runs = 0;
+    await expect(typed.update('cy', () => (runs++, cy))).rejects.toMatchObject(taken);
+    await expect(client.transaction((tx) => (runs++, tx.set(users, 'cy', cy)))).rejects.toMatchObject(taken);
+    expect(runs).toBe(2);
+    const answer = await ask(node, '/v1/views/users/entries/cy', { method: 'PUT', body: cy });
+    expect([answer.status, answer.json]).toMatchObject([409, taken]);
+    await expect(set('users', 'cy', { team: 'none', name: 'Ann' })).rejects.toMatchObject({
+      details: { field: 'team, name' },
+    });
+    await expect(set('users', 'bob', cy, { ifAbsent: true })).rejects.toMatchObject({ code: 'condition-failed' });
+    await expect(set('users', 'bob', cy, { ifOffset: 99_999 })).rejects.toMatchObject({ code: 'condition-failed' });
+
+    const shared = [
+      { email: null },
+      {},
+      { email: 'n@x' },
+      { email: 'b@x' },
+      { email: 'n@x' },
+      { team: 'red', name: 'Ann' },
+    ];
+    const ends = await endsOf(shared.map((row, i) => set('users', `u${i}`, row)));
+    expect(ends.toSorted()).toEqual(['not-unique', 'not-unique', 'ok', 'ok', 'ok', 'ok']);
+    expect(await keysOf('users')).toHaveLength(6);
+
+    await client.transaction((tx) => {
+      tx.set(users, 'ann', { email: 'b@x' });
+      tx.set(users, 'bob', { email: 'a@x' });
+    });
+    await Promise.all(
+      Array.from({ length: 20 }, () => typed.update('ann', (ann) => ({ ...ann, visits: (ann!['visits'] ?? 0) + 1 }))),
+    );
+    expect(await typed.get('ann')).toEqual({ email: 'b@x', visits: 20 });
+    const once = () => typed.update('ann', (ann) => ({ ...ann, visits: 0 }), { idempotencyKey: 'once' });
+    expect([(await once()).repeated, (await once()).repeated]).toEqual([false, true]);
+    expect(
+      (await client.fetch('users', { partition: 0, from: 0 })).records.every(({ op }) => op?.name !== 'guard'),
+    ).toBe(true);
+  }),
+);
+
+test(
+  'belongsTo refuses a row without its parent, and deletes rows with their parent through all levels',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set, keysOf } = await started(cluster);
+    const missing = { code: 'missing-parent', details: { topic: 'articles', key: 'a', field: 'author' } };
+    await expect(set('articles', 'a', { author: 'ann' })).rejects.toMatchObject(missing);
+    await client.transaction((tx) => {
+      tx.set(comments, 'c1', { article: 'a' });
+      tx.set(articles, 'a', { author: 'ann' });
+      tx.set(users, 'ann', {});
+    });
+    await Promise.all([set('users', 'bob', {}), set('tags', '7', 'seven')]);
+    await Promise.all([set('articles', 'b', { author: 'bob' }), set('articles', 'n', { author: 'bob', tag: 7 })]);
+    await expect(set('articles', 'x', { author: 'bob', tag: ['7'] })).rejects.toMatchObject({
+      code: 'invalid-value',
+      details: { field: 'tag' },
+    });
+    await set('comments', 'c2', { article: 'b', replyTo: 'c1' });
+    await set('comments', 'c3', { article: 'b', replyTo: 'c2' });
+    await set('comments', 'kept', { article: 'b' });
+    await set('comments', 'moved', { article: 'a' });
+
+    await expect(client.del('users', 'ann', { ifOffset: 1 })).rejects.toMatchObject({ code: 'condition-failed' });
+    await client.transaction((tx) => {
+      tx.delete(users, 'ann');
+      tx.set(users, 'ann', {});
+    });
+    expect(await keysOf('comments')).toHaveLength(5);
+    const late = client.transaction((tx) => {
+      tx.delete(users, 'ann');
+      tx.set(comments, 'late', { article: 'a' });
+    });
+    await expect(late).rejects.toMatchObject({ code: 'missing-parent' });
+    await client.transaction((tx) => {
+      tx.set(comments, 'early', { article: 'a' });
+      tx.delete(users, 'ann');
+      tx.set(comments, 'moved', { article: 'b' });
+    });
+    expect([await keysOf('articles'), await keysOf('comments')]).toEqual([
+      ['b', 'n'],
+      ['kept', 'moved'],
+    ]);
+
+    await Promise.all([client.del('tags', '7'), set('tags', '7', 'again')]);
+    expect([await keysOf('articles'), await keysOf('tags')]).toEqual([['b'], ['7']]);
+
+    const remove = () =>
+      fetch(`http://${node.httpAddress}/v1/views/articles/entries/b`, {
+        method: 'DELETE',
+        headers: { 'idempotency-key': 'k' },
+      }).then((response) => response.json());
+    const first = await remove();
+    expect(await keysOf('comments')).toEqual([]);
+    await set('articles', 'b', { author: 'bob' });
+    expect(await remove()).toEqual(first);
+    expect(await keysOf('articles')).toEqual(['b']);
+    expect(await cluster.tideline(node, 'erase', 'bob', 'users', '--yes')).toMatchObject({ code: 0 });
+    expect(await keysOf('articles')).toEqual([]);
+  }),
+);
+
+test(
+  'a parent takes no expiry, while a row may expire and then frees its value',
+  onSeededNodes(async (cluster) => {
+    const { client, set } = await started(cluster);
+    await set('users', 'ann', {});
+    await set('articles', 'a', { author: 'ann' });
+    const calls = [
+      set('users', 'ann', {}, { ttlMs: 5 }),
+      client.command('users', 'ann', 'expire', [5]),
+      client.command('users', 'ann', 'del'),
+      client.command('likes', 'l', 'setnx', ['{}']),
+      set('tags', 't', 1),
+    ];
+    expect(await endsOf(calls)).toEqual(['invalid-value', 'invalid-value', 'ok', 'invalid-value', 'ok']);
+    await set('users', 'ann', {});
+    await set('articles', 'a', { author: 'ann' }, { ifAbsent: true });
+    await set('likes', 'l1', { article: 'a', code: 'x' }, { ttlMs: 1000 });
+    await expect(set('likes', 'l2', { article: 'a', code: 'x' })).rejects.toMatchObject({ code: 'not-unique' });
+    await sleep(1001);
+    await set('likes', 'l2', { article: 'a', code: 'x' });
+  }),
+);
