@@ -154,4 +154,4 @@ export type * from './queries/query-types.js';
 export { QueryMatcher } from './queries/query-matcher.js';
 export { shareOfPartition } from './queries/partition-search.js';
 export { joinDigests, rangeConditionOf, type RangeCondition } from './ranges/range-condition.js';
-export { RangeCheck, Unprepared, type CheckedPart, type RangeShare } from './ranges/range-check.js';
+export { RangeCheck, type CheckedPart, type RangeShare } from './ranges/range-check.js';

@@ -81,7 +81,7 @@ export class RoundPartitions {
     return (await Promise.all(pages.map((page) => this.checkPage(page, at, timeoutMs)))).flat();
   }
 
-  /** Reads the parts that have ranges. A query that no index serves fails only its own part. */
+  /** Reads the parts that have ranges. A query that no index serves fails only its own part, and indexes that are being built no other. */
   async readRanges(
     parts: readonly PlannedPart[],
     at: ReadPoint,
@@ -109,8 +109,8 @@ export class RoundPartitions {
         for (const [i, { results, ...checked }] of answer.parts.entries())
           if (wanted.has(sent[i])) read.set(sent[i], { ...checked, failure: failureOf(sent[i], results) });
       } catch (error) {
-        if (!isTidelineError(error, 'no-index')) throw error;
-        if (asked.length === 1) return void read.set(last, error);
+        if (!isTidelineError(error, 'no-index') && !isTidelineError(error, 'not-ready')) throw error;
+        if (asked.length === 1 || error.code === 'not-ready') return asked.forEach((part) => read.set(part, error));
         const half = asked.length >> 1;
         await Promise.all([ask(asked.slice(0, half)), ask(asked.slice(half))]);
       }

@@ -41,7 +41,7 @@ interface Findings {
   readonly failed: Map<Entrant, TidelineError>;
   /** The requests with a command that fails only behind other requests of the round, or with a range that those may change. */
   readonly hindered: readonly Entrant[];
-  /** The requests with a query that no index serves. */
+  /** The requests with a query that no index serves, or none yet. */
   readonly unserved: ReadonlyMap<Entrant, TidelineError>;
   readonly silent: readonly (readonly [Share, TidelineError])[];
 }

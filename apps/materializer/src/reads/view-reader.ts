@@ -13,7 +13,6 @@ import {
 import {
   RangeCheck,
   StreamDefinition,
-  Unprepared,
   queryOf,
   type CopiedStates,
   type FindSelection,
@@ -175,30 +174,22 @@ export class ViewReader implements ViewQuery {
   }
 
   async checkRanges(request: RequestOf<'checkRanges'>): ReturnType<ViewQuery['checkRanges']> {
-    const { clock, scheduler } = this.parts;
     const { view: name, at } = request;
     const parts = request.parts.map((part) => ({
       ...part,
       ranges: part.ranges.map((range) => ({ ...range, query: queryOf(range.query) })),
     }));
-    const patienceEndMs = clock.monotonicMs() + Math.min(request.timeoutMs, INDEX_WAIT_MS);
     for (;;) {
-      const answer = await this.read(request, (found) => {
+      const { answer, unsorted } = await this.read(request, (found) => {
         const { view, content, position } = found;
-        const time = timeAt(view, at);
-        const checked = new RangeCheck(content, { view: name, partitions: at.partitions ?? 1, time }, (search) => {
-          if (search.lacksIndexes && clock.monotonicMs() < patienceEndMs) return new Unprepared('indexes');
-          return search.needsKeyOrder && !view.prepareScan(SCAN_STEP_KEYS) ? new Unprepared('keyOrder') : null;
-        }).run(parts);
-        if (checked instanceof Unprepared) return { unsorted: checked.needs === 'keyOrder' ? found : null };
-        const answered = checked.map((part, i) => ({
-          ...part,
-          results: content.readCommands(parts[i].commands, time),
-        }));
-        return { checked: { parts: answered, position } };
+        const where = { view: name, partitions: at.partitions ?? 1, time: timeAt(view, at) };
+        const checked = new RangeCheck(content, where, () => view.prepareScan(SCAN_STEP_KEYS)).run(parts);
+        if (checked === null) return { unsorted: found };
+        const results = parts.map(({ commands }) => content.readCommands(commands, where.time));
+        return { answer: { parts: checked.map((part, i) => ({ ...part, results: results[i] })), position } };
       });
-      if (answer.checked) return answer.checked;
-      await (answer.unsorted ? this.sortKeys(answer.unsorted) : pause(scheduler, INDEX_POLL_MS));
+      if (answer) return answer;
+      await this.sortKeys(unsorted);
     }
   }
 

@@ -35,11 +35,6 @@ export interface CheckedPart {
 /** The rows that a key has before and after a record. Null stands for any row, since only the view knows what a command does. */
 type Change = { readonly key: string | null; readonly rows: readonly unknown[] | null };
 
-/** The search that has to wait for the indexes, or for the order of the keys. */
-export class Unprepared {
-  constructor(readonly needs: 'indexes' | 'keyOrder') {}
-}
-
 /**
  * Reads the ranges of a round's requests in one partition, in one turn. Each request would take effect behind the records of the earlier
  * ones, so their former and new rows are compared with its queries. The host does that, since only its reader says what a row is.
@@ -53,23 +48,23 @@ export class RangeCheck {
   constructor(
     private readonly rows: SearchedRows,
     private readonly where: { readonly view: string; readonly partitions: number; readonly time: LogTime },
-    /** Returns what a search must wait for, or null. */
-    private readonly obstacleOf: (search: PartitionSearch) => Unprepared | null,
+    /** Sorts some keys, and returns true once all are in order. */
+    private readonly sortKeys: () => boolean,
   ) {}
 
-  /** @throws TidelineError `no-index` · `not-ready` */
-  run(parts: readonly RangePart[]): CheckedPart[] | Unprepared {
+  /** Returns null if a query needs the order of the keys, which is not complete yet. @throws TidelineError `no-index` · `not-ready` */
+  run(parts: readonly RangePart[]): CheckedPart[] | null {
     const checked: CheckedPart[] = [];
     for (const { ranges, records } of parts) {
       const shares = this.work > WORK_MAX ? [] : this.sharesOf(ranges);
-      if (shares instanceof Unprepared) return shares;
+      if (shares === null) return null;
       checked.push({ shares, isUntouched: shares.length === ranges.length && !this.mayBeTouched(ranges) });
       for (const record of records) this.earlier.push(record);
     }
     return checked;
   }
 
-  private sharesOf(ranges: readonly ReadRange[]): RangeShare[] | Unprepared {
+  private sharesOf(ranges: readonly ReadRange[]): RangeShare[] | null {
     const { view, partitions, time } = this.where;
     const workMax = this.work + WORK_MAX;
     const shares: RangeShare[] = [];
@@ -84,8 +79,7 @@ export class RangeCheck {
         if (this.work > workMax) throw tooMuchWork(view);
         const selection = { kind: 'find', query, counts, offset: 0, partitions } as const;
         const search = new PartitionSearch(this.rows, selection, { ...bounds, after });
-        const obstacle = this.obstacleOf(search);
-        if (obstacle !== null) return obstacle;
+        if (search.needsKeyOrder && !this.sortKeys()) return null;
         const page = search.page();
         const within = page.entries.filter(isWithin);
         this.work += search.work + page.entries.length * WORK_OF.entry;
