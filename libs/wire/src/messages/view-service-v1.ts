@@ -211,7 +211,7 @@ export const viewServiceV1 = {
    * the ranges; see libs/views/src/ranges/range-check.ts. `at` states the count of partitions. Level 7.
    */
   checkRanges: requestCall(
-    0x0312,
+    0x0318,
     message({
       ...viewRead,
       parts: list(message({ commands: keyCommands, ranges: list(message(readRange)), records: list(record) })),
