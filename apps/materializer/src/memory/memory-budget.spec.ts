@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { NO_OFFSET, isMemoryFull, toTidelineError } from '#kernel';
 import type { Heap } from '#platform';
-import { count, fold, sum, table, topic, type ViewDeclaration } from '#views';
+import { DeclaredTopics, count, fold, sum, table, topic, type ViewDeclaration } from '#views';
 import { encodeBatch } from '#wire';
 import { z } from 'zod';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
@@ -191,6 +191,35 @@ test('indexes that do not fit into --memory halt their projection, until there i
   await write('numbers', 20, () => null);
   await time.advance(30_000);
   expect([await get('large', '1999'), halts, host.hosted.problems]).toEqual(['1999', ['large'], []]);
+});
+
+test("a topic's new indexes give way if they do not fit into --memory, while its entries are served", async () => {
+  const { time, start, write, get } = open();
+  const tags = (number: number) => Array.from({ length: 30 }, (_, i) => `${'tag'.repeat(20)}-${number}-${i}`);
+  await write('numbers', 2000, (number) =>
+    Buffer.from(JSON.stringify({ tags: number < 20 ? 'x'.repeat(MIB / 2) : tags(number) })),
+  );
+  const declared = new DeclaredTopics();
+  const host = await start([], { declared, memoryBytes: 14 * MIB });
+  declared.byName = new Map([['numbers', topic('numbers', { value: z.any(), by: [['tags']] })]]);
+  await time.advance(1000);
+  expect(host.hosted.problems).toEqual([
+    {
+      code: 'view-stalled',
+      view: 'numbers',
+      detail: expect.stringMatching(/refuses queries: its indexes took .* allows 14MiB/),
+    },
+  ]);
+  expect([await get('numbers', '1999'), host.reader.isReady('numbers', 0)]).toEqual([
+    JSON.stringify({ tags: tags(1999) }),
+    true,
+  ]);
+  await write('numbers', 20, () => null);
+  await time.advance(30_000);
+  expect([host.hosted.problems, host.hosted.partition('numbers', 0).content.fields!.all[0].items.size]).toEqual([
+    [],
+    1980 * 30,
+  ]);
 });
 
 test('a host that was filled a little beyond --memory starts with its indexes', async () => {

@@ -1,3 +1,4 @@
+import { merge } from 'rxjs';
 import { repeatWithin } from '#kernel';
 import { indexesOfTopic, rowReaderOf } from '#views';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
@@ -12,7 +13,7 @@ export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): 
   const { content, subscriptions } = partition;
   let isRunning = false;
   const build = (): void => {
-    if (isRunning || content.fields?.isBuilt !== false) return;
+    if (isRunning || content.fields?.isBuilding !== true) return;
     isRunning = true;
     host.share.run((left) => {
       isRunning = false;
@@ -22,8 +23,8 @@ export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): 
       build();
     });
   };
-  // A change may make the indexes start over.
-  subscriptions.add(partition.applied.subscribe(build));
+  // A change may make the indexes start over, and so does the end of a halt.
+  subscriptions.add(merge(partition.applied, partition.indexesResumed).subscribe(build));
   if (partition.projection !== null || host.declared === undefined) return build();
   const declarations = host.declared.changes.subscribe((topics) => {
     const declared = topics.get(partition.target.topic);

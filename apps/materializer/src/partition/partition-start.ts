@@ -340,6 +340,8 @@ export class PartitionStart {
     const stall =
       (this.build?.partition ?? served)?.memoryError?.message ?? served?.lastingStall ?? served?.conversionWait ?? null;
     if (stall !== null) return { code: 'view-stalled', detail: `${sources.name}: ${stall}` };
+    const ofQueries = served?.content.fields?.haltReason ?? served?.content.readRow.failure ?? null;
+    if (ofQueries !== null) return { code: 'view-stalled', detail: `${sources.name} refuses queries: ${ofQueries}` };
     const change = served?.codeChange;
     return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source, change) } : null;
   }
@@ -354,7 +356,7 @@ export class PartitionStart {
   /** Whether the view is served, has its indexes and is close to the end of the log. */
   get isReady(): boolean {
     const { served, build } = this;
-    if (served === null || served.content.fields?.isBuilt === false) return false;
+    if (served === null || served.content.fields?.isBuilding === true) return false;
     return build?.partition !== served || build.isNearEnd;
   }
 

@@ -66,9 +66,12 @@ export interface ViewOptions<State = unknown, Old = unknown> {
    * the events that have failed since the halt.
    */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Up to 16 lookups by name, sorted ones included. A function returns up to 64 values, and each takes a little more memory than it and its key. */
+  /**
+   * Lookups by computed values, for `lookup` and `page({ index })`. To select by fields, use `by` and `find`. A function must be pure, and
+   * returns a value, a list of up to 64, or null to leave the state out. There are up to 16, sorted ones included.
+   */
   readonly indexes?: Readonly<Record<string, IndexFunction<State>>>;
-  /** Orders by name, in which ranges of states can be read. A function returns a finite number or a text; null leaves the state out. */
+  /** Orders by computed values, for `range` and `page({ sorted })`. A function returns a finite number or a text; null leaves the state out. */
   readonly sorted?: Readonly<Record<string, SortFunction<State>>>;
   /**
    * Returns the key of an event's state, or null to skip the event. Default: the record's key. With this option the topic must have a

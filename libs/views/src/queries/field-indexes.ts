@@ -39,6 +39,8 @@ const bytesOf = (items: Items | null): number =>
  */
 export class FieldIndexes {
   all: readonly FieldIndex[] = [];
+  /** Why the indexes have given up their memory; null if they have not. */
+  haltReason: string | null = null;
   /** The rows before this hash position are indexed, except for those in `gathered`. */
   private builtUntil = 0;
   private gathered = new Set<string>();
@@ -53,7 +55,7 @@ export class FieldIndexes {
     readonly by: FieldLists,
     private readonly read: RowReader,
   ) {
-    this.restart(read === readJsonRow ? null : new ItemChecksums());
+    this.halt(null);
     if (rows.map.entries === 0) this.builtUntil = HASH_POSITIONS;
     this.stops = [rows.map.onLeaving((entry) => this.leave(entry)), rows.map.onChange((change) => this.change(change))];
   }
@@ -72,11 +74,15 @@ export class FieldIndexes {
     return this.builtUntil === HASH_POSITIONS && this.gathered.size === 0;
   }
 
+  get isBuilding(): boolean {
+    return !this.isBuilt && this.haltReason === null;
+  }
+
   get builtPercent(): number {
     return Math.floor((99 * this.builtUntil) / HASH_POSITIONS);
   }
 
-  /** Indexes one more row, or gathers some. Returns false if the indexes are complete. */
+  /** Indexes one more row, or gathers some. Returns false if there is nothing to do. */
   buildStep(): boolean {
     const { map } = this.rows;
     for (const text of this.gathered) {
@@ -86,13 +92,19 @@ export class FieldIndexes {
       if (stored !== null && !this.rows.hides(key)) this.replace(text, null, this.itemsOfStored(stored));
       return true;
     }
-    if (this.isBuilt) return false;
+    if (!this.isBuilding) return false;
     const { items, next } = map.scanStored({ from: this.builtUntil, limit: BUILD_KEYS, time: ALWAYS }, (stored) =>
       stored.chunk.toString('latin1', stored.keyStart, stored.keyEnd),
     );
     this.gathered = new Set(items);
     this.builtUntil = next ?? HASH_POSITIONS;
     return true;
+  }
+
+  /** Frees the indexes. With null, they are built again. */
+  halt(reason: string | null): void {
+    this.haltReason = reason;
+    this.restart(this.read === readJsonRow ? null : new ItemChecksums());
   }
 
   close(): void {
@@ -104,6 +116,7 @@ export class FieldIndexes {
     this.builtUntil = 0;
     this.gathered = new Set();
     this.known = known;
+    this.rememberedBytes = 0;
   }
 
   private follows(key: Buffer): boolean {

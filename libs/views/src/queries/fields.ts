@@ -15,7 +15,11 @@ export type FieldValue = string | number | boolean | null;
 export type FieldLists = readonly (readonly string[])[];
 
 /** Returns a stored JSON text as its readers get it, or undefined if it is no JSON. It throws nothing. */
-export type RowReader = (key: Buffer, text: string) => unknown;
+export interface RowReader {
+  (key: Buffer, text: string): unknown;
+  /** Set once the reader has given up the topic's schema, so that no query can be answered. */
+  failure?: string;
+}
 
 const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER] = '\x01\x02\x03\x04\x05\x06';
 const NUMBER_FORM_BYTES = 9;

@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
 import { CLEAR, encodeOp } from '#wire';
+import { Overrun } from '../boundary/boundary.js';
 import { MapView } from '../map/map-view.js';
 import { ProjectionDefinition, RESERVED_KEY_PREFIX, emptyView } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions } from '../projection/indexed-table.js';
@@ -322,6 +323,24 @@ describe('an index of a declared topic', () => {
       expect(partition.find({ where: { n: round } }).total).toBe(-10 * round);
       expect(partition.table.fields!.all[0].items.size).toBe(50);
     }
+  });
+
+  test('calls a schema that had to be stopped no more for that value, and after ten such values not at all', () => {
+    let calls = 0;
+    const stop = () => {
+      calls++;
+      throw new Overrun('it has not returned');
+    };
+    const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value }) } } as const;
+    const notes = topic('notes', { value: schema, by: [['n']] });
+    Object.defineProperty(notes, 'value', { get: stop });
+    const partition = new Partition();
+    partition.table.declare(notes.by!, rowReaderOf(notes));
+    for (let round = 0; round < 3; round++) partition.put(many(2, (n) => ({ n })));
+    expect([calls, partition.find({ where: { n: 1 } }).total]).toEqual([2, 1]);
+    partition.put(many(50, (n) => ({ n })));
+    expect(calls).toBe(10);
+    expect(() => partition.find({ where: { n: 1 } })).toThrow('its schema had to be stopped for 10 entries');
   });
 
   test('refuses a write that is too large for it, and names the limit', () => {

@@ -92,7 +92,7 @@ export class PartitionSearch {
 
   /** Whether the query has to wait for the indexes to be built. */
   get lacksIndexes(): boolean {
-    return this.plan === null && this.matcher.keys === null && this.rows.fields?.isBuilt === false;
+    return this.plan === null && this.matcher.keys === null && this.rows.fields?.isBuilding === true;
   }
 
   /** The work that `page` has taken, in items of an index. Parsed rows are counted, and passed items are estimated. */
@@ -102,9 +102,12 @@ export class PartitionSearch {
     return Math.min(items, needs.limits.items) + (needs.limits.rows - left.rows) * ITEMS_PER_ROW;
   }
 
-  /** @throws TidelineError `no-index` · `not-ready` while indexes are built, or very many expired rows wait for their removal */
+  /** @throws TidelineError `no-index` · `view-halted` · `not-ready` while indexes are built, or very many expired rows wait for their removal */
   page(): ScanPage {
     const { matcher, selection, needs } = this;
+    const { failure } = this.rows.readRow;
+    if (failure !== undefined)
+      throw new TidelineError('view-halted', `${this.bounds.view} answers no query, since ${failure}`);
     const first = new FirstPlaces(needs.wanted, this.descending);
     if (matcher.keys !== null) return this.pageOf(first, selection.offset, this.addRows(matcher.keys, first));
     if (this.plan === null) throw this.refusal();
@@ -278,7 +281,9 @@ export class PartitionSearch {
     const { fields, map } = this.rows;
     const { view, time } = this.bounds;
     if (fields?.isBuilt === false && this.matcher.prefix === '')
-      return new TidelineError('not-ready', `the indexes of ${view} are being built: ${fields.builtPercent} %`);
+      return fields.haltReason === null
+        ? new TidelineError('not-ready', `the indexes of ${view} are being built: ${fields.builtPercent} %`)
+        : new TidelineError('view-halted', `${view} lacks its indexes: ${fields.haltReason}`);
     if (this.plan?.isExact === true && this.mayHaveExpired && map.expiredKeys(time, EXPIRED_ROWS_MAX) === null)
       return new TidelineError('not-ready', `very many entries of ${view} have expired, and are being removed`);
     return noIndexFor(view, this.matcher, fields?.all ?? []);

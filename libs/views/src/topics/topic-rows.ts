@@ -6,21 +6,33 @@ import { withinSchemas } from './schema-boundary.js';
 import { checkedValue, invalidValue, type RecordName } from './topic-values.js';
 import { indexesOfTopic, type DeclaredTopic } from './topic.js';
 
+/** After this many rows for which the schema had to be stopped, it is not called again. Each of them holds up the node. */
+const STOPPED_ROWS_MAX = 10;
+
+/** All partitions share a declaration's reader, and so the rows that were stopped. */
+const readers = new WeakMap<DeclaredTopic, RowReader>();
+
 /** Returns the reader by which queries see a topic's values. A value that does not fit the schema is seen as it is stored, so no index loses it. */
 export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
   if (declared?.kind !== 'values') return readJsonRow;
-  return (key, text) => {
+  const known = readers.get(declared);
+  if (known !== undefined) return known;
+  const stopped = new Set<string>();
+  const read: RowReader = (key, text) => {
     const stored = readJsonRow(key, text);
+    if (stored === undefined || read.failure !== undefined || (stopped.size > 0 && stopped.has(text))) return stored;
     try {
-      return stored === undefined
-        ? stored
-        : withinSchemas(declared, { key }, () => checkedValue(declared, { key, type: null }, stored));
+      return withinSchemas(declared, { key }, () => checkedValue(declared, { key, type: null }, stored));
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value')) throw error;
-      // A check that was stopped may have left its argument changed.
+      if (error.details['isStopped'] === true && stopped.add(text).size >= STOPPED_ROWS_MAX)
+        read.failure = `its schema had to be stopped for ${STOPPED_ROWS_MAX} entries: deploy a correction`;
+      // A check that has failed may have left its argument changed.
       return readJsonRow(key, text);
     }
   };
+  readers.set(declared, read);
+  return read;
 };
 
 /** Refuses a value that every query of an index would have to parse, or that a constraint cannot compare. @throws TidelineError `invalid-value` */
