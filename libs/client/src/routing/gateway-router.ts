@@ -319,7 +319,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       readonly repeatable?: boolean;
       readonly kind?: string;
     } = {},
-    only?: Call<Request, Response>['only'],
+    only?: () => Gateway | undefined,
   ): Promise<Response> {
     return this.send({
       call,
