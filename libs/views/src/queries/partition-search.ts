@@ -122,14 +122,10 @@ export class PartitionSearch {
       const walked = walksAll || needs.wanted > 0 ? this.walkAll(plan, items, first) : 0;
       return this.pageOf(first, selection.offset, walksAll ? total + walked : total);
     }
-    const ranges = plan.ranges.map((range) => this.afterCursor(range));
-    if (
-      selection.offset === 0 ||
-      ranges.length !== 1 ||
-      !plan.isExact ||
-      total !== (ranked ?? 0) ||
-      this.mayHaveExpired
-    ) {
+    const ranges = plan.ranges.map((range) => this.afterCursor(plan, range));
+    const hasRanks =
+      ranges.length === 1 && plan.isExact && !plan.hasTail && unlisted.length === 0 && !this.mayHaveExpired;
+    if (selection.offset === 0 || !hasRanks) {
       for (const range of ranges) this.walkInOrder(plan, items, range, first);
       return this.pageOf(first, selection.offset, total);
     }
@@ -201,12 +197,13 @@ export class PartitionSearch {
     let left = this.needs.wanted;
     this.left.items += left;
     this.walk(items, range, (item) => {
-      if (!first.admits(item.slice(range.prefix.length))) return false;
+      const rest = item.slice(range.prefix.length);
+      if (!first.admits(plan.hasTail ? this.firstOfTies(rest) : rest)) return false;
       if (--this.left.items < 0) throw this.refusal();
       const place = this.placeOfItem(plan, range, item, null);
       if (place === null) return true;
-      first.add(place);
-      return --left > 0;
+      this.offer(place, first);
+      return plan.hasTail || --left > 0;
     });
   }
 
@@ -220,11 +217,18 @@ export class PartitionSearch {
     if (first.admits(place) && (after === null || first.isBefore(after, place))) first.add(place);
   }
 
-  private afterCursor(range: ItemRange): ItemRange {
-    if (this.after === null) return range;
-    const item = range.prefix + this.after;
-    // NUL makes the least text above the item.
-    return this.descending ? within(range, '', item) : within(range, `${item}\0`, range.high);
+  /** Returns a text that comes before all places with this one's value of `orderBy`, in the query's order. */
+  private firstOfTies(place: string): string {
+    const form = place.slice(0, formEndIn(place, 0));
+    return this.descending ? (textAbove(form) ?? place) : form;
+  }
+
+  private afterCursor({ hasTail }: QueryPlan, range: ItemRange): ItemRange {
+    const { after, descending } = this;
+    if (after === null) return range;
+    // NUL makes the least text above the place.
+    const edge = range.prefix + (hasTail ? this.firstOfTies(after) : descending ? after : `${after}\0`);
+    return descending ? within(range, '', edge) : within(range, edge, range.high);
   }
 
   private afterOffset(items: SortedBytes, range: ItemRange): ItemRange {
@@ -249,7 +253,7 @@ export class PartitionSearch {
     if (seen !== null && seen.size === seen.add(key).size) return null;
     if (plan.needsRows) return this.placeOfRow(key);
     if (this.mayHaveExpired && this.rows.map.read(Buffer.from(key, 'latin1'), this.bounds.time) === null) return null;
-    if (plan.isOrdered) return item.slice(range.prefix.length);
+    if (plan.isOrdered && !plan.hasTail) return item.slice(range.prefix.length);
     return this.matcher.isInBounds(orderForm + key) ? orderForm + key : null;
   }
 

@@ -26,8 +26,10 @@ export interface QueryPlan {
   readonly fixed: number;
   /** The number of items in the ranges, or for the order of the keys an upper bound. */
   readonly size: number;
-  /** Whether an item is its row's place behind the range's prefix. A range is then in the query's order. */
+  /** Whether each range is in the query's order. Without `hasTail`, an item then is the range's prefix and its row's place. */
   readonly isOrdered: boolean;
+  /** Whether further fields follow that of the order, so that rows with equal values are not in the order of their keys. */
+  readonly hasTail: boolean;
   /** Whether a row must be parsed to tell if it matches, and where it belongs. */
   readonly needsRows: boolean;
   /** Whether a row may have several items in the ranges. */
@@ -62,7 +64,8 @@ export const indexPlanOf = (index: FieldIndex, { conditions, orderBy, low, high 
     index,
     fixed,
     size: ranges.reduce((sum, range) => sum + items.count(range.low, range.high), 0),
-    isOrdered: isBounded && fields.length <= fixed + 1,
+    isOrdered: isBounded,
+    hasTail: fields.length > fixed + 1,
     needsRows: !hasPlaces || [...conditions.keys()].some((field) => !fields.includes(field)),
     hasRepeats,
     isExact: conditions.size === fixed && !hasRepeats && (isBounded || (low === '' && high === null)),
@@ -76,6 +79,7 @@ export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly 
   fixed: 0,
   size,
   isOrdered: matcher.orderBy === null,
+  hasTail: false,
   needsRows: matcher.conditions.size > 0 || matcher.orderBy !== null,
   hasRepeats: false,
   isExact: matcher.conditions.size === 0 && (matcher.orderBy === null || (matcher.low === '' && matcher.high === null)),
@@ -92,7 +96,7 @@ export interface PlanNeeds {
 /** Returns the items that a plan passes at worst, or as many as cost the same as the rows that it parses. */
 export const costOf = (plan: QueryPlan, { wanted, counts }: PlanNeeds): number => {
   const endsEarly = wanted === 0 ? plan.isExact : plan.isOrdered && (plan.isExact || (!counts && !plan.needsRows));
-  if (endsEarly) return Math.min(plan.size, plan.ranges.length + wanted);
+  if (endsEarly) return Math.min(plan.size, plan.ranges.length + (plan.hasTail ? 2 * wanted : wanted));
   return plan.size * (plan.needsRows ? ITEMS_PER_ROW : 1);
 };
 

@@ -55,7 +55,8 @@ export type KeyFieldOf<Row> = KeyPathOf<FieldsOf<Row>>;
 
 /**
  * The indexes of a topic or view, each as a list of fields. An index serves a query that gives values for its first fields, and is ordered by
- * its last: `['author', 'createdAt']`. A field that holds a list gives an item for each element.
+ * the next: `['author', 'createdAt']`. A field that holds a list gives an item for each element. Conditions on later fields are checked on the
+ * items, up to 200,000 of them, and conditions on other fields on the rows, up to 10,000.
  *
  * There are up to 16 indexes of 8 fields. An item takes about 20 bytes beside its texts and its key. Each node builds the indexes when it
  * starts, so `by` can change without a new version.
@@ -70,7 +71,8 @@ export interface Indexed<Row = unknown> {
 
 /**
  * The values that fields must have. A list stands for any of its values, so an empty one matches nothing. A field that holds a list matches
- * by any element. Null also matches a missing field, and undefined is refused. `$key` selects by keys.
+ * by any element. Null also matches a missing field, and undefined is refused: write an optional condition as `...(tag && { tags: tag })`.
+ * `$key` selects by keys.
  */
 export type Where<Row> = { readonly [Name in FieldOf<Row>]?: AnyOf<ValueAt<FieldsOf<Row>, Name>> } & {
   readonly $key?: AnyOf<string>;
