@@ -24,6 +24,7 @@ import { putGrpc } from './put-grpc.js';
 import { putDeclared } from './put-declared.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
+import { queries } from './queries.js';
 import { quota } from './quota.js';
 import { redis } from './redis.js';
 import { regions } from './regions.js';
@@ -57,6 +58,7 @@ export const benchmarks: readonly Benchmark[] = [
   conditions,
   quota,
   transfers,
+  queries,
   derived,
   derivedReads,
   derivedRebuild,
