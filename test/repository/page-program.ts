@@ -4,6 +4,7 @@ import { blocksOf } from '../packages/page-steps.js';
 export const PROGRAM_PAGES = [
   'concepts',
   'modelling',
+  'lists',
   'topics',
   'projections',
   'derived-views',

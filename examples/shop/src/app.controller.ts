@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { BadRequestException, Body, Controller, Get, NotFoundException, Param, Post, Put, Sse } from '@nestjs/common';
-import { filter, map } from 'rxjs';
 import { TidelineClient } from 'tideline';
 import type { ZodType } from 'zod';
 import { OrdersService } from './orders.service.js';
@@ -50,11 +49,8 @@ export class AppController {
 
   @Sse('top-products')
   live() {
-    const changes = this.tideline.view(topProducts).watch();
-    return changes.pipe(
-      filter((change) => change.type !== 'live'),
-      // After `delete`, `expire` or `restart`, the row is gone.
-      map((change) => ({ data: change.type === 'put' ? change.entry.value : { best: [] } })),
-    );
+    return this.tideline.live(async () => ({
+      data: (await this.tideline.view(topProducts).get('all')) ?? { best: [] },
+    }));
   }
 }

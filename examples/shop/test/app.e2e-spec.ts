@@ -31,7 +31,7 @@ test('an order is placed and paid once, and every view has it at once', async ()
   await shop.get('/orders/o1').expect({ customer: 'ann', name: 'Ann', lines, cents: 900, status: 'paid' });
   expect(await node.client.view(views.revenue).get('ann')).toEqual({ customer: 'ann', orders: 1, cents: 900 });
   expect(await node.client.view(views.topProducts).get('all')).toEqual({ best: [{ product: 'tea', sold: 2 }] });
-  expect((await node.client.view(views.ordersPerMinute).page()).entries).toMatchObject([{ value: { orders: 1 } }]);
+  expect((await node.client.view(views.ordersPerMinute).find()).entries).toMatchObject([{ value: { orders: 1 } }]);
 }, 60_000);
 
 test('a cart that is left for 30 minutes brings one reminder, and one that is ordered brings none', async () => {

@@ -43,7 +43,7 @@ describe('an application', () => {
     let live = '';
     while (!live.includes('}')) live += Buffer.from((await events.read()).value!);
     await events.cancel();
-    assert.match(live, /data: {"id":"o1","cents":5}/);
+    assert.match(live, /data: {"entries":\[{"key":"o1","value":{"cents":5}/);
     assert.ok(app.get(TidelineClient).watch('orders') instanceof Observable);
     assert.equal(TidelineClient.name, 'TidelineClient');
     await app.get(TidelineClient).close();
