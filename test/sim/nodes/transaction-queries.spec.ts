@@ -1,7 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
-import { SEARCH_LIMITS } from '../../../libs/views/src/queries/query-plan.js';
+import { untilTrue } from '../../support/until-true.js';
+import { call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
+
+const PARSED_ROWS_MAX = 10_000;
 
 const viewsWith = (by: string) => `
   import { z } from 'zod';
@@ -13,7 +16,7 @@ test(
   onSeededNodes(async (cluster) => {
     const nodes = await cluster.start({ views: viewsWith('[]') });
     const client = await TidelineClient.connect({ addresses: nodes.map(({ nativeAddress }) => nativeAddress) });
-    const rows = Array.from({ length: SEARCH_LIMITS.rows + 1 }, (_, n) => ({
+    const rows = Array.from({ length: PARSED_ROWS_MAX + 1 }, (_, n) => ({
       key: `m${n}`,
       value: `{"team":${n >> 3}}`,
     }));
@@ -32,6 +35,15 @@ test(
     await client.transaction((tx) => tx.first('default', {}));
     await nodes[0].stop();
     await cluster.ready([cluster.launch(nodes[0].name, 0, [], viewsWith("[['team']]"))]);
+    // A gateway leaves out a host until it has connected to that again.
+    for (const node of nodes) {
+      await untilTrue(`${node.name} to reach the index`, () =>
+        call(node, '/v1/views/members/find', { body: { where: { team: 1 } } }).then(
+          () => true,
+          () => false,
+        ),
+      );
+    }
     expect([await count(), runs]).toEqual([8, 1]);
 
     runs = 0;
