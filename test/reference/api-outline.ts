@@ -38,6 +38,7 @@ export const CLIENT_PAGE: PageOutline = {
       title: 'Handles of topics and views',
       first: names('TypedValues TypedEvents TypedView FoldedStates'),
     },
+    { title: 'Lists', first: names('QueryOptions FindOptions Found LiveOptions') },
     {
       title: 'Transactions',
       first: names('TransactionScope TransactionOptions Transaction TopicTransaction TransactionResult'),
@@ -60,6 +61,7 @@ export const VIEWS_PAGE: PageOutline = {
   lead: 'The exports of `tideline/views` and `tideline/server`. The [client](client.md) reads and writes what they declare.',
   sections: [
     { title: 'Declared topics', first: names('topic TopicOptions') },
+    { title: 'Indexes and conditions', first: names('By Where FieldOf') },
     {
       title: 'Projections',
       first: names('fold FoldOptions View ViewOptions Apply ViewEvent Next expiring'),

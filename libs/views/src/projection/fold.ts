@@ -28,7 +28,7 @@ export interface FoldOptions<
 >
   extends
     Omit<ViewOptions<NonNullable<NoInfer<State>>, Old>, 'topic' | 'indexes' | 'sorted'>,
-    Indexed<NonNullable<NoInfer<State>>> {
+    Indexed<NoInfer<NonNullable<State>>> {
   /** Lookups by name, as in `ViewOptions`. */
   readonly indexes?: Readonly<Record<Lookups, IndexFunction<NonNullable<NoInfer<State>>>>>;
   /** Orders by name, as in `ViewOptions`. */
