@@ -4,6 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { PROGRAM_PAGES, programOf } from '../repository/page-program.js';
 import { reservePorts } from '../support/free-ports.js';
+import { describeConduit } from './conduit.js';
 import {
   NODE_FOLDERS,
   TARBALLS,
@@ -208,6 +209,8 @@ export const describeNestVersions = (installations: Installations): void => {
         if ((live += Buffer.from(chunk)).split('data: ').length > 2) break;
       expect(live).toMatch(/data: {"best":\[{"product":"\w+","sold":\d+}/);
     }, 180_000);
+
+    describeConduit(() => project);
 
     describe('with the optional peer dependencies,', () => {
       beforeAll(() => installFromHere(project, OPTIONAL_PEERS));

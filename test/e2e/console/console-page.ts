@@ -38,6 +38,13 @@ export const TEST_TIMEOUT_MS = 180_000;
 const ACTION_TIMEOUT_MS = 60_000;
 const LOOK_EVERY_MS = 100;
 
+export const launchBrowser = (): Promise<Browser> =>
+  chromium.launch({
+    executablePath: browserPath!,
+    args: ['--no-sandbox', '--disable-gpu'],
+    timeout: ACTION_TIMEOUT_MS,
+  });
+
 /** Polls until `read()` equals `expected`, and fails on timeout. */
 export const expectSoon = async <T>(read: () => Promise<T>, expected: T): Promise<void> => {
   const deadline = performance.now() + ACTION_TIMEOUT_MS;
@@ -93,11 +100,7 @@ export const startConsole = async (program = 'node'): Promise<Console> => {
     rmSync(directory, { recursive: true, force: true });
   };
   try {
-    browser = await chromium.launch({
-      executablePath: browserPath!,
-      args: ['--no-sandbox', '--disable-gpu'],
-      timeout: ACTION_TIMEOUT_MS,
-    });
+    browser = await launchBrowser();
     const complaints: string[] = [];
     const page = await browser.newPage();
     page.setDefaultTimeout(ACTION_TIMEOUT_MS);
