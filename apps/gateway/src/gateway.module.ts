@@ -11,6 +11,7 @@ import { GatewayServices } from './service/gateway-services.js';
 import { MeasuredLog } from './service/measured-log.js';
 import { UserAdministration } from './access/user-administration.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
+import { ConstraintStatus } from './constraints/constraint-status.js';
 import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
 import { RoutingCheck } from './routing-check.js';
@@ -113,6 +114,15 @@ export class GatewayModule {
           inject: [COMMAND_LOG, DECLARED_TOPICS],
           useFactory: ({ cluster }: LogPorts, declared: DeclaredTopics) =>
             cluster ? new UncheckedTopics(cluster, declared, parts.platform, warnOfTopic) : null,
+        },
+        {
+          provide: ConstraintStatus,
+          inject: [COMMAND_LOG, GatewayServices],
+          useFactory: ({ cluster }: LogPorts, services: GatewayServices) => {
+            const status = cluster ? new ConstraintStatus(services, cluster) : null;
+            parts.platform.stop.at('services', () => status?.onModuleDestroy());
+            return status;
+          },
         },
         Rejections,
         {

@@ -246,10 +246,15 @@ export class TidelineClient {
     return this.writer.validate(topic, records);
   }
 
-  /** Describes the schemas of a declared topic, or resolves with null. Errors: `forbidden` · `unsupported-version` */
+  /** Describes the schemas of a declared topic, or resolves with null. With constraints, `recordsMax` records fit in one `append`.
+   * Errors: `forbidden` · `unsupported-version` */
   async declaration(
     topic: string,
-  ): Promise<{ isChecked: boolean; schemas: { type: string | null; jsonSchema: object }[] } | null> {
+  ): Promise<{
+    isChecked: boolean;
+    schemas: { type: string | null; jsonSchema: object }[];
+    recordsMax?: number;
+  } | null> {
     return JSON.parse(await this.router.ask(gatewayServiceV1.declaration, { topic }, null)) as never;
   }
 

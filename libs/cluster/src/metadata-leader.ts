@@ -24,6 +24,7 @@ import {
   type UserChange,
 } from '#wire';
 import { clusterStatus } from './cluster-status.js';
+import { DeclaredConstraints, type DeclaringProcess } from './declared-constraints.js';
 import { checkConversionRoom } from './conversion-room.js';
 import { emptiedNodes, removedNode, type NodesNow, type NodeWish } from './departures.js';
 import type { MetadataParts } from './hosted-copies.js';
@@ -87,6 +88,7 @@ interface Command {
  *     call, or upkeep once a second → queue → decide → append → applied → answer
  */
 export class MetadataLeader implements SplitLeader, NodesLeader {
+  private readonly constraints = new DeclaredConstraints();
   private readonly parts: MetadataParts;
   private readonly metadata: ClusterMetadata;
   private readonly mover: Mover | null;
@@ -247,6 +249,19 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
 
   async checkedTopics(): Promise<readonly string[]> {
     return [...new Set([...this.nodesNow.beats.values()].flatMap(({ checkedTopics = [] }) => checkedTopics))];
+  }
+
+  /** @throws (rejects) TidelineError `not-ready` while a new leader has not heard every node */
+  async declaredConstraints({
+    unreported,
+  }: {
+    readonly unreported: readonly string[] | null;
+  }): Promise<readonly DeclaringProcess[]> {
+    const nowMs = this.parts.clock.monotonicMs();
+    if (unreported !== null) this.constraints.note(unreported, nowMs);
+    if (this.isAwaitingBeats)
+      throw new TidelineError('not-ready', 'not all nodes have reported their declarations yet');
+    return this.constraints.all(this.nodesNow.beats, nowMs);
   }
 
   /** Resolves when the changes are recorded. A split is then only announced. */

@@ -52,7 +52,7 @@ export class Beats {
   /** Set by the host of the views of this process, if there is one. */
   views: ViewCopies | null = null;
   /** Set where the process has declared topics. */
-  declared: { readonly checkedNames: readonly string[] } | null = null;
+  declared: { readonly checkedNames: readonly string[]; readonly constraintNames: readonly string[] } | null = null;
   /** The parts of the process that know of problems. */
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
@@ -132,7 +132,7 @@ export class Beats {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
-      ...(this.declared && { checkedTopics: this.declared.checkedNames }),
+      ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
       ...(this.isStopping && { isStopping: true }),
       viewBytes,
       ...room(viewBytes),

@@ -1,5 +1,6 @@
 import { isTidelineError } from '#kernel';
 import { acceptedValue, checkNotGenerated, withinSchemas, type DeclaredTopic } from '#views';
+import { tryConstraints } from './constraint-trial.js';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
 
 export type DataScope = 'all' | 'entries';
@@ -8,7 +9,13 @@ export type DataScope = 'all' | 'entries';
 export interface DataFinding {
   readonly topic: string;
   readonly stored: StoredKind;
-  readonly action: 'do not fit' | 'differ at each read' | 'cannot be written back' | 'are skipped' | 'not read';
+  readonly action:
+    | 'do not fit'
+    | 'differ at each read'
+    | 'cannot be written back'
+    | 'break a constraint'
+    | 'are skipped'
+    | 'not read';
   /** The values that this is about, among `of` that were read. It is 0 for `not read`. */
   readonly count: number;
   readonly of: number;
@@ -86,5 +93,5 @@ export const tryOnStoredData = async (
       totals[stored] += of;
     }
   }
-  return { findings, ...totals };
+  return { findings: [...findings, ...(await tryConstraints(cluster, topics))], ...totals };
 };

@@ -37,6 +37,7 @@ export interface StoringCluster {
   }>;
   extent(topic: string, partition?: number): Promise<{ readonly firstOffset: number; readonly lastOffset: number }>;
   entries(view: string, options: { readonly limit: number }): AsyncIterable<StoredEntry>;
+  get(view: string, key: Buffer, options: { readonly consistency: 'linearizable' }): Promise<StoredEntry | null>;
   fetch(
     topic: string,
     options: {

@@ -15,6 +15,7 @@ import { wrongStream } from './streams/stream-checks.js';
 import { StreamDefinition } from './streams/stream-definition.js';
 import {
   constraintsOf,
+  namesOfConstraints,
   ownWriterProblem,
   widthProblem,
   withParents,
@@ -199,6 +200,10 @@ export class DeclaredTopics {
   checked(name: string): DeclaredTopic | undefined {
     const declared = this.byName.get(name);
     return declared?.check === 'node' ? declared : undefined;
+  }
+
+  get constraintNames(): string[] {
+    return namesOfConstraints(this.constrained);
   }
 
   get checkedNames(): string[] {

@@ -122,6 +122,7 @@ export * from './declarations.js';
 export { isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
 export { validate, type InputOf, type Misfit, type OutputOf, type Schema } from './topics/schema.js';
 export { conditionHolds } from './types/conditions.js';
+export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';

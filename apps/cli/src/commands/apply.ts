@@ -30,7 +30,9 @@ const lineOfFinding = ({ topic, stored, action, count, of, note }: DataFinding):
     ? `topic ${topic}: its ${stored} are not read${of > 0 ? ` beyond the first ${of}` : ''}: ${note}`
     : `topic ${topic}: ${count} of ${of} ${stored} ${action}, such as ${note}`;
 
-const isHarmful = ({ action }: DataFinding): boolean => action !== 'are skipped' && action !== 'not read';
+const isBreach = ({ action }: DataFinding): boolean => action === 'break a constraint';
+const isHarmful = (finding: DataFinding): boolean =>
+  finding.action !== 'are skipped' && finding.action !== 'not read' && !isBreach(finding);
 
 const linesOfTrial = ({ findings, entries, records }: DataTrial): string[] =>
   findings.length === 0 && entries + records > 0
@@ -75,7 +77,7 @@ export const registerApplyCommand = (program: Command): void => {
     .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
     .option(
       '--dry-run',
-      'only show the changes, and try the schemas on the stored data; the exit code is 1 if data do not fit, or if a view will or may be rejected',
+      'only show the changes, and try the schemas and constraints on the stored data; the exit code is 1 if data do not fit, or if a view will or may be rejected',
     )
     .addOption(
       new Option(
@@ -96,7 +98,8 @@ It runs no migration, and does not notice changed code under the same version.
 
 A dry run reads the entries and the retained records of each declared topic, page by page, and parses
 them with the topic's upgrade and schema. A key's earlier values count, since a new consumer group or
-view reads them. What the user may not read is "not read", and leaves the exit code at 0.`,
+view reads them. The entries are also checked against unique and belongsTo. What the user may not read
+is "not read", and leaves the exit code at 0.`,
     )
     .action(async (path: string, { dryRun = false, yes = false, data }: ApplyOptions, command: Command) => {
       const { releaseInFiles } = await import('#view-files');
@@ -132,6 +135,13 @@ view reads them. What the user may not read is "not read", and leaves the exit c
         if (unfit !== '') {
           process.stderr.write(
             `tideline: give these topics an upgrade for their stored data, or correct their schemas: ${unfit}\n`,
+          );
+          process.exitCode = ExitCode.Failed;
+        }
+        const broken = [...new Set(findings.filter(isBreach).map(({ topic }) => topic))].join(', ');
+        if (broken !== '') {
+          process.stderr.write(
+            `tideline: change or delete the entries that break constraints in these topics: ${broken}\n`,
           );
           process.exitCode = ExitCode.Failed;
         }

@@ -157,7 +157,9 @@ export const registerImportCommand = (program: Command): void => {
               `${source.name}: it does not fit the declaration of ${target}; nothing was appended${hint}`,
             );
           }
-          const batches = new AppendedBatches(client, target, batch, position);
+          const { recordsMax = batch } =
+            (view === undefined ? declaration : await topicDeclaration(command, client, view)) ?? {};
+          const batches = new AppendedBatches(client, target, Math.min(batch, recordsMax), position);
           // Events, and the records of a topic without a view, do not replace each other.
           const hasEntries = client.cluster.topics.find(({ name }) => name === topic)?.view.kind !== 'none';
           const areEvents = options.type !== undefined && declaration?.schemas[0]?.type !== null;

@@ -6,6 +6,8 @@ import { restJson } from '../rest.js';
 export interface TopicDeclaration extends TopicSchemas {
   /** Whether the node validates the topic's writes. */
   readonly isChecked: boolean;
+  /** The most records in a batch, if the topic has constraints. */
+  readonly recordsMax?: number;
 }
 
 /**

@@ -32,6 +32,8 @@ import { KeyOrder } from './key-order.js';
 import { violationsOf, type Violation } from './violations.js';
 
 const PAUSE_MS_MAX = 100;
+/** Reads of a round's partitions wait for it, so a bulk load keeps its rounds short. */
+const BULK_RECORDS_MAX = 1000;
 
 export interface ConstrainedCommitsParts {
   readonly declared: DeclaredTopics;
@@ -100,6 +102,14 @@ export class ConstrainedCommits {
   needRound(writes: readonly TopicWrite[]): boolean {
     const { constrained } = this.parts.declared;
     return constrained.size > 0 && writes.some(({ topic, record }) => needsRound(constrained.get(topic), record));
+  }
+
+  /** Returns the number of puts that always fit in one request, or undefined if they need no round. */
+  recordsMaxOf(topic: string): number | undefined {
+    const { unique = [], parents = [] } = this.parts.declared.constrained.get(topic) ?? {};
+    return unique.length + parents.length === 0
+      ? undefined
+      : Math.min(BULK_RECORDS_MAX, Math.floor(COMMANDS_MAX / (parents.length + 1)));
   }
 
   /** Starts a write that needs no round, behind the earlier ones of its keys that do. */

@@ -123,7 +123,13 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         user.know(topic);
         const found = services.declared.byName.get(topic);
         return JSON.stringify(
-          found ? { isChecked: found.check === 'node', schemas: jsonSchemasOf(found, outlineOf) } : null,
+          found
+            ? {
+                isChecked: found.check === 'node',
+                schemas: jsonSchemasOf(found, outlineOf),
+                recordsMax: services.commits.recordsMaxOf(topic),
+              }
+            : null,
         );
       },
       transact: async ({ request, timeoutMs }) => {

@@ -165,7 +165,7 @@ export class GatewayServices {
     this.rng = rng;
     this.declared = declared;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
-    this.topics = new TopicDirectory(ports, { views, time: this.time });
+    this.topics = new TopicDirectory(ports, { views, time: this.time, declared });
     const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;

@@ -1,4 +1,5 @@
 import {
+  CLEANUP_POLICY,
   LEVEL_OF,
   LINEARIZABLE_READS,
   THIS_PROGRAM,
@@ -9,9 +10,11 @@ import {
   asGroupId,
   asPartitionId,
   assertLevel,
+  changedConfigs,
   sameButForCase,
   topicNameProblem,
   topicSettingsOf,
+  ttlOfConfigs,
   withConfigs,
   isTidelineError,
   type ConfigChanges,
@@ -33,8 +36,10 @@ import {
   type TopicDescription,
 } from '#command-log';
 import { ViewDirectory, type ViewDirectoryParts } from '#view-reads';
+import type { ConstrainedTopics, DeclaredTopics } from '#views';
 import { EMPTY, map, merge, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
+import { allowRemoval, allowShape, shapeOf, type TopicShape } from '../constraints/topic-shapes.js';
 
 /** The longest wait for a partition's extent, which is unavailable while the partition has no leader. */
 const EXTENT_TIMEOUT_MS = 500;
@@ -89,13 +94,15 @@ export class TopicDirectory extends ViewDirectory {
   /** Judges the splits that are not forced. It reads views, and so is made after this directory. */
   splitCheck: { allowSplit(topic: LogTopic): Promise<void> } | null = null;
   private readonly stopListening: () => void;
+  private readonly declared: DeclaredTopics | undefined;
 
   constructor(
     private readonly ports: LogPorts,
-    parts: Omit<ViewDirectoryParts, 'log'>,
+    { declared, ...parts }: Omit<ViewDirectoryParts, 'log'> & { readonly declared?: DeclaredTopics },
     isHidden?: (name: string) => boolean,
   ) {
     super({ ...parts, log: ports.log }, isHidden);
+    this.declared = declared;
     const subscription = ports.log.topicChanges.subscribe((topics) => {
       this.topics = new Map(topics.map((topic) => [topic.name, topic]));
     });
@@ -154,6 +161,7 @@ export class TopicDirectory extends ViewDirectory {
     if (settings.expiredTo !== undefined) await this.allowExpiredTo(user, name, settings.expiredTo);
     if (settings.compact) await this.assertLevel(LEVEL_OF.compaction, 'compacted topics');
     if (this.known(name) === null) await this.assertNoProjection(name);
+    if (this.known(name) === null) this.allowShape({ name, ...settings });
     await this.administration.createTopic(name, { ...settings, ...withConfigs(configs) });
   }
 
@@ -207,7 +215,37 @@ export class TopicDirectory extends ViewDirectory {
       reads: reads && settings.reads,
       ...(configs && { configs }),
     };
-    await this.administration.alterTopic((await this.topic(name)).name, changes);
+    const topic = await this.topic(name);
+    this.allowAltered(topic.name, given, configs);
+    await this.administration.alterTopic(topic.name, changes);
+  }
+
+  private get constrained(): ConstrainedTopics {
+    return this.declared?.constrained ?? new Map();
+  }
+
+  private allowShape(next: TopicShape): void {
+    if (this.constrained.size > 0)
+      allowShape(this.constrained, this.administration.describe().topics.map(shapeOf), next);
+  }
+
+  /** Kafka's configs can give a compacted topic a TTL. */
+  private allowAltered(name: string, { partitions, expiredTo, compact }: TopicChanges, changes?: ConfigChanges): void {
+    const topic = this.administration.describe().topics.find((each) => each.name === name);
+    if (topic === undefined) return;
+    const configs = changedConfigs(topic.configs, changes ?? {});
+    const followsConfigs = (compact ?? topic.compact) && configs[CLEANUP_POLICY] !== undefined;
+    this.allowShape({
+      ...shapeOf(topic),
+      ...(partitions !== undefined && { partitions }),
+      ...(expiredTo !== undefined && { expiredTo }),
+      ...(followsConfigs && { view: { ...topic.view, defaultTtlMs: ttlOfConfigs(configs) } }),
+    });
+  }
+
+  /** Whether entries of any topic may belong to this one's. */
+  isParent(name: string): boolean {
+    return (this.constrained.get(name)?.children.length ?? 0) > 0;
   }
 
   /** A split that has begun is not judged again. */
@@ -223,6 +261,7 @@ export class TopicDirectory extends ViewDirectory {
 
   async delete(user: User, name: string): Promise<void> {
     user.allowAll('admin', name);
+    allowRemoval(this.constrained, name, (child) => this.known(child) !== null);
     await this.administration.deleteTopic((await this.topic(name)).name);
   }
 

@@ -142,6 +142,10 @@ export class MemoryController implements ControllerCalls {
     return [];
   }
 
+  async declaredConstraints(): Promise<readonly never[]> {
+    return [];
+  }
+
   async alterTopic({
     group,
     copies,

@@ -106,3 +106,10 @@ export const incomparableIn = ({ unique = [], belongsTo = {} }: ValueTopic, row:
   };
   return unique.flat().find(fails(isComparable)) ?? Object.keys(belongsTo).find(fails(isKey));
 };
+
+/** Names each constraint, so that nodes can compare their declarations. */
+export const namesOfConstraints = (topics: ConstrainedTopics): string[] =>
+  [...topics].flatMap(([name, { unique, parents }]) => [
+    ...unique.map((fields) => `unique ${fields.toSorted().join(', ')} of topic ${name}`),
+    ...parents.map(({ field, parent }) => `belongsTo { ${field}: ${parent} } of topic ${name}`),
+  ]);

@@ -144,6 +144,9 @@ export type NodeProblem = Decoded<typeof nodeProblem>;
 /** The topics that the node's files declare, and whose writes gateways are to check. */
 const checkedTopics = optionalField(LEVEL_OF.declaredTopics, 'checkedTopics', list(text));
 
+/** The names of the constraints that the node's files declare. */
+const constraints = optionalField(LEVEL_OF.constraints, 'constraints', list(text));
+
 const viewTotals = joined(
   /** The projections and derived views that the node was started with, hosted or not. */
   optionalField(LEVEL_OF.nodeProblems, 'viewNames', list(text)),
@@ -158,7 +161,10 @@ const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
-    joined(optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)), joined(viewTotals, isStopping)),
+    joined(
+      optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
+      joined(viewTotals, joined(isStopping, constraints)),
+    ),
   ),
 );
 export type Beat = Decoded<typeof beat>;
@@ -341,6 +347,12 @@ export const clusterServiceV1 = {
   ensureTopic: requestCall(0x0508, joined(message(newTopic), joined(compact, expiredTo)), message({ exists: bool })),
   /** The `checkedTopics` of all nodes' beats. It needs LEVEL_OF.declaredTopics. */
   checkedTopics: requestCall(0x0509, nothing, list(text)),
+  /** The constraints of each process. A gateway that sends no beats tells its own. It needs LEVEL_OF.constraints. */
+  declaredConstraints: requestCall(
+    0x0514,
+    message({ unreported: optional(list(text)) }),
+    list(message({ node: nodeId, constraints: list(text) })),
+  ),
   /** `alterTopic` and `deleteTopic` name a topic by the group of its first partition, which no later topic gets. */
   alterTopic: requestCall(
     0x0506,

@@ -79,8 +79,13 @@ export class RecordDeletion {
   /** Deletes like `deleteBefore`. A compacted topic also loses the entries of those records, since its view is a part of its log. */
   async deleteWithEntries(user: User, target: Target, offset: number | null): Promise<Offset> {
     const { topics, level, limits } = this.parts;
-    const start = await this.deleteBefore(user, target, offset);
+    user.allowAll('admin', target.topic);
     const { compaction } = await topics.topic(target.topic);
+    if (compaction?.isImplied === false && topics.isParent(target.topic)) {
+      const message = `topic ${target.topic} would lose entries with its records, and other entries belong to those: delete its keys`;
+      throw new TidelineError('bad-request', message);
+    }
+    const start = await this.deleteBefore(user, target, offset);
     // An earlier request may have failed between the two steps, so the second is made even if no record was left to delete.
     const before = Math.min(offset ?? start, start);
     if (compaction?.isImplied === false && before > 1 && level.has(LEVEL_OF.changedTtl))
