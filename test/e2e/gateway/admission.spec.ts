@@ -146,6 +146,16 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
     refusal: /Too small/,
   },
+  'without the parent of belongsTo': {
+    arrange: () => {
+      const other = topic('other', { value: z.any() });
+      const value = z.any().transform((): any => ({ owner: 'nobody' }));
+      const rows = topic('default', { value, belongsTo: { owner: other } });
+      services.declared.byName = new Map([other, rows].map((each) => [each.name, each]));
+      cleanups.push(() => (services.declared.byName = new Map()));
+    },
+    refusal: /topic other has no key \\?"nobody|cannot obey the topic's constraints: write with REST/,
+  },
   'that older nodes do not know': {
     write: { key: 'bits', op: { name: 'setbit', args: ['9000000', '1'] } },
     arrange: () => {
@@ -191,6 +201,28 @@ describe.each(Object.entries(DOORS))('%s', (door, send) => {
     await send({ ...PLAIN, user: 'ada', key: `mine:${door}` });
     expect(batchesIn('default')).toBeGreaterThan(before);
   });
+});
+
+test('Redis puts to a mere parent, but neither deletes, expires nor clears its entries', async () => {
+  const parent = topic('default', { value: z.any() });
+  const rows = topic('other', { value: z.any(), belongsTo: { owner: parent } });
+  services.declared.byName = new Map([parent, rows].map((each) => [each.name, each]));
+  cleanups.push(() => (services.declared.byName = new Map()));
+  const redis = redisOf(PLAIN);
+  await redis.set('parent', 1);
+  const script = ['eval', "return redis.call('del', KEYS[1])", '1', 'parent'];
+  for (const [name, ...words] of [
+    ['del', 'parent'],
+    ['getdel', 'parent'],
+    ['expire', 'parent', '1'],
+    ['set', 'parent', '1', 'ex', '1'],
+    ['rename', 'parent', 'x'],
+    ['flushdb'],
+    ['flushall'],
+    script,
+  ])
+    await expect(redis.call(name, ...words)).rejects.toThrow(/constraints|belong/);
+  expect(await redis.ttl('parent')).toBe(-1);
 });
 
 test('a refused Redis command does not fail those that are pipelined with it', async () => {

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import { TidelineClient, json, type TidelineError } from '#client';
+import type { Cluster } from '#api';
+import { untilTrue } from '../../support/until-true.js';
 import { articles, comments, forumViews, users } from './constrained-app.js';
-import { ask } from './rest-calls.js';
+import { ask, call } from './rest-calls.js';
 import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 
 const started = async (cluster: SeededCluster, nodes = 1) => {
@@ -166,5 +168,136 @@ test(
     await expect(set('likes', 'l2', { article: 'a', code: 'x' })).rejects.toMatchObject({ code: 'not-unique' });
     await sleep(1001);
     await set('likes', 'l2', { article: 'a', code: 'x' });
+  }),
+);
+
+test(
+  'all writers of a busy parent make progress, and its deletion gets through while they go on',
+  onSeededNodes(async (cluster) => {
+    const { all, client, set, keysOf } = await started(cluster, 3);
+    await set('users', 'ann', {});
+    await set('articles', 'a', { author: 'ann' });
+    let written = 0;
+    const comment = async (writer: number): Promise<unknown> => {
+      for (let n = 0; ; n++) {
+        const answer = await ask(all[writer % 3], `/v1/views/comments/entries/${writer}-${n}`, {
+          method: 'PUT',
+          body: { article: 'a' },
+        });
+        if (answer.status !== 200) return [n > 2, answer.json.code];
+        written++;
+      }
+    };
+    const writers = Promise.all(Array.from({ length: 9 }, (_, writer) => comment(writer)));
+    for (let at = 0; at < 5; at++) await set('articles', 'a', { author: 'ann', at });
+    await untilTrue('the comments', () => written > 60);
+    await client.del('users', 'ann');
+    expect(await writers).toEqual(Array.from({ length: 9 }, () => [true, 'missing-parent']));
+    expect(written).toBeLessThan(150);
+    expect(await keysOf('comments')).toEqual([]);
+  }),
+);
+
+test(
+  'a cascade above the limit is refused whole and names its topic, and changes of topics that would break constraints are refused',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set, keysOf } = await started(cluster);
+    await Promise.all([set('users', 'ann', {}), set('users', 'bob', {}), set('tags', 't', 1)]);
+    await set('articles', 'a', { author: 'ann' });
+    const likes = Array.from({ length: 4095 }, (_, n) => ({ key: `l${n}`, value: json({ article: 'a' }) }));
+    await expect(client.append('likes', [...likes, ...likes])).rejects.toMatchObject({ code: 'request-too-large' });
+    await client.append('likes', likes);
+    await expect(client.del('users', 'ann')).rejects.toMatchObject({
+      code: 'request-too-large',
+      outcome: 'rejected',
+      details: { topic: 'likes', limit: 4096 },
+    });
+    expect((await client.find('likes', { limit: 0 })).total).toBe(4095);
+    await client.del('likes', 'l0');
+    await client.del('users', 'ann');
+    expect([await keysOf('users'), await keysOf('likes')]).toEqual([['bob'], []]);
+
+    await expect(client.alterTopic('users', { partitions: 128, force: true })).rejects.toThrow(
+      'give users fewer partitions',
+    );
+    await expect(client.alterTopic('likes', { partitions: 64 })).rejects.toThrow('fewer partitions');
+    await expect(client.createTopic('old', { expiredTo: 'users' })).rejects.toThrow(
+      'expiredTo of topic old writes to topic users',
+    );
+    await expect(client.deleteTopic('tags')).rejects.toThrow('delete those topics first');
+    for (const name of ['likes', 'comments', 'articles', 'tags']) await client.deleteTopic(name);
+    await expect(client.createTopic('tags', { view: { maxEntries: 9 } })).rejects.toThrow('topic tags is a parent');
+    expect((await ask(node, '/v1/views/users/entries/bob', { method: 'DELETE' })).status).toBe(200);
+  }),
+);
+
+test(
+  'the right to delete a parent covers its rows, and a violation names no key that its writer may not read',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set } = await started(cluster);
+    await Promise.all([set('users', 'secret', { email: 'a@x' }), set('users', 'mine:1', {})]);
+    await set('articles', 'a', { author: 'mine:1' });
+    await client.close();
+    const password = 'a long password';
+    await call(node, '/v1/users/root', { method: 'PUT', body: { password, allow: ['admin'] } });
+    const as = (user: string, method: string, path: string, body?: unknown) =>
+      fetch(`http://${node.httpAddress}/v1${path}`, {
+        method,
+        headers: {
+          authorization: `Basic ${btoa(`${user}:${password}`)}`,
+          ...(body !== undefined && { 'content-type': 'application/json' }),
+        },
+        body: JSON.stringify(body),
+      });
+    await as('root', 'PUT', '/users/ada', { password, allow: ['read,write users/mine:*'] });
+    const refusal = await (await as('ada', 'PUT', '/views/users/entries/mine:2', { email: 'a@x' })).text();
+    expect(refusal).toContain('not-unique');
+    expect(refusal).not.toContain('secret');
+    expect((await as('ada', 'DELETE', '/views/users/entries/mine:1')).status).toBe(200);
+    expect((await as('root', 'GET', '/views/articles/entries/a')).status).toBe(404);
+  }),
+);
+
+test(
+  'the status has a problem from the first node with new constraints until all have them and the stored entries are mended',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ views: forumViews({ hasConstraints: false }) });
+    const client = await TidelineClient.connect({ addresses: nodes.map(({ nativeAddress }) => nativeAddress) });
+    const put = (node: number, path: string, body: unknown) =>
+      ask(nodes[node], `/v1/views/${path}`, { method: 'PUT', body });
+    const problems = async (): Promise<string> =>
+      (await call<Cluster>(nodes[0], '/v1/cluster')).problems
+        .filter(({ code }) => code.startsWith('constraint'))
+        .map(({ code, detail }) => `${code} ${detail}`)
+        .join('\n');
+    const release = async (place: number): Promise<void> => {
+      await nodes[place].stop('SIGTERM');
+      await cluster.ready([cluster.launch(nodes[place].name, place, [], forumViews())]);
+    };
+    await client.set('users', 'ann', json({ email: 'a@x' }));
+    await client.set('articles', 'lost', json({ author: 'gone' }));
+    await release(0);
+    await untilTrue('the problem', async () =>
+      /constraints-pending .*node 2, node 3 lack .*unique email of topic users/.test(await problems()),
+    );
+    expect((await put(0, 'users/entries/bob', { email: 'a@x' })).status).toBe(409);
+    expect((await put(1, 'users/entries/bob', { email: 'A@x' })).status).toBe(200);
+    await release(1);
+    await release(2);
+    await untilTrue('the audit', async () => {
+      const now = await problems();
+      expect(now).not.toBe('');
+      return !now.includes('pending') && now.split('\n').every((line) => line.includes('nodes 1, 2, 3'));
+    });
+    expect(await problems()).toMatch(/1 of 2 entries of topic users break unique email: keys "ann" and "bob"/);
+    expect(await problems()).toMatch(/topic articles break belongsTo author: key "lost" belongs to "gone"/);
+
+    await client.set('users', 'bob', json({ email: 'a@x', visits: 1 }));
+    await expect(client.set('users', 'cy', json({ email: 'a@x' }))).rejects.toMatchObject({ code: 'not-unique' });
+    await client.set('users', 'bob', json({ email: 'b@x' }));
+    await untilTrue('one problem', async () => !(await problems()).includes('unique email'));
+    expect(await problems()).toContain('belongsTo author');
+    await client.del('articles', 'lost');
+    await untilTrue('no problem', async () => (await problems()) === '');
   }),
 );

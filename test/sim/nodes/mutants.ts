@@ -1,5 +1,6 @@
 import type { Replacement } from '../mutants.js';
 
+const CONSTRAINTS = 'apps/gateway/src/constraints';
 const NODE_REQUESTS = 'libs/cluster/src/node-requests.js';
 const ROUND = 'apps/gateway/src/transactions/round.js';
 const TOPIC_DIRECTORY = 'apps/gateway/src/service/topic-directory.js';
@@ -81,5 +82,22 @@ export const NODE_MUTANTS = {
   ],
   'ranges-ignore-totals': [
     { file: 'apps/gateway/src/transactions/range-findings.js', find: 'total !== null', replace: 'false' },
+  ],
+  'constraint-guards-no-range': [
+    {
+      file: `${CONSTRAINTS}/guarded-reads.js`,
+      find: 'if (areAll) this.ranges.push(',
+      replace: 'if (false) this.ranges.push(',
+    },
+  ],
+  'row-guards-no-parent': [
+    { file: `${CONSTRAINTS}/violations.js`, find: 'reads.guardPresence(topic, key, entry);', replace: '' },
+  ],
+  'unchanged-value-is-unguarded': [
+    {
+      file: `${CONSTRAINTS}/violations.js`,
+      find: 'if (!isNew) reads.guardOffset(',
+      replace: 'if (false) reads.guardOffset(',
+    },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;

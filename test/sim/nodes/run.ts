@@ -15,6 +15,7 @@ import { Balancer } from './balancer.js';
 import { addUsers, newTopics } from './chores/metadata.js';
 import { absentReplica, fullDisks, killedNode, lostLeader, silentNode } from './chores/outages.js';
 import { racingQueries } from './chores/racing-queries.js';
+import { racingWriters } from './chores/racing-writers.js';
 import type { SeededChore } from './chores/seeded-chore.js';
 import { slowTransaction } from './chores/slow-transaction.js';
 import { founding, lostSnapshots } from './chores/starts.js';
@@ -57,6 +58,7 @@ const SEEDED_CHORES: Readonly<Record<string, SeededChore>> = {
   'silent node': silentNode,
   'full disks': fullDisks,
   'racing queries': racingQueries,
+  'racing writers': racingWriters,
 };
 
 export const CHORE_NAMES = Object.keys(SEEDED_CHORES);

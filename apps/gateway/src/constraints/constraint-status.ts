@@ -155,7 +155,11 @@ export class ConstraintStatus implements StoredEntries {
     const lacking = others.filter(({ constraints }) => all.some((name) => !constraints.includes(name)));
     if (lacking.length === 0) return null;
     const names = all.filter((name) => lacking.some(({ constraints }) => !constraints.includes(name)));
-    const who = new Set(lacking.map(({ node }) => (node === NO_NODE ? 'a separate gateway' : `node ${node}`)));
+    const who = new Set(
+      lacking
+        .toSorted((a, b) => a.node - b.node)
+        .map(({ node }) => (node === NO_NODE ? 'a separate gateway' : `node ${node}`)),
+    );
     return `the declarations of ${[...who].join(', ')} lack ${names.join('; ')}. Give every process the same --views`;
   }
 

@@ -1,5 +1,6 @@
 import { REQUEST_BYTES_MAX, TidelineError, toTidelineError } from '#kernel';
 import type { GatewayTime } from '../service/gateway-options.js';
+import { Reservations } from './reservations.js';
 import type { RoundPlan } from './round-plan.js';
 import type { TransactionOutcome, TransactionRequest } from './transaction-request.js';
 
@@ -33,6 +34,7 @@ export interface RoundQueueParts {
  * their order, and none of them writes what a later one reads, so all their conditions can be checked before the first.
  */
 export class RoundQueue {
+  readonly reservations = new Reservations();
   private waiting: Entrant[] = [];
   private waitingBytes = 0;
   /** The locks of the rounds. One that a round keeps after a failure has that error. */
@@ -100,6 +102,7 @@ export class RoundQueue {
   private form(): void {
     const taken: Entrant[] = [];
     const [locks, written, awaited] = [new Set<string>(), new Set<string>(), new Set<string>()];
+    const nowMs = this.parts.time.clock.monotonicMs();
     let bytes = 0;
     this.waitingBytes = 0;
     for (const entrant of this.waiting.splice(0)) {
@@ -107,8 +110,10 @@ export class RoundQueue {
       if (plan === null) continue;
       const isFree = !plan.locks.some((lock) => this.locks.has(lock) || awaited.has(lock));
       const fits = taken.length === 0 || (taken.length < ROUND_REQUESTS_MAX && bytes + plan.bytes <= REQUEST_BYTES_MAX);
-      if (isFree && fits && !plan.reads.some((name) => written.has(name))) {
+      const isHeldBack = this.reservations.holdsBack(entrant, nowMs);
+      if (isFree && fits && !isHeldBack && !plan.reads.some((name) => written.has(name))) {
         taken.push(entrant);
+        this.reservations.end(entrant);
         bytes += plan.bytes;
         for (const lock of plan.locks) locks.add(lock);
         for (const name of plan.writes) written.add(name);
@@ -122,7 +127,7 @@ export class RoundQueue {
       this.waiting.push(entrant);
       this.waitingBytes += plan.bytes;
       // Later requests must not keep taking its partitions in turn. One that waits for a failed partition holds up nobody.
-      if (!isFree && fault === null) for (const lock of plan.locks) awaited.add(lock);
+      if (!isFree && !isHeldBack && fault === null) for (const lock of plan.locks) awaited.add(lock);
     }
     if (taken.length === 0) return;
     for (const lock of locks) this.locks.set(lock, null);

@@ -202,6 +202,8 @@ export class Round {
   /** The round does not wait for the answers of those that leave it. */
   private dismiss({ failed, hindered, unserved, silent }: Findings): void {
     const refused = new Map([...failed].filter(([entrant]) => this.entrants.delete(entrant)));
+    for (const [entrant, error] of refused)
+      this.parts.queue.reservations.noteFailure(entrant, error, this.parts.time.clock.monotonicMs());
     if (refused.size > 0)
       this.parts.decisions.refuse(refused).then(
         () => refused.forEach((error, entrant) => entrant.reject(error)),
