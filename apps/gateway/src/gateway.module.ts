@@ -120,7 +120,7 @@ export class GatewayModule {
           inject: [COMMAND_LOG, GatewayServices],
           useFactory: ({ cluster }: LogPorts, services: GatewayServices) => {
             const status = cluster ? new ConstraintStatus(services, cluster) : null;
-            parts.platform.stop.at('services', () => status?.onModuleDestroy());
+            parts.platform.stop.at('services', () => status?.close());
             return status;
           },
         },

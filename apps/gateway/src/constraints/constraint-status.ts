@@ -63,8 +63,7 @@ export class ConstraintStatus implements StoredEntries {
     this.lookAfter(FIRST_LOOKS_MS);
   }
 
-  /** Nest calls this hook when an application is closed without a signal. */
-  onModuleDestroy(): void {
+  close(): void {
     this.cancel?.();
     this.cancel = null;
   }
@@ -119,15 +118,15 @@ export class ConstraintStatus implements StoredEntries {
 
   private lookAfter(ms: number): void {
     this.cancel = this.parts.time.scheduler.after(ms, () => {
-      const next = (failure: string | null): void => {
+      const ended = (failure: string | null): void => {
         this.failure = failure;
         const isStarting =
           ++this.looks < FIRST_LOOKS && this.audited === null && this.parts.declared.constrained.size > 0;
         if (this.cancel !== null) this.lookAfter(isStarting ? FIRST_LOOKS_MS : LOOK_EVERY_MS);
       };
       this.look().then(
-        () => next(null),
-        (error: unknown) => next(toTidelineError(error).message),
+        () => ended(null),
+        (error: unknown) => ended(toTidelineError(error).message),
       );
     });
   }

@@ -172,6 +172,19 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * | Kafka | `INVALID_RECORD`, with the message from version 8 of Produce on | the partition's batch |
  * | Redis | `ERR` | the command or its `MULTI`; a script keeps its earlier writes |
  *
+ * `unique: ['email', ['team', 'name']]` and `belongsTo: { author: users }` are *constraints*. They see values as readers get them, and
+ * exempt null and missing fields. Each has an index. A violation is `not-unique` or `missing-parent`, with `topic`, `key` and `field` in its
+ * details, and `otherKey` for a writer who may read that entry.
+ *
+ * - A write that they concern is a transaction of at most 4,096 writes in 64 partitions, and is judged by its end state. `unique` reads all
+ *   partitions of its topic when a value changes. A deletion reads all partitions of the topics below it.
+ * - Deleting or erasing a parent deletes its rows, and theirs, at the same moment. The right to write the parent is enough. Above the limit,
+ *   nothing is deleted, and `details.topic` of `request-too-large` names the topic whose rows to delete first.
+ * - Kafka and Redis can only put to a topic that is a mere parent, and delete in one that is none. Commands can only delete or set an expiry.
+ * - A parent takes no TTL, eviction or clear, and cannot be deleted before its children's topics. Neither it nor a topic with constraints
+ *   is the target of a stream, `publishTo` or `expiredTo`.
+ * - The status has `constraints-pending` until all processes declare them, and `constraint-broken` while stored entries break one.
+ *
  * @throws TidelineError `bad-option` with the topic's name and the cause
  */
 export function topic<Value extends Schema>(
