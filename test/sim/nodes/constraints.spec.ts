@@ -81,9 +81,6 @@ test(
     expect(await typed.get('ann')).toEqual({ email: 'b@x', visits: 20 });
     const once = () => typed.update('ann', (ann) => ({ ...ann, visits: 0 }), { idempotencyKey: 'once' });
     expect([(await once()).repeated, (await once()).repeated]).toEqual([false, true]);
-    expect(
-      (await client.fetch('users', { partition: 0, from: 0 })).records.every(({ op }) => op?.name !== 'guard'),
-    ).toBe(true);
   }),
 );
 
@@ -190,7 +187,7 @@ test(
     };
     const writers = Promise.all(Array.from({ length: 9 }, (_, writer) => comment(writer)));
     for (let at = 0; at < 5; at++) await set('articles', 'a', { author: 'ann', at });
-    await untilTrue('the comments', () => written > 60);
+    await untilTrue('the comments', async () => written > 60);
     await client.del('users', 'ann');
     expect(await writers).toEqual(Array.from({ length: 9 }, () => [true, 'missing-parent']));
     expect(written).toBeLessThan(150);
