@@ -400,7 +400,7 @@ export class TidelineClient {
    *   is closed, and with the error when the function throws.
    *
    * Errors: the function's own · `unknown-view`, also once the topic is deleted · `forbidden`, also once the right is revoked ·
-   * `view-halted` · `unsupported-version` · `overloaded` (every node has `--tail-subscribers-max` watches)
+   * `view-halted` · `not-ready` (the hosts refuse the view) · `unsupported-version` · `overloaded` (every node has `--tail-subscribers-max` watches)
    */
   live<Result>(read: () => Result, options: LiveOptions = {}): ItemStream<Awaited<Result>> {
     return this.liveQueries.stream(read, options);

@@ -10,7 +10,7 @@ export type Chore = (operator: Operator) => Promise<void>;
 const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals', 'stream.by-user', 'stream.visits'];
 /** A new version needs the whole log, so `orders` keeps it. */
 export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks', 'accounts'];
-const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts'];
+const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts', 'board'];
 const STREAM_TOPICS = ['clicks', 'clicks-by-user', 'visits'];
 const BANK_TOPICS = ['accounts', 'transfers', 'turnover'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;

@@ -100,4 +100,7 @@ export const NODE_MUTANTS = {
       replace: 'if (false) reads.guardOffset(',
     },
   ],
+  'change-lacks-former-row': [
+    { file: 'libs/views/src/queries/row-changes.js', find: 'textOf(leaving, listener.fields)', replace: 'null' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;

@@ -5,6 +5,7 @@ import { Operator } from '../../chaos/life/operator.js';
 import type { Part } from '../../chaos/life/part.js';
 import { bank } from '../../chaos/life/parts/bank.js';
 import { billing } from '../../chaos/life/parts/billing.js';
+import { board } from '../../chaos/life/parts/board.js';
 import { carts } from '../../chaos/life/parts/carts.js';
 import { meter } from '../../chaos/life/parts/meter.js';
 import { orders } from '../../chaos/life/parts/orders.js';
@@ -26,7 +27,7 @@ import { SeededSite } from './seeded-site.js';
 import { Simulation } from './simulation.js';
 
 /** The life test's parts that need no socket. */
-const PARTS = [orders, payments, billing, carts, meter, visits, bank];
+const PARTS = [orders, payments, billing, carts, meter, visits, bank, board];
 const CHORES_PER_RUN = 2;
 const NOTES_SHOWN = 60;
 

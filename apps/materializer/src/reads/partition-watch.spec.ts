@@ -56,6 +56,50 @@ const start = () => {
   return { time, put, remove, watch, open: () => open.size, ends: open as Set<(why: TidelineError) => void> };
 };
 
+describe('a watch with fields', () => {
+  const follow = async () => {
+    const [time, source, table] = [new VirtualTime(), new BatchSource(1000), new IndexedTable(new MapView())];
+    const [rows, ends] = [[] as unknown[], [] as string[]];
+    const put = (value: unknown): void =>
+      void table.map.applyBatches(
+        source.records([{ key: Buffer.from('k'), value: value === null ? null : Buffer.from(JSON.stringify(value)) }]),
+      );
+    const options = { partition: 0, prefix: Buffer.alloc(0), scheduler: time, current: false, changesMax: CHANGES_MAX };
+    watchPartition(table, { ...options, watches: new Set(), fields: ['tags', 'by.name'] }).subscribe({
+      next: ({ changes }) => rows.push(...changes!.map(({ before, after }) => [before, after])),
+      error: ({ code }: TidelineError) => ends.push(code),
+    });
+    await time.settle();
+    return { time, table, put, rows, ends };
+  };
+
+  test('has only those fields of a row before and after each change, and nothing of the objects in them', async () => {
+    const { time, put, rows } = await follow();
+    for (const value of [{ tags: ['a', { b: 1 }], by: { name: 'ann', age: 3 } }, { tags: 'x'.repeat(20_000) }, null])
+      put(value);
+    await time.settle();
+    const first = '{"tags":["a",{}],"by.name":"ann"}';
+    expect(rows).toEqual([
+      [null, first],
+      [first, ''],
+      ['', null],
+    ]);
+  });
+
+  test('ends with too-slow when too many changes queue for its reader', async () => {
+    const { time, put, ends } = await follow();
+    for (let n = 0; n <= CHANGES_MAX; n++) put(n);
+    await time.settle();
+    expect(ends).toEqual(['too-slow']);
+  });
+
+  test('ends when a new declaration gives the rows another reader', async () => {
+    const { table, ends } = await follow();
+    table.declare([], () => ({ tags: ['default'] }));
+    expect(ends).toEqual(['not-ready']);
+  });
+});
+
 describe('a watch of one partition', () => {
   test('ends with too-slow when too many changes queue for its reader, and other watches continue', async () => {
     const { time, put, watch, open } = start();

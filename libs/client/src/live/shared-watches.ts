@@ -1,4 +1,5 @@
 import { TidelineError, type Rng } from '#kernel';
+import { isLasting } from '#views';
 import { CHANGE_FIELDS_MAX, gatewayServiceV1 } from '#wire';
 import { openResumingStream } from '../resuming-stream.js';
 import type { Gateway } from '../routing/gateway-pool.js';
@@ -56,7 +57,10 @@ export class SharedWatch {
     readonly fields: ReadonlySet<string>,
   ) {
     const { changes } = gatewayServiceV1;
-    this.reader = watches.parts.reader.through(() => this.gateway);
+    const { reader } = watches.parts;
+    const { clock, timeoutMs } = reader.options;
+    let refusedSinceMs: number | null = null;
+    this.reader = reader.through(() => this.gateway);
     this.awaitBeginning();
     this.stop = openResumingStream({
       ...watches.parts,
@@ -69,12 +73,17 @@ export class SharedWatch {
       },
       item: (changed, release) => {
         if (this.opening !== null) {
-          this.opening = null;
+          this.opening = refusedSinceMs = null;
           this.restartFollowers();
           this.begin();
         }
         for (const change of changed) this.index.apply(change);
         release();
+      },
+      // A view that no host will serve fails the watch as it would fail a read.
+      isFinal: (error) => {
+        refusedSinceMs = isLasting(error) ? (refusedSinceMs ?? clock.monotonicMs()) : null;
+        return refusedSinceMs !== null && clock.monotonicMs() - refusedSinceMs >= timeoutMs;
       },
       failed: (error) => this.end(error.code === 'unsupported-version' ? tooOld(error) : error),
       closed: () => this.end(null),

@@ -2,7 +2,7 @@ import { TidelineError, disclosedError, toTidelineError, type ErrorCode } from '
 import { LINEARIZABLE, isScattered, partitionsOf, type ReadableView } from '#view-reads';
 import { isFieldName, type WatchChunk } from '#views';
 import { CHANGE_FIELDS_MAX, bytesOfChange, type RowChange } from '#wire';
-import { Observable, Subscription, catchError, concatWith, defer, repeat, switchMap, throwError } from 'rxjs';
+import { Observable, Subscription, catchError, concatWith, defer, repeat, throwError } from 'rxjs';
 import type { User } from '../../access/user.js';
 import { heldIn } from '../memory/held-chunks.js';
 import { ReaderStream } from './reader-stream.js';
@@ -63,7 +63,10 @@ export class ChangeStream extends ReaderStream<WatchChunk, readonly RowChange[]>
     stream.open('watches', user, () => user.allowSome('read', request.view));
     try {
       stream.endWithRights();
-      stream.subscribe(await parts.topics.current(request.view));
+      const readable = await parts.topics.current(request.view);
+      // The check also finds hosts that can answer, and fails as a read would if there is none.
+      await stream.check(readable).catch((thrown: unknown) => Promise.reject(restarting(thrown)));
+      stream.subscribe(readable);
     } catch (error) {
       stream.end(null);
       throw disclosedError(error, user.mayRead);
@@ -82,14 +85,12 @@ export class ChangeStream extends ReaderStream<WatchChunk, readonly RowChange[]>
 
   private subscribe(readable: ReadableView): void {
     const { view, topic } = readable;
-    const { points, views, memory } = this.parts;
-    const deadlineMs = points.deadlineMs(undefined);
+    const { views, memory } = this.parts;
     const asked = { view, partitions: topic.partitions, prefix: NO_PREFIX, current: false };
     this.isScattered = isScattered(topic);
     for (const partition of partitionsOf(topic)) {
       this.unopened.add(partition);
-      const chunks = defer(() => points.watchFrom(topic, partition, LINEARIZABLE, deadlineMs)).pipe(
-        switchMap((from) => views.watch({ ...asked, partition, from, fields: this.request.fields })),
+      const chunks = views.watch({ ...asked, partition, fields: this.request.fields }).pipe(
         concatWith(throwError(() => restart('a host has stopped'))),
         catchError((thrown) => throwError(() => restarting(thrown))),
         heldIn(memory, bytesOfChunk),
@@ -106,7 +107,7 @@ export class ChangeStream extends ReaderStream<WatchChunk, readonly RowChange[]>
   private async check({ view, topic }: ReadableView): Promise<void> {
     const { points, views, topics } = this.parts;
     const { topic: now } = await topics.readable(view);
-    if (now.id !== topic.id || now.partitions !== topic.partitions || isScattered(now) !== this.isScattered)
+    if (now.id !== topic.id || now.partitions !== topic.partitions || isScattered(now) !== isScattered(topic))
       throw restart(`view ${view} has changed`);
     const deadlineMs = points.deadlineMs(undefined);
     const reads = partitionsOf(now).map(async (partition) => {
