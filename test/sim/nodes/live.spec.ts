@@ -6,7 +6,6 @@ import { TidelineClient, json, topic, type FindOptions } from '#client';
 import { gatewayServiceV1 } from '#wire';
 import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
-import { LANE_RUNS_MAX } from '../../../libs/client/src/live/run-lane.js';
 import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
@@ -110,9 +109,15 @@ test(
     await Promise.all(keys.slice(0, 8).map((key) => write(key, TTL_MS)));
     await sleep(TTL_MS + 10);
     await settle('expiry');
-    for (const [place, node] of nodes.entries()) {
-      await Promise.all([work(), node.stop(pick(['SIGTERM', 'SIGKILL', 'SIGKILL'] as const))]);
+    for (const node of nodes) {
+      await Promise.all([work(), node.stop('SIGKILL')]);
       await settle(`the end of ${node.name}`);
+      node.start();
+      await cluster.ready([node]);
+    }
+    // Until all nodes serve the new versions, two evaluations may differ without any write.
+    for (const [place, node] of nodes.entries()) {
+      await Promise.all([work(), node.stop()]);
       await cluster.ready([cluster.launch(node.name, place, [], viewsOf(2))]);
     }
     await untilTrue('the new versions', async () =>
@@ -170,7 +175,7 @@ test(
     runningMax = 0;
     node.start();
     await until('the runs after the restart', () => running === 0 && followed.every((each, n) => each.runs > runs[n]));
-    expect(runningMax).toBeLessThanOrEqual(2 * LANE_RUNS_MAX);
+    expect(runningMax).toBeLessThanOrEqual(200);
     expect(followed.filter(({ end }) => end !== undefined)).toEqual([]);
     expect(followed.flatMap(({ results }, n) => (results.length > 1 ? n : []))).toEqual([7, 70, 777]);
 

@@ -1,7 +1,7 @@
 import type { Scheduler } from '#kernel';
 
 /** The runs of one lane at a time. */
-export const LANE_RUNS_MAX = 100;
+const LANE_RUNS_MAX = 100;
 /** A run that takes longer gives up its place, so that slow functions do not hold up the others. */
 const PLACE_MS = 250;
 

@@ -6,7 +6,7 @@ import type { IndexedRows } from './field-indexes.js';
 import { fieldIn, type RowReader } from './fields.js';
 
 /** The most characters of a row's fields in a change. Longer ones are sent as unknown. */
-export const CHANGED_FIELDS_CHARS_MAX = 16 * 1024;
+const CHANGED_FIELDS_CHARS_MAX = 16 * 1024;
 
 export interface RowListener {
   readonly fields: readonly string[];
