@@ -248,9 +248,7 @@ export class TidelineClient {
 
   /** Describes the schemas of a declared topic, or resolves with null. With constraints, `recordsMax` records fit in one `append`.
    * Errors: `forbidden` · `unsupported-version` */
-  async declaration(
-    topic: string,
-  ): Promise<{
+  async declaration(topic: string): Promise<{
     isChecked: boolean;
     schemas: { type: string | null; jsonSchema: object }[];
     recordsMax?: number;
