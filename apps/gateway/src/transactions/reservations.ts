@@ -28,6 +28,6 @@ export class Reservations {
   }
 
   end({ request }: Entrant): void {
-    this.byKey.delete(request.idempotencyKey ?? '');
+    if (this.byKey.size > 0) this.byKey.delete(request.idempotencyKey ?? '');
   }
 }
