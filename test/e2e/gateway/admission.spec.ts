@@ -11,6 +11,7 @@ import { LEVEL_OF, NO_NODE, THIS_PROGRAM, TidelineError, hiddenKey, systemClock,
 import { ask, tcpTransport } from '#net';
 import { topic } from '#views';
 import { RecordUser, batchIsControl, encodeBatch, encodeOp, gatewayLoginV1, gatewayServiceV1 } from '#wire';
+import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
@@ -223,6 +224,18 @@ test('Redis puts to a mere parent, but neither deletes, expires nor clears its e
   ])
     await expect(redis.call(name, ...words)).rejects.toThrow(/constraints|belong/);
   expect(await redis.ttl('parent')).toBe(-1);
+});
+
+test("Kafka's administration neither gives a compacted parent a TTL nor deletes its entries with their records", async () => {
+  const parent = topic('compacted', { value: z.any() });
+  const rows = topic('other', { value: z.any(), belongsTo: { owner: parent } });
+  services.declared.byName = new Map([parent, rows].map((each) => [each.name, each]));
+  cleanups.push(() => (services.declared.byName = new Map()));
+  const configs = { 'cleanup.policy': 'compact,delete', 'retention.ms': '1000' };
+  await expect(services.topics.alter(SYSTEM_USER, 'compacted', {}, configs)).rejects.toThrow('is a parent');
+  await expect(
+    services.deletion.deleteWithEntries(SYSTEM_USER, { topic: 'compacted', partition: 0 }, null),
+  ).rejects.toThrow('delete its keys');
 });
 
 test('a refused Redis command does not fail those that are pipelined with it', async () => {

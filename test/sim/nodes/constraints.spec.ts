@@ -298,3 +298,29 @@ test(
     await untilTrue('no problem', async () => (await problems()) === '');
   }),
 );
+
+test(
+  'conditional writes take effect once and get their own offsets, through a split and the loss of a node',
+  onSeededNodes(async (cluster) => {
+    const { all, client, set } = await started(cluster, 3);
+    const offsets = new Map<string, number>();
+    let isOver = false;
+    const write = async (writer: number): Promise<void> => {
+      for (let n = 0; ; n++) {
+        const key = `u${writer}-${n}`;
+        offsets.set(key, (await set('users', key, { email: key }, { ifAbsent: true })).offset);
+        if (isOver) return;
+        await sleep(cluster.simulation.upTo(100));
+      }
+    };
+    const operate = async (): Promise<void> => {
+      await client.alterTopic('users', { partitions: 4 });
+      await cluster.simulation.pick(all).stop('SIGKILL');
+      await sleep(200);
+      isOver = true;
+    };
+    await Promise.all([operate(), ...[0, 1, 2, 3].map(write)]);
+    const { entries } = await client.find('users', { limit: 10_000 });
+    expect(new Map(entries.map(({ key, offset }) => [String(key), offset]))).toEqual(offsets);
+  }),
+);
