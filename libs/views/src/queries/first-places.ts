@@ -3,14 +3,13 @@ export class FirstPlaces {
   private places: string[] = [];
   /** The last of the wanted places so far; null while there are too few. */
   private last: string | null = null;
-  private sortsAt: number;
+  /** The number of places after the last sort. */
+  private sortedCount = 0;
 
   constructor(
     private readonly wanted: number,
     private readonly descending: boolean,
-  ) {
-    this.sortsAt = wanted;
-  }
+  ) {}
 
   isBefore(one: string, other: string): boolean {
     return this.descending ? one > other : one < other;
@@ -22,15 +21,16 @@ export class FirstPlaces {
   }
 
   add(place: string): void {
-    if (this.places.push(place) >= this.sortsAt) this.sorted();
+    if (this.places.push(place) >= this.sortedCount + this.wanted) this.sorted();
   }
 
   sorted(): readonly string[] {
     const { wanted } = this;
+    if (this.places.length === this.sortedCount) return this.places;
     const ascending = this.places.sort().filter((place, i, all) => place !== all[i - 1]);
     this.places = (this.descending ? ascending.reverse() : ascending).slice(0, wanted);
     this.last = this.places[wanted - 1] ?? null;
-    this.sortsAt = this.places.length + wanted;
+    this.sortedCount = this.places.length;
     return this.places;
   }
 }

@@ -58,12 +58,13 @@ export const indexPlanOf = (index: FieldIndex, { conditions, orderBy, low, high 
   const hasPlaces = orderBy === null || listRows[fields.indexOf(orderBy)] === 0;
   const isBounded = hasPlaces && (fields[fixed] ?? null) === orderBy;
   const ranges = prefixes.map((prefix) => rangeIn(items, prefix, isBounded ? low : '', isBounded ? high : null));
+  const isWhole = fixed === 0 && (!isBounded || (low === '' && high === null));
   const isPinned = (i: number): boolean => i < fixed && conditions.get(fields[i])!.size <= 1;
   const hasRepeats = listRows.some((rows, i) => rows > 0 && !isPinned(i));
   return {
     index,
     fixed,
-    size: ranges.reduce((sum, range) => sum + items.count(range.low, range.high), 0),
+    size: isWhole ? items.size : ranges.reduce((sum, range) => sum + items.count(range.low, range.high), 0),
     isOrdered: isBounded,
     hasTail: fields.length > fixed + 1,
     needsRows: !hasPlaces || [...conditions.keys()].some((field) => !fields.includes(field)),

@@ -199,8 +199,19 @@ export type PartitionPlace = Decoded<typeof place>;
 /** A part of a sorted index, from `from` to before `to`. In a page of it, `after` is the place of an entry. */
 export const sortedRange = { index: text, from: optional(text), to: optional(text), descending: bool };
 /** An entry with its place in a sorted index. Places compare by their bytes. */
-export const placedEntry = joined(entry, message({ place: bytes }));
-export type PlacedEntry = Decoded<typeof placedEntry>;
+export type PlacedEntry = Decoded<typeof entry> & { readonly place: Buffer };
+/** `joined` would make three objects of each entry. */
+export const placedEntry: Codec<PlacedEntry> = {
+  bytesMin: entry.bytesMin + bytes.bytesMin,
+  write(writer, placed) {
+    entry.write(writer, placed);
+    writer.lengthPrefixed(placed.place);
+  },
+  read(reader) {
+    const { key, value, contentType, offset, logTime, expiresAt } = entry.read(reader);
+    return { key, value, contentType, offset, logTime, expiresAt, place: reader.lengthPrefixed() };
+  },
+};
 
 /** The matches of a query from `offset` on. In a page of them, `after` is the place of an entry. */
 export const queryRange = { query: jsonQuery, counts: bool, offset: varint };
