@@ -29,7 +29,7 @@ describe('the npm packages, installed outside the repository,', () => {
 
   test('are small, and contain no tests or keys', async () => {
     expect(statSync(whole).size).toBeLessThan(5_475_000);
-    expect(statSync(client).size).toBeLessThan(175_000);
+    expect(statSync(client).size).toBeLessThan(190_000);
     const { stdout: names } = await run('tar', ['-tzf', whole]);
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });

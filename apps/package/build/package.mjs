@@ -83,6 +83,7 @@ const bundleServer = async () => {
     outdir: undefined,
     outfile: join(out, 'program.cjs'),
     external: [...RXJS, './node.cjs'],
+    lineLimit: 800,
     files: SEPARATE,
   });
 };
@@ -99,10 +100,14 @@ await Promise.all([
     { minifyIdentifiers: true, lineLimit: 800 },
   ),
   // TypeORM names its errors after their classes.
-  bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true }),
+  bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true, lineLimit: 800 }),
   bundle(
     { tideline: 'dist/apps/cli/src/main.js' },
-    { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
+    {
+      files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])),
+      // The command line has no classes that Nest or TypeORM know by name.
+      minifyIdentifiers: true,
+    },
   ),
 ]);
 writeNotices(out, 'tideline', [...inputsOf(results), ...copyServerFiles(out)]);
