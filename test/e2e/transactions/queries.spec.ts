@@ -257,14 +257,14 @@ test.each<[string, (tx: TransactionScope) => unknown, string]>([
   expect(await client.get('default', 'refused')).toBeNull();
 });
 
-test('wrong names and values do not compile', async () => {
+test('wrong names and values do not compile, and are refused', async () => {
+  // @ts-expect-error A member has no such field.
+  await expect(client.transaction((tx) => tx.find(members, { where: { tema: 'red' } }))).rejects.toThrow('field tema');
+  // @ts-expect-error A team is a text.
+  await expect(client.transaction((tx) => tx.first(members, { team: 1 }))).rejects.toThrow('the type string');
+  // @ts-expect-error A rank is a number.
+  await expect(client.transaction((tx) => tx.find(members, { orderBy: 'rank', from: 'a' }))).rejects.toThrow('rank');
   await client.transaction(async (tx) => {
-    // @ts-expect-error A member has no such field.
-    await tx.find(members, { where: { tema: 'red' } });
-    // @ts-expect-error A team is a text.
-    await tx.first(members, { team: 1 });
-    // @ts-expect-error A rank is a number.
-    await tx.find(members, { orderBy: 'rank', from: 'a' });
     const rank: number | undefined = (await tx.first(members, { team: 'blue' }))?.value.rank;
     expect(rank).toBe(1);
   });

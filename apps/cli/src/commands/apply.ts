@@ -125,7 +125,8 @@ is "not read", and leaves the exit code at 0.`,
             [...steps, ...views, ...findings, ...mistakes].map((step) => ({ ...step })),
           );
         else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
-        else say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
+        else if (!findings.some(isHarmful))
+          say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
         const rejected = views.filter(isRejected).map(({ view }) => view);
         if (rejected.length > 0) {
           process.stderr.write(`tideline: correct these views before the nodes restart: ${rejected.join(', ')}\n`);

@@ -111,15 +111,20 @@ const duplicates = async (judged: Judged, rows: readonly Change[], fields: reado
     await Promise.all(others.map(async (key) => [formIn((await reads.get(topic, key)).entry, key), key] as const)),
   );
   for (const { change, form, isNew } of claims) if (!isNew) holders.set(form, change.key);
+  const rivals = new Set<string>();
   const violations = fresh.flatMap(({ change, form }): Violation[] => {
     const other = holders.get(form);
     if (other === undefined) {
       holders.set(form, change.key);
+      rivals.add(form);
       return [];
     }
     const isShown = user.mayReadKey(topic, other);
-    const problem = `${isShown ? `key ${shown(other)}` : 'another entry'} has this value already`;
-    const details = { field: fields.join(', '), problem, ...(isShown && { otherKey: detailOf(other) }) };
+    // A rival in the same request may be refused itself, so it is no entry that the caller could look up.
+    const isRival = rivals.has(form);
+    const name = isShown ? `key ${shown(other)}` : 'another entry';
+    const problem = `${name} ${isRival ? 'is given this value at the same time' : 'has this value already'}`;
+    const details = { field: fields.join(', '), problem, ...(isShown && !isRival && { otherKey: detailOf(other) }) };
     return [{ ...violationOf('not-unique', change, details), isWithinRequest: changes.has(entryName(topic, other)) }];
   });
   if (violations.length > 0 || found.every(({ areAll }) => areAll)) return violations;

@@ -47,7 +47,7 @@ export const listOperations = (services: GatewayServices) => {
         where: anything(
           'The values of fields, as {"author": "ann"}. A list stands for any of its values, a field that holds a list matches by any element, and `$key` selects by keys',
         ),
-        prefix: text('Only keys with this prefix; no index serves such a query'),
+        prefix: text('Only keys with this prefix'),
         orderBy: text('The field by which the entries are ordered; by default their key'),
         order: Type.Optional(Type.Enum(['asc', 'desc'], { description: 'The direction, asc by default' })),
         from: anything('The least value of orderBy, inclusive: a number or a string'),

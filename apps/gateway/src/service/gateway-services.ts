@@ -200,7 +200,7 @@ export class GatewayServices {
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.scriptProducer = new GatewayProducer({ ...parts, cluster });
     this.scriptWrites = new WritePath({ ...parts, producer: this.scriptProducer });
-    this.reads = new FollowingReads({ ...parts, readSeconds });
+    this.reads = new FollowingReads({ ...parts, declared, readSeconds });
     this.kafkaProducer = new GatewayProducer({ ...parts, cluster, keepsPartition: true });
     this.producers = new ProducerAppends({ ...parts, cluster, producer: this.kafkaProducer });
     this.joinedKeys = new JoinedKeys(this);

@@ -89,7 +89,17 @@ describe('random queries', () => {
     '😀',
     'x'.repeat(ITEM_BYTES_MAX),
   ];
-  const INDEXES = [['a'], ['b'], ['a', 'b'], ['tags', 'b'], ['a', 'tags', 'b'], ['tags'], ['b', 'a'], ['in.c', 'tags']];
+  const INDEXES = [
+    ['a'],
+    ['b'],
+    ['a', 'b'],
+    ['tags', 'b'],
+    ['a', 'tags', 'b'],
+    ['tags'],
+    ['b', 'a'],
+    ['a', 'b', 'tags'],
+    ['in.c', 'tags'],
+  ];
   const KEYS = ['a', 'a/1', 'a/2', 'ab', 'b', 'é', '😀', ...Array.from({ length: 30 }, (_, n) => `k${n}`)];
   const valueIn = (row: Row, field: string) =>
     (field === 'in.c' ? (row['in'] as Row | undefined)?.['c'] : row[field]) ?? null;
@@ -100,7 +110,7 @@ describe('random queries', () => {
     return typeof a === 'string' ? Buffer.compare(Buffer.from(a), Buffer.from(b as string)) : Number(a) - Number(b);
   };
   const expected = (rows: [string, Row][], { where = {}, prefix = '', orderBy, order, from, to }: QueryOptions) => {
-    const orderOf = ([key, row]: [string, Row]) => (orderBy === undefined ? key : valueIn(row, orderBy));
+    const orderOf = ([key, row]: [string, Row]) => (orderBy === '$key' ? key : valueIn(row, orderBy!));
     const isIn = (value: unknown, bound: unknown, holds: (order: number) => boolean) =>
       bound === undefined || (typeof value === typeof bound && holds(compare(value, bound)));
     const keys = rows
@@ -156,9 +166,9 @@ describe('random queries', () => {
           const where = Object.fromEntries(
             fields.map((field) => [field, field === '$key' ? some(KEYS, 9) : some(values, 3)]),
           );
-          const orderBy = pick([undefined, 'b', 'b', 'a']);
+          const orderBy = pick(['$key', 'b', 'b', 'a']);
           const bounds =
-            orderBy === undefined ? KEYS : VALUES.filter((value) => typeof value === (n % 2 ? 'string' : 'number'));
+            orderBy === '$key' ? KEYS : VALUES.filter((value) => typeof value === (n % 2 ? 'string' : 'number'));
           const [from, to] = [0, 0].map(() => (below(5) === 0 ? (pick(bounds) as string) : undefined));
           const query = {
             where,
@@ -246,12 +256,20 @@ describe('a large partition', () => {
     expect(() => partition.find({ ...query, where: { tags: 'all', isDraft: null }, total: false })).toThrow(/add \[/);
   });
 
-  test('answers a prefix from its own keys, so that not even a refusal tells of others', () => {
-    expect(parsing({ prefix: 'k00000', where: { tags: 'all' }, orderBy: 'at' })).toMatchObject({
-      total: 10,
+  test('serves a prefix by its keys or by an index, and counts only its own rows', () => {
+    expect(parsing({ prefix: 'k00000', where: { isDraft: true }, orderBy: 'at' })).toMatchObject({
+      total: 4,
       parsed: 10,
     });
-    expect(() => partition.find({ prefix: 'k', where: { author: 'u1' } })).toThrow('no index serves a prefix');
+    expect(parsing({ prefix: 'k01', where: { tags: 'all' }, orderBy: 'at' })).toMatchObject({
+      total: 10_000,
+      parsed: 0,
+    });
+    expect(parsing({ prefix: 'k0', where: { author: 'u3', isDraft: true } })).toMatchObject({
+      total: 100,
+      parsed: 100,
+    });
+    expect(() => partition.find({ prefix: 'k0', where: { isDraft: true } })).toThrow("by: [['isDraft']]");
   });
 
   test('takes another index while it changes, and asks for patience meanwhile', () => {
@@ -374,8 +392,9 @@ describe('an index of a declared topic', () => {
 test.each<[unknown, string]>([
   [{ where: { author: undefined } }, 'where.author is undefined'],
   [{ where: { author: ['a', undefined] } }, 'where.author is undefined'],
-  [{ where: { at: { gt: 1 } } }, 'where.at is neither'],
-  [{ where: { at: new Date(NaN) } }, 'where.at is neither'],
+  [{ where: { at: { gt: 1 } } }, 'There are no operators'],
+  [{ where: { at: new Date(NaN) } }, 'where.at is no date'],
+  [{ orderBy: 'at', to: new Date(8.64e15) }, 'the years 0 to 9999'],
   [{ where: { $key: 1 } }, 'has only texts'],
   [{ where: { a: Array.from({ length: 10_001 }, () => 1) } }, 'at most 10000 values'],
   [{ where: [] }, 'where is an object'],
@@ -383,7 +402,8 @@ test.each<[unknown, string]>([
   [{ author: 'ann' }, 'author is no option of find'],
   [{ orderBy: ['a'] }, 'the name of one field'],
   [{ order: 'DESC' }, 'asc or desc'],
-  [{ from: 1 }, 'unless orderBy is given'],
+  [{ from: '2026' }, 'from needs orderBy'],
+  [{ orderBy: '$key', from: 1 }, 'which is a text'],
   [{ orderBy: 'a', from: 1, to: 'b' }, 'another type'],
   [{ limit: '20' }, 'limit is a whole number'],
   [{ offset: 100_001 }, 'from 0 to 100000'],

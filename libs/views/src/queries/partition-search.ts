@@ -12,6 +12,8 @@ import {
   ITEMS_PER_ROW,
   SEARCH_LIMITS,
   bestPlanOf,
+  cheapestOf,
+  isSure,
   costOf,
   indexPlanOf,
   keyPlanOf,
@@ -47,6 +49,7 @@ const limitsOf = (partitions: number): SearchLimits => ({
   rows: shareOfPartition(SEARCH_LIMITS.rows, partitions),
   rowBytes: Math.max(SEARCH_LIMITS.rowBytes / partitions, SEARCH_LIMITS.rowBytes / 4),
   items: shareOfPartition(SEARCH_LIMITS.items, partitions),
+  otherItems: shareOfPartition(SEARCH_LIMITS.otherItems, partitions),
 });
 
 /** One query in one partition. It is planned and run in one turn, in which the rows do not change. */
@@ -57,6 +60,7 @@ export class PartitionSearch {
   private readonly after: string | null;
   /** Null if the query names its keys, or no plan is within the limits. */
   private readonly plan: QueryPlan | null = null;
+  private readonly ofIndexes: readonly QueryPlan[] = [];
   private readonly mayHaveExpired: boolean;
   private readonly left: { -readonly [Name in keyof SearchLimits]: number };
 
@@ -78,11 +82,10 @@ export class PartitionSearch {
     const { fields, map } = rows;
     // The size of a range of keys is known only once the keys are in order.
     const isNarrowed = matcher.prefix !== '' || (matcher.orderBy === null && (query.from ?? query.to) !== null);
-    const indexes = fields?.isBuilt === true && matcher.prefix === '' ? fields.all : [];
+    this.ofIndexes = fields?.isBuilt === true ? fields.all.map((index) => indexPlanOf(index, matcher)) : [];
     const ofKeys = keyPlanOf(matcher, map.entries);
-    this.plan =
-      bestPlanOf([...indexes.map((index) => indexPlanOf(index, matcher)), ofKeys], this.needs) ??
-      (isNarrowed ? ofKeys : null);
+    const best = bestPlanOf([...this.ofIndexes, ofKeys], this.needs);
+    this.plan = isNarrowed && (best === null || !isSure(best, this.needs)) ? ofKeys : best;
   }
 
   /** Whether `MapView.prepareScan` must return true before `page` is called. */
@@ -111,10 +114,10 @@ export class PartitionSearch {
     const first = new FirstPlaces(needs.wanted, this.descending);
     if (matcher.keys !== null) return this.pageOf(first, selection.offset, this.addRows(matcher.keys, first));
     if (this.plan === null) throw this.refusal();
-    const items = this.plan.index?.items ?? this.rows.map.keyOrder;
-    const plan = this.plan.index === null ? this.keyPlanIn(items) : this.plan;
+    const plan = this.plan.index === null ? this.planWithKeyOrder() : this.plan;
+    const items = plan.index?.items ?? this.rows.map.keyOrder;
     const unlisted: string[] = [];
-    plan.index?.unlisted.walk('', (key) => unlisted.push(key) <= needs.limits.rows);
+    plan.index?.unlisted.walk('', (key) => !matcher.hasKey(key) || unlisted.push(key) <= needs.limits.rows);
     const ranked = selection.counts && plan.isExact ? this.countByRanks(plan) : null;
     const walksAll = selection.counts && ranked === null;
     const total = this.addRows(unlisted, first) + (ranked ?? 0);
@@ -132,6 +135,14 @@ export class PartitionSearch {
     const rest = new FirstPlaces(Math.max(0, needs.wanted - selection.offset), this.descending);
     this.walkInOrder(plan, items, this.afterOffset(items, ranges[0]), rest);
     return this.pageOf(rest, 0, total);
+  }
+
+  /** The order of the keys tells the size of their range. If that is too large, an index may pass the other keys' items instead. */
+  private planWithKeyOrder(): QueryPlan {
+    const ofKeys = this.keyPlanIn(this.rows.map.keyOrder);
+    if (isSure(ofKeys, this.needs)) return ofKeys;
+    const helpful = this.ofIndexes.filter(({ fixed, needsRows, isOrdered }) => fixed > 0 || isOrdered || !needsRows);
+    return helpful.length === 0 ? ofKeys : cheapestOf(helpful, this.needs);
   }
 
   private keyPlanIn(keys: SortedBytes): QueryPlan {
@@ -177,7 +188,7 @@ export class PartitionSearch {
 
   /** Offers every row of the ranges, and returns how many of them match. */
   private walkAll(plan: QueryPlan, items: SortedBytes, first: FirstPlaces): number {
-    if (plan.size > this.left.items) throw this.refusal();
+    if (plan.size > this.left.items + (plan.hasOtherKeys ? this.left.otherItems : 0)) throw this.refusal();
     const seen = plan.hasRepeats ? new Set<string>() : null;
     let matches = 0;
     for (const range of plan.ranges)
@@ -199,7 +210,6 @@ export class PartitionSearch {
     this.walk(items, range, (item) => {
       const rest = item.slice(range.prefix.length);
       if (!first.admits(plan.hasTail ? this.firstOfTies(rest) : rest)) return false;
-      if (--this.left.items < 0) throw this.refusal();
       const place = this.placeOfItem(plan, range, item, null);
       if (place === null) return true;
       this.offer(place, first);
@@ -242,14 +252,17 @@ export class PartitionSearch {
   /** Returns the place of an item's row, or null if that does not match, has expired or was seen already. */
   private placeOfItem(plan: QueryPlan, range: ItemRange, item: string, seen: Set<string> | null): string | null {
     const { conditions, orderBy } = this.matcher;
-    let [start, orderForm] = [0, ''];
+    let [start, orderForm, isMatch] = [0, '', true];
     for (const [i, field] of (plan.index?.fields ?? []).entries()) {
       const end = formEndIn(item, start);
-      if (i >= plan.fixed && conditions.get(field)?.has(item.slice(start, end)) === false) return null;
+      if (i >= plan.fixed && conditions.get(field)?.has(item.slice(start, end)) === false) isMatch = false;
       if (field === orderBy) orderForm = item.slice(start, end);
       start = end;
     }
     const key = item.slice(start);
+    const isOwn = key.startsWith(this.matcher.prefix);
+    if (--this.left[isOwn ? 'items' : 'otherItems'] < 0) throw this.refusal();
+    if (!isOwn || !isMatch) return null;
     if (seen !== null && seen.size === seen.add(key).size) return null;
     if (plan.needsRows) return this.placeOfRow(key);
     if (this.mayHaveExpired && this.rows.map.read(Buffer.from(key, 'latin1'), this.bounds.time) === null) return null;
@@ -284,7 +297,7 @@ export class PartitionSearch {
   private refusal(): TidelineError {
     const { fields, map } = this.rows;
     const { view, time } = this.bounds;
-    if (fields?.isBuilt === false && this.matcher.prefix === '')
+    if (fields?.isBuilt === false)
       return fields.haltReason === null
         ? new TidelineError('not-ready', `the indexes of ${view} are being built: ${fields.builtPercent} %`)
         : new TidelineError('view-halted', `${view} lacks its indexes: ${fields.haltReason}`);

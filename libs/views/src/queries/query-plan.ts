@@ -4,8 +4,16 @@ import type { FieldIndex } from './field-index.js';
 import { textAbove } from './fields.js';
 import type { QueryMatcher } from './query-matcher.js';
 
-/** The work that one query may take in all partitions together. Parsing a row costs about as much as passing twenty items of an index. */
-export const SEARCH_LIMITS = { rows: 10_000, rowBytes: 64 * 1024 * 1024, items: 200_000 } as const;
+/**
+ * The work that one query may take in all partitions together. Parsing a row costs about as much as passing twenty items of an index.
+ * `otherItems` have keys without the query's prefix. They count apart, so that other users' rows hardly decide whether a query is refused.
+ */
+export const SEARCH_LIMITS = {
+  rows: 10_000,
+  rowBytes: 64 * 1024 * 1024,
+  items: 200_000,
+  otherItems: 2_000_000,
+} as const;
 export type SearchLimits = Readonly<Record<keyof typeof SEARCH_LIMITS, number>>;
 export const ITEMS_PER_ROW = SEARCH_LIMITS.items / SEARCH_LIMITS.rows;
 /** The most combinations of listed values that each get a range of their own. */
@@ -34,6 +42,8 @@ export interface QueryPlan {
   readonly needsRows: boolean;
   /** Whether a row may have several items in the ranges. */
   readonly hasRepeats: boolean;
+  /** Whether the ranges may have keys without the query's prefix. */
+  readonly hasOtherKeys: boolean;
   /** Whether the items of the ranges are exactly the matches, so that their ranks count them. */
   readonly isExact: boolean;
   readonly ranges: readonly ItemRange[];
@@ -45,7 +55,10 @@ export const rangeIn = (items: SortedBytes, prefix: string, low: string, high: s
   high: high === null ? (textAbove(prefix) ?? `${items.last ?? ''}\0`) : prefix + high,
 });
 
-export const indexPlanOf = (index: FieldIndex, { conditions, orderBy, low, high }: QueryMatcher): QueryPlan => {
+export const indexPlanOf = (
+  index: FieldIndex,
+  { conditions, orderBy, low, high, prefix: keyPrefix }: QueryMatcher,
+): QueryPlan => {
   const { fields, items, listRows } = index;
   let prefixes = [''];
   let fixed = 0;
@@ -69,7 +82,9 @@ export const indexPlanOf = (index: FieldIndex, { conditions, orderBy, low, high 
     hasTail: fields.length > fixed + 1,
     needsRows: !hasPlaces || [...conditions.keys()].some((field) => !fields.includes(field)),
     hasRepeats,
-    isExact: conditions.size === fixed && !hasRepeats && (isBounded || (low === '' && high === null)),
+    hasOtherKeys: keyPrefix !== '',
+    isExact:
+      keyPrefix === '' && conditions.size === fixed && !hasRepeats && (isBounded || (low === '' && high === null)),
     ranges,
   };
 };
@@ -83,6 +98,7 @@ export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly 
   hasTail: false,
   needsRows: matcher.conditions.size > 0 || matcher.orderBy !== null,
   hasRepeats: false,
+  hasOtherKeys: false,
   isExact: matcher.conditions.size === 0 && (matcher.orderBy === null || (matcher.low === '' && matcher.high === null)),
   ranges,
 });
@@ -96,26 +112,35 @@ export interface PlanNeeds {
 
 /** Returns the items that a plan passes at worst, or as many as cost the same as the rows that it parses. */
 export const costOf = (plan: QueryPlan, { wanted, counts }: PlanNeeds): number => {
-  const endsEarly = wanted === 0 ? plan.isExact : plan.isOrdered && (plan.isExact || (!counts && !plan.needsRows));
+  const isDense = plan.isExact || (!counts && !plan.needsRows && !plan.hasOtherKeys);
+  const endsEarly = wanted === 0 ? plan.isExact : plan.isOrdered && isDense;
   if (endsEarly) return Math.min(plan.size, plan.ranges.length + (plan.hasTail ? 2 * wanted : wanted));
   return plan.size * (plan.needsRows ? ITEMS_PER_ROW : 1);
 };
 
+/** Whether a plan stays within the limits, whatever the rows are. */
+export const isSure = (plan: QueryPlan, needs: PlanNeeds): boolean => {
+  const { limits, wanted } = needs;
+  return (
+    costOf(plan, needs) <=
+    (plan.needsRows ? limits.rows * ITEMS_PER_ROW : Math.max(limits.items, plan.ranges.length + wanted))
+  );
+};
+
 /**
- * Returns the cheapest plan that is sure to stay within the limits. Otherwise it returns an index in the query's order if nothing is counted,
- * since that may reach the page's end in time, or else null.
+ * Returns the cheapest plan that is sure. Otherwise it returns an index in the query's order if nothing is counted, since that may reach the
+ * page's end in time, or else null.
  */
 export const bestPlanOf = (plans: readonly QueryPlan[], needs: PlanNeeds): QueryPlan | null => {
-  const sorted = plans.map((plan) => ({ plan, cost: costOf(plan, needs) })).sort((a, b) => a.cost - b.cost);
-  const sure = sorted.find(
-    ({ plan, cost }) =>
-      cost <=
-      (plan.needsRows
-        ? needs.limits.rows * ITEMS_PER_ROW
-        : Math.max(needs.limits.items, plan.ranges.length + needs.wanted)),
-  );
-  return (sure ?? sorted.find(({ plan }) => plan.index !== null && plan.isOrdered && !needs.counts))?.plan ?? null;
+  const sure = plans.filter((plan) => isSure(plan, needs));
+  const usable =
+    sure.length > 0 || needs.counts ? sure : plans.filter(({ index, isOrdered }) => index !== null && isOrdered);
+  return usable.length === 0 ? null : cheapestOf(usable, needs);
 };
+
+/** Returns the plan with the least work at worst, whatever the limits. */
+export const cheapestOf = (plans: readonly QueryPlan[], needs: PlanNeeds): QueryPlan =>
+  plans.reduce((best, plan) => (costOf(plan, needs) < costOf(best, needs) ? plan : best));
 
 /** Returns the fields of the index that would serve a query best. Those with one value come first. */
 export const idealFieldsOf = ({ conditions, orderBy }: QueryMatcher): string[] => {
@@ -129,7 +154,6 @@ const remedyOf = (matcher: QueryMatcher, indexes: readonly FieldIndex[]): { text
   const by = idealFieldsOf(matcher);
   const text = `[${by.map((field) => `'${field}'`).join(', ')}]`;
   if (matcher.keys !== null) return { text: 'ask for fewer keys', by: null };
-  if (matcher.prefix !== '') return { text: 'no index serves a prefix, so select by a field with where', by: null };
   const fitting = indexes.find(
     ({ fields }) =>
       fields.length === by.length &&
@@ -137,6 +161,8 @@ const remedyOf = (matcher: QueryMatcher, indexes: readonly FieldIndex[]): { text
       (matcher.orderBy ?? fields.at(-1)) === fields.at(-1),
   );
   if (fitting === undefined) return { text: `add ${text} to its option by, as in by: [${text}]`, by };
+  if (matcher.prefix !== '')
+    return { text: 'give total: false, or select by a field and leave the prefix out', by: null };
   if (fitting.unlisted.size > 0)
     return { text: `${fitting.unlisted.size} rows have values that are too large for the index ${text}`, by: null };
   if (fitting.listRows[fitting.fields.indexOf(matcher.orderBy ?? '')] > 0)

@@ -1,7 +1,7 @@
 import type { FieldValue } from './fields.js';
 
 type Leaf = FieldValue | Date | undefined;
-type Wanted<Value> = Value extends undefined ? null : Value extends Date ? Date | string : Value;
+type Wanted<Value> = Value extends undefined ? null : Value;
 
 interface Field<Path, Value, IsList> {
   readonly path: Path;
@@ -71,7 +71,7 @@ export interface Indexed<Row = unknown> {
 
 /**
  * The values that fields must have. A list stands for any of its values, so an empty one matches nothing. A field that holds a list matches
- * by any element. Null also matches a missing field, and undefined is refused: write an optional condition as `...(tag && { tags: tag })`.
+ * by any element. Null also matches a missing field, and undefined is refused: write an optional condition as `...(tag !== undefined && { tags: tag })`.
  * `$key` selects by keys.
  */
 export type Where<Row> = { readonly [Name in FieldOf<Row>]?: AnyOf<ValueAt<FieldsOf<Row>, Name>> } & {
@@ -83,7 +83,7 @@ type Bound<Row, Order> = Order extends '$key' ? string : Exclude<ValueAt<FieldsO
 export interface QueryOptions<Row = unknown, Order = OrderFieldOf<Row>> {
   /** The conditions, which must all hold. They have at most 10,000 values. */
   readonly where?: Where<Row> | undefined;
-  /** Selects the keys that begin with this text. No index serves such a query, so that it tells nothing of other keys. */
+  /** Selects the keys that begin with this text. A reader with rights to some keys gives this or `$key`. */
   readonly prefix?: string | undefined;
   /** Default: the key. Null comes first, then booleans, numbers and texts. Texts sort by their UTF-8 bytes, and equal values by their keys. */
   readonly orderBy?: Order | undefined;

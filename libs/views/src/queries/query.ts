@@ -39,11 +39,16 @@ const isPlainObject = (given: unknown): given is Record<string, unknown> =>
   Object.prototype.toString.call(given) === '[object Object]';
 
 const valueOf = (given: unknown, parameter: string): FieldValue => {
-  const value = given instanceof Date ? (given.toJSON() ?? NaN) : given;
+  // The text of any other year begins with a sign, and does not sort by time.
+  if (given instanceof Date && !/^\d/.test(given.toJSON() ?? '')) wrong(parameter, 'is no date of the years 0 to 9999');
+  const value = given instanceof Date ? given.toJSON() : given;
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
     return value as FieldValue;
   if (value === undefined) wrong(parameter, 'is undefined: leave the field out to match any value, or give null');
-  return wrong(parameter, 'is neither a text, a finite number, a boolean, a date nor null');
+  return wrong(
+    parameter,
+    'is no text, finite number, boolean, date or null. There are no operators: a list means any of its values, and from and to bound orderBy',
+  );
 };
 
 const whereOf = (given: unknown): Query['where'] => {
@@ -70,9 +75,9 @@ export const queryOf = (options: unknown): Query => {
   const [from, to] = ['from', 'to'].map((name) => {
     const bound = valueOf(options[name] ?? null, name);
     if (typeof bound === 'boolean') return wrong(name, 'is a text, a number or a date');
-    return orderBy === KEY_FIELD && typeof bound === 'number'
-      ? wrong(name, 'bounds the key unless orderBy is given')
-      : bound;
+    if (bound !== null && options['orderBy'] === undefined)
+      wrong(name, 'needs orderBy, which names the field that it bounds');
+    return orderBy === KEY_FIELD && typeof bound === 'number' ? wrong(name, 'bounds the key, which is a text') : bound;
   });
   if (from !== null && to !== null && typeof from !== typeof to) wrong('to', 'has another type than from');
   return { where: whereOf(where), prefix, orderBy, order, from, to };

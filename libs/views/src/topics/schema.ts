@@ -5,15 +5,15 @@ export interface Schema<Input = unknown, Output = Input> {
     readonly vendor: string;
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
     /** Standard JSON Schema, which some validators implement beside it. */
-    readonly jsonSchema?: {
-      readonly input: (options: {
-        readonly target: 'draft-07';
-        readonly libraryOptions?: Record<string, unknown>;
-      }) => object;
-    };
+    readonly jsonSchema?: { readonly input: JsonSchemaOf; readonly output?: JsonSchemaOf };
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
+
+type JsonSchemaOf = (options: {
+  readonly target: 'draft-07';
+  readonly libraryOptions?: Record<string, unknown>;
+}) => object;
 
 type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }

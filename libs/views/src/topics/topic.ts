@@ -174,7 +174,7 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  *
  * `unique: ['email', ['team', 'name']]` and `belongsTo: { author: users }` are *constraints*. They see values as readers get them, and
  * exempt null and missing fields. Each has an index. A violation is `not-unique` or `missing-parent`, with `topic`, `key` and `field` in its
- * details, and `otherKey` for a writer who may read that entry.
+ * details, and `otherKey` if a stored entry that the writer may read has the value. A row may name any parent, whatever its writer's rights.
  *
  * - A write that they concern is a transaction of at most 4,096 writes in 64 partitions, and is judged by its end state. `unique` reads all
  *   partitions of its topic when a value changes. A deletion reads all partitions of the topics below it.

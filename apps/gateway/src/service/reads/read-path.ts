@@ -37,6 +37,7 @@ import {
   type ArchivePage,
   type ArchiveRequest,
   type CopiedStates,
+  type DeclaredTopics,
   type RemovedEntry,
   type Entry,
   type HashScanPage,
@@ -59,9 +60,10 @@ import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
 import { RequestMemory } from '../memory/request-memory.js';
 import { shownTo } from './dead-letter-rights.js';
 import { withPartials } from './hidden-projections.js';
+import { checkFields } from './query-fields.js';
 import { shownStream } from './shown-streams.js';
 import { type TopicDirectory } from '../topic-directory.js';
-import type { User } from '../../access/user.js';
+import { SYSTEM_USER, type User } from '../../access/user.js';
 
 export interface ChangedKey {
   readonly key: Buffer;
@@ -128,6 +130,7 @@ export interface ReadPathParts {
   readonly views: ViewQuery;
   readonly topics: TopicDirectory;
   readonly level: ClusterLevel;
+  readonly declared?: DeclaredTopics;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
   /** The budget that the gateway's requests share. Without it, the reads have one of their own. */
@@ -387,7 +390,11 @@ export class ReadPath {
     timeoutMs?: number,
   ): Promise<ScanRead> {
     allowSelection(user, viewName, request.selection);
-    if (request.selection.kind === 'find') this.parts.level.assert(LEVEL_OF.queries, 'find');
+    if (request.selection.kind === 'find') {
+      this.parts.level.assert(LEVEL_OF.queries, 'find');
+      // A constraint asks for any parent's key, also one that the field cannot hold.
+      if (user !== SYSTEM_USER) checkFields(this.parts.declared?.byName.get(viewName), request.selection.query);
+    }
     const deadlineMs = this.points.deadlineMs(timeoutMs);
     const readable = await this.parts.topics.readable(viewName);
     const { reached, ...page } = await this.scans.scan(readable, request, consistency, deadlineMs);
@@ -531,9 +538,18 @@ export const allowSelection = (user: User, view: string, selection: Selection): 
     return user.allowAll('read', view, selection.kind === 'scan' ? selection.prefix : undefined);
   const { where, prefix } = selection.query;
   const keys = where[KEY_FIELD] as readonly string[] | undefined;
-  if (keys === undefined) return user.allowAll('read', view, prefix === '' ? undefined : Buffer.from(prefix));
-  user.know(view);
-  if (!user.may('read', view)) for (const key of keys) user.allow('read', view, Buffer.from(key));
+  if (keys !== undefined) {
+    user.know(view);
+    if (!user.may('read', view)) for (const key of keys) user.allow('read', view, Buffer.from(key));
+    return;
+  }
+  try {
+    user.allowAll('read', view, Buffer.from(prefix));
+  } catch (error) {
+    if (isTidelineError(error, 'forbidden'))
+      error.message += ', or a query with the prefix or $key of keys that it may read';
+    throw error;
+  }
 };
 
 const notAnswered = (count: number): { found: Buffer; position: Position } => {

@@ -1,0 +1,43 @@
+import { expect, test } from '@jest/globals';
+import { z } from 'zod';
+import { queryOf, topic, type Schema } from '#views';
+import { checkFields } from './query-fields.js';
+
+const booking = z.object({
+  size: z.int().nullable(),
+  start: z.coerce.date(),
+  tags: z.array(z.string()),
+  room: z.object({ name: z.string() }).optional(),
+  extra: z.record(z.string(), z.number()),
+  code: z.string().transform(Number),
+});
+const check = (value: Schema, query: object) => () => checkFields(topic('t', { value }), queryOf(query));
+
+test.each([
+  { where: { size: ['4', 4], tags: 'a', 'room.name': null, 'extra.any': 1, code: 7, $key: 'k', start: [] } },
+  { where: { start: new Date(5) }, orderBy: 'start', from: '2029-01-01T22:00:00.000Z' },
+])('a query that may match passes (%#)', (query) => {
+  expect(check(booking, query)).not.toThrow();
+});
+
+test.each<[object, string]>([
+  [{ where: { key: 'k' } }, 'field key of topic t is not in its schema; there are $key, size, start'],
+  [{ where: { 'room.nam': 'a' } }, 'room.nam of topic t is not in'],
+  [{ orderBy: 'strat' }, 'strat of topic t is not in'],
+  [{ where: { size: '4' } }, 'has the type integer or null, and not string'],
+  [{ where: { tags: 1 } }, 'has the type string, and not number'],
+  [{ orderBy: 'start', to: '2029-01-01T23:00:00+05:00' }, 'in the form 2029-01-01T18:00:00.000Z'],
+  [{ orderBy: 'start', from: 1000 }, 'in the form 1970-01-01T00:00:01.000Z'],
+])('a query that cannot match is refused with the reason (%#)', (query, problem) => {
+  expect(check(booking, query)).toThrow(problem);
+});
+
+test('a schema that may give any field takes any query', () => {
+  const open = [
+    z.any(),
+    booking.loose(),
+    booking.transform((value) => value),
+    z.union([booking, z.object({ other: z.string() })]),
+  ];
+  for (const value of open) expect(check(value, { where: { other: 'a' } })).not.toThrow();
+});
