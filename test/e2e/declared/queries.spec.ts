@@ -18,6 +18,7 @@ const articles = topic('articles', { value: article, partitions: 3, by: [['tags'
 const cards = table(articles)
   .map(({ author, tags }) => ({ name: author.name, tagCount: tags.length }))
   .view({ name: 'cards', version: 1, by: [['name', 'tagCount']] });
+const holds = topic('holds', { value: z.object({ seat: z.int() }), compact: true, by: [['seat']] });
 const votes = topic('votes', { events: { cast: z.object({}) } });
 const scores = fold(votes, {
   name: 'scores',
@@ -33,7 +34,7 @@ let client: TidelineClient;
 const keysOf = ({ entries }: { entries: readonly { key: string }[] }) => entries.map(({ key }) => key);
 
 beforeAll(async () => {
-  node = await startTestNode({ views: [articles, cards, votes, scores], topics: ['plain:2'] });
+  node = await startTestNode({ views: [articles, cards, holds, votes, scores], topics: ['plain:2'] });
   ({ client } = node);
   rest = { httpAddress: new URL(node.url).host };
   for (let n = 0; n < 6; n++) {
@@ -71,6 +72,17 @@ test('topics, projections and derived views have the last write, and describe th
     ['articles', 'cards', 'scores'].map((view) => call<{ by: unknown }>(rest, `/v1/views/${view}`)),
   );
   expect(described.map(({ by }) => by)).toEqual([articles.by, [['name', 'tagCount']], [['n']]]);
+});
+
+test('an index of a compacted topic has no rejected write and no expired entry', async () => {
+  const handle = client.topic(holds);
+  await handle.set('a', { seat: 1 }, { ttlMs: 60_000 });
+  await handle.set('b', { seat: 1 });
+  await expect(handle.set('b', { seat: 2 }, { ifAbsent: true })).rejects.toMatchObject({ code: 'condition-failed' });
+  await client.command('holds', 'c', 'setnx', ['{"seat":1}']);
+  expect(keysOf(await handle.find({ where: { seat: 1 } }))).toEqual(['a', 'b', 'c']);
+  await node.advance('1m');
+  expect(await handle.find({ where: { seat: 1 }, limit: 0 })).toMatchObject({ total: 2 });
 });
 
 test('wrong names and values do not compile, and undefined is refused', async () => {

@@ -103,6 +103,24 @@ test('a key that a producer put in another partition is found, and its latest va
   redis.close();
 });
 
+test('a query counts a key once, by its latest value in any partition, also when it is live', async () => {
+  const key = Buffer.from('moving');
+  const usual = partitionOf(key, customers.length);
+  const write = (partition: number, tier: string, timestamp: number) => {
+    customers[partition % 3].append({ key, value: Buffer.from(JSON.stringify({ tier })), timestamp });
+    broker.changed();
+  };
+  const totalOf = async (tier: string[]) => (await node.client.find('customers', { where: { tier } })).total;
+  const totals = node.client.live(() => totalOf(['gold']))[Symbol.asyncIterator]();
+  expect((await totals.next()).value).toBe(0);
+  write(usual, 'gold', Date.now());
+  expect((await totals.next()).value).toBe(1);
+  write(usual + 1, 'silver', Date.now() + 1000);
+  expect((await totals.next()).value).toBe(0);
+  await totals.return!();
+  expect(await totalOf(['gold', 'silver'])).toBe(1);
+});
+
 test('a topic that is deleted and recreated has only its new entries', async () => {
   const value = async (): Promise<string> => (await get('o1', 'shop.orders')).text();
   expect(await value()).toBe('{"total":7}');

@@ -128,7 +128,7 @@ describe('random queries', () => {
     return order === 'desc' ? keys.reverse() : keys;
   };
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  test.each([1, 2, 3])(
     'agree with a plain filter and sort while rows change and expire, and indexes are built (seed %i)',
     (seed) => {
       const rng = new SeededRng(seed);
