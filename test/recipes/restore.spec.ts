@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { restoreBackup } from '#backup';
 import { nameOfTopic } from '#views';
@@ -27,7 +28,6 @@ const page = runPage();
 const folder = mkdtempSync(join(tmpdir(), 'tideline-recipes-'));
 const backupOf = (name: string): string => join(folder, `backup ${name}`);
 const coming = shopWrites(1, 0, 4 * 3_600_000).filter(({ topic }) => SOURCES.includes(topic));
-let lastTimestamp = 0;
 let afterCommit: number;
 
 const start = (name: string): Promise<TestNode> =>
@@ -39,10 +39,14 @@ const start = (name: string): Promise<TestNode> =>
     options: { 'data-dir': join(folder, name) },
   });
 
-/** Returns the node's time, in a millisecond that no record has had. */
-const nextTimestamp = async (node: TestNode): Promise<number> => {
-  while (node.clock.wallMs() <= lastTimestamp) await node.advance(1);
-  return (lastTimestamp = node.clock.wallMs());
+/**
+ * Returns the node's time, in a millisecond in which no record was appended. Streams order live records by their log times, and the reference
+ * by their timestamps. `advance` would wait for the open transaction.
+ */
+const nextTimestamp = async ({ clock }: TestNode): Promise<number> => {
+  const lastMs = clock.wallMs();
+  while (clock.wallMs() <= lastMs + 1) await setTimeout(1);
+  return clock.wallMs();
 };
 
 const write = async (node: TestNode, count: number): Promise<void> => {
@@ -116,7 +120,6 @@ test.each([
   try {
     // The new node's clock begins at the real time. The joins and sessions of the backup are still open after this jump.
     await node.advance(clock.wallMs() - node.clock.wallMs());
-    lastTimestamp = 0;
     await write(node, 12);
     expect(kept).toContain((await expectRecordsOfSqlite(node)).filter(({ key }) => key === 'cut').length);
   } finally {
