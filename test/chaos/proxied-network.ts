@@ -189,8 +189,11 @@ class ProxiedConnection {
 
   reset(): void {
     this.closed();
-    if (!this.socket.destroyed) this.socket.resetAndDestroy();
-    if (this.target && !this.target.destroyed) this.target.resetAndDestroy();
+    for (const socket of [this.socket, this.target]) {
+      // Node cannot reset a socket that is shutting down, and then never closes its handle.
+      if (socket?.writableEnded) socket.destroy();
+      else if (socket?.destroyed === false) socket.resetAndDestroy();
+    }
   }
 }
 
