@@ -3,7 +3,8 @@ import { COMMANDS_MAX, TidelineError } from '#kernel';
 import { parentKeyIn, type ConstrainedTopics, type Reference } from '#views';
 import type { User } from '../access/user.js';
 import type { Change, Changes } from './end-state.js';
-import { entryName, type GuardedReads } from './guarded-reads.js';
+import type { GuardedReads } from './guarded-reads.js';
+import { entryName } from '../transactions/request-names.js';
 
 /** A request while its constraints are checked. */
 export interface Judged {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { partsByPartition } from '#client';
 import type { AppendResult, LogTopic, Target } from '#command-log';
 import { TidelineError, asLogTime, newCountIn, partitionOf, repartitioned, type Rng } from '#kernel';
@@ -23,6 +22,7 @@ import type { ProducedPart } from '../service/writes/record-appends.js';
 import type { ProducedRecords } from '../service/writes/write-path.js';
 import type { TopicWrite, WriteOutcome } from '../transactions/transaction-request.js';
 import type { Commit, ConstrainedCommits } from './constrained-commits.js';
+import { digestOf } from '../transactions/request-names.js';
 
 export interface ConstrainedAppendsParts {
   readonly declared: DeclaredTopics;
@@ -42,9 +42,6 @@ export interface Append<Result> {
   /** Appends the records without a round. It is called if no constraint concerns them. */
   readonly plain: () => Promise<Result>;
 }
-
-const digestOf = (content: string | Uint8Array): string =>
-  createHash('sha256').update(content).digest('base64url').slice(0, 22);
 
 const writesOf = (topic: string, records: readonly RecordInput[]): TopicWrite[] =>
   records.map((record) => ({ topic, record }));

@@ -27,9 +27,10 @@ import type {
 } from '../transactions/transaction-request.js';
 import { cascade } from './cascade.js';
 import { changesOf, type Change } from './end-state.js';
-import { GuardedReads, entryName } from './guarded-reads.js';
+import { GuardedReads } from './guarded-reads.js';
 import { KeyOrder } from './key-order.js';
 import { violationsOf, type Violation } from './violations.js';
+import { entryName } from '../transactions/request-names.js';
 
 const PAUSE_MS_MAX = 100;
 /** Reads of a round's partitions wait for it, so a bulk load keeps its rounds short. */

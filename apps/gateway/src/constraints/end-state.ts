@@ -12,7 +12,8 @@ import {
 } from '#wire';
 import type { TopicWrite } from '../transactions/transaction-request.js';
 import { effectOf } from '../service/writes/constrained-records.js';
-import { entryName, type GuardedReads } from './guarded-reads.js';
+import type { GuardedReads } from './guarded-reads.js';
+import { entryName } from '../transactions/request-names.js';
 
 /** The last thing that a request does to one entry. */
 export interface Change {

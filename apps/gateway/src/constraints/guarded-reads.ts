@@ -6,12 +6,10 @@ import type { EntryCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryRead, ReadPath, ScanRead } from '../service/reads/read-path.js';
 import type { TopicCondition } from '../transactions/transaction-request.js';
+import { entryName } from '../transactions/request-names.js';
 
 const QUERIES_AT_ONCE = 16;
 const PAGE_BYTES = 512 * 1024;
-
-/** Names an entry among those of all topics. A topic's name has no slash. */
-export const entryName = (topic: string, key: Uint8Array): string => `${topic}/${Buffer.from(key).toString('latin1')}`;
 
 export const isMissingTopic = (error: unknown): boolean =>
   isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-view');

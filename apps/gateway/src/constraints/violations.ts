@@ -11,7 +11,8 @@ import {
 } from '#views';
 import type { Judged } from './cascade.js';
 import type { Change } from './end-state.js';
-import { entryName, isMissingTopic } from './guarded-reads.js';
+import { isMissingTopic } from './guarded-reads.js';
+import { entryName } from '../transactions/request-names.js';
 
 /** The most other holders of a request's values that one attempt reads. */
 const HOLDERS_MAX = 100;
@@ -97,7 +98,7 @@ const duplicates = async (judged: Judged, rows: readonly Change[], fields: reado
     const { entry } = await reads.get(topic, change.key);
     const form = formOfValues(values);
     const isNew = form !== formIn(entry, change.key);
-    // Nobody else can have taken the value while the entry has it.
+    // An unchanged value needs no search for other holders: a guard on the entry's offset shows that the entry still has the value.
     if (!isNew) reads.guardOffset(topic, change.key, entry);
     return [{ change, values, form, isNew }];
   };

@@ -6,6 +6,7 @@ import { KEY_FIELD, otherKeysOf, type RangeCondition } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
 import { placeOfLetters } from '../groups/group-offsets.js';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
+import { entryName } from './request-names.js';
 
 /** A part has the conditions and records of one request in one partition. */
 export interface PlannedPart {
@@ -49,9 +50,6 @@ export const bytesOf = ({ conditions, ranges = [], writes }: TransactionRequest)
   ranges.reduce((sum, range) => sum + bytesOfRange(range), 0) +
   writes.reduce((sum, { record }) => sum + recordBytes(record), 0) +
   conditions.reduce((sum, { key }) => sum + key.length, 0);
-
-const entryName = (topic: string, key: Uint8Array): string =>
-  `${topic}/${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
 
 /** @throws TidelineError `cross-partition` */
 const partitionOfRecord = ({ key, op }: RecordInput, partitions: number, idempotencyKey: string | null): number => {

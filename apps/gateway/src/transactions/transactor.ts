@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import type { CommandLog, GroupCalls, LogTopic } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTidelineError, type Rng } from '#kernel';
 import type { ViewQuery } from '#views';
@@ -19,6 +18,7 @@ import { ConsumedRecords } from './consumed-records.js';
 import { planOf, topicNamesOf } from './round-plan.js';
 import { checkTransaction, commandFailed, withFailedKey } from './transaction-checks.js';
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
+import { digestOf } from './request-names.js';
 
 export interface TransactorParts {
   readonly log: CommandLog;
@@ -36,9 +36,6 @@ export interface TransactorParts {
   /** The way to the coordinator. Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
 }
-
-const digestOf = (content: string | Uint8Array): string =>
-  createHash('sha256').update(content).digest('base64url').slice(0, 22);
 
 const readsOf = ({ conditions, ranges }: TransactionRequest): readonly { readonly topic: string }[] =>
   ranges === undefined ? conditions : [...conditions, ...ranges];
