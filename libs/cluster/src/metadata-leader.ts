@@ -50,7 +50,15 @@ import { checkBesideSplit, decideSplit } from './split-rules.js';
 import { Splitter, splitSteps, topicsBeingSplit, type SplitLeader, type SplitNodes } from './splits.js';
 import { takeoverOf } from './takeover.js';
 import { TermState } from './term-state.js';
-import { alterTopic, assertDistinctName, createTopic, deleteTopic, recordOfTopic, type TopicSpec } from './topics.js';
+import {
+  alterTopic,
+  assertDistinctName,
+  bindTopic,
+  createTopic,
+  deleteTopic,
+  recordOfTopic,
+  type TopicSpec,
+} from './topics.js';
 import { lateTtlChanges } from './ttl-changes.js';
 
 /** Commands that wait for their turn; beyond it the answer is `overloaded`. */
@@ -245,6 +253,10 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     });
     await this.follower.opened();
     return { exists: metadata.topics.has(topic.name) };
+  }
+
+  async bindTopic({ group, intake }: { readonly group: GroupId; readonly intake: string | null }): Promise<void> {
+    await this.commit(() => bindTopic(group, intake, this.metadata));
   }
 
   async checkedTopics(): Promise<readonly string[]> {

@@ -75,6 +75,8 @@ export interface TopicEntry extends Omit<TopicSettings, 'partitions'>, WithConfi
   readonly expiredSince?: number;
   /** Present if the view's TTL is not the one that the topic was created with, or has not always been. */
   readonly ttlChange?: TtlChange;
+  /** The kind of source whose intake alone writes the topic. */
+  readonly intake?: string;
   readonly growth?: Growth;
   /** Present from the publication of a split until its views have snapshots. */
   readonly isSettling?: true;
@@ -150,7 +152,7 @@ const isTtlChange = (value: unknown): value is TtlChange => {
 };
 
 export const parseTopicEntry = (json: string): TopicEntry | null => {
-  const { name, partitions, configs, expiredSince, ttlChange, splits, growth, isSettling, ...given } =
+  const { name, partitions, configs, expiredSince, ttlChange, splits, growth, isSettling, intake, ...given } =
     parseObject(json) ?? {};
   if (typeof name !== 'string' || !TOPIC_NAME_PATTERN.test(name)) return null;
   if (!Array.isArray(partitions) || !partitions.every((group) => isNumberUpTo(group, GROUP_MAX))) return null;
@@ -166,6 +168,7 @@ export const parseTopicEntry = (json: string): TopicEntry | null => {
     ...(isCount(expiredSince) && { expiredSince }),
     ...(Array.isArray(splits) && splits.every(isSplit) && { splits }),
     ...(isTtlChange(ttlChange) && { ttlChange }),
+    ...(typeof intake === 'string' && { intake }),
     ...(isGrowth(growth) && { growth }),
     ...(isSettling === true && { isSettling }),
     ...withConfigs(kept),

@@ -21,6 +21,7 @@ import {
   TidelineError,
   asGroupId,
   GROUPS_TOPIC,
+  INTAKE_TOPIC,
   nameProblem,
   sameButForCase,
   topicSettingsOf,
@@ -46,6 +47,8 @@ import { withTtlOfConfigs } from './ttl-changes.js';
 /** A topic with the settings that are given for it. */
 export interface TopicSpec extends GivenTopicSettings, WithConfigs {
   readonly name: string;
+  /** See TopicEntry. */
+  readonly intake?: string;
 }
 
 const validSettings = (given: GivenTopicSettings): TopicSettings => {
@@ -99,7 +102,7 @@ export const assertDistinctName = (name: string, { topics }: ClusterMetadata): v
 
 /** Errors: `bad-request`, `unsupported-version`, `not-ready`. */
 const checkName = (name: string, { level, nodes }: Members): void => {
-  if (name === GROUPS_TOPIC || nameProblem(name) === null) return;
+  if (name === GROUPS_TOPIC || name === INTAKE_TOPIC || nameProblem(name) === null) return;
   const problem = topicNameProblem(name);
   if (problem !== null) throw new TidelineError('bad-request', problem);
   const present = [...nodes.values()].filter(({ state }) => state !== 'gone');
@@ -126,9 +129,15 @@ const checkCompaction = (
     );
 };
 
+/** Errors: `unsupported-version`, `not-ready`. */
+const assertIntakesKnown = ({ level, nodes }: Members): void => {
+  const present = [...nodes.values()].filter(({ state }) => state !== 'gone');
+  assertLevel({ level, nodes: present }, LEVEL_OF.intakes, 'topics that follow PostgreSQL');
+};
+
 /** `configured`: voters and learners of group 0. Errors: `bad-request`, `topic-exists`, `no-room`. */
 export const createTopic = (
-  { name, configs, ...given }: TopicSpec,
+  { name, configs, intake, ...given }: TopicSpec,
   metadata: ClusterMetadata,
   configured: readonly NodeId[],
   beats: ReadonlyMap<NodeId, Beat> = new Map(),
@@ -144,6 +153,7 @@ export const createTopic = (
     checkSpread(settings, members);
     checkCompaction(settings, configs ?? {}, members);
     if (settings.expiredTo !== undefined) checkExpiryTarget(name, settings.expiredTo, metadata);
+    if (intake !== undefined || name === INTAKE_TOPIC) assertIntakesKnown(members);
     const wanted = { ...settings, ...regionsOf(settings, members) };
     const chosen = choosePlaces(wanted, members.withConfigured(configured), places.values());
     if (chosen.some(({ voters }) => voters.length === 0)) {
@@ -151,7 +161,13 @@ export const createTopic = (
     }
     assertFilesFor(chosen, places.values(), beats);
     return [
-      recordOfTopic({ ...settings, name, partitions, ...withConfigs(configs) }),
+      recordOfTopic({
+        ...settings,
+        name,
+        partitions,
+        ...withConfigs(configs),
+        ...(intake !== undefined && { intake }),
+      }),
       ...chosen.map((place, i) => recordOf(placeKey(partitions[i]), place)),
     ];
   }
@@ -230,6 +246,16 @@ export const alterTopic = (
   if (expiredTo) checkExpiryTarget(topic.name, expiredTo, metadata);
   const { expiredTo: _expiredTo, expiredSince: _expiredSince, ...rest } = altered;
   return [recordOfTopic({ ...rest, ...(expiredTo && { expiredTo, expiredSince: wallMs }) })];
+};
+
+/** `group` is the first partition of the topic, and null unbinds it. Errors: `unknown-topic`, `unsupported-version`, `not-ready`. */
+export const bindTopic = (group: GroupId, intake: string | null, metadata: ClusterMetadata): readonly RecordInput[] => {
+  const topic = metadata.topicOf(group);
+  if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
+  const { intake: before = null, ...unbound } = topic;
+  if (intake === before) return [];
+  assertIntakesKnown(metadata.members);
+  return [recordOfTopic({ ...unbound, ...(intake !== null && { intake }) })];
 };
 
 /** `group` is the first partition of the topic. Errors: `bad-request`. */

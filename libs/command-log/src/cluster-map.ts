@@ -94,7 +94,7 @@ export const successorIdOf = (clusterId: string, rng: Rng): string =>
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${originOf(clusterId)}-${firstGroup}`;
 
 export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic => {
-  const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions, ttlChange } = topic;
+  const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions, ttlChange, intake } = topic;
   const compaction = sharedId === undefined ? compactionOf(topic) : null;
   return {
     name,
@@ -105,6 +105,7 @@ export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic
     ...withConfigs(configs),
     ...(compaction && { compaction }),
     ...(ttlChange && { ttlChange }),
+    ...(intake !== undefined && { intake }),
     ...(splits && { splits }),
     ...(nextPartitions && { nextPartitions }),
   };

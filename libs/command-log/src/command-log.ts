@@ -42,6 +42,8 @@ export interface LogTopic extends WithConfigs, WithSplits {
   readonly compaction?: Compaction;
   /** Present if the TTL in `view` has been changed. */
   readonly ttlChange?: TtlChange;
+  /** The kind of source whose intake alone writes the topic. Default reads wait for that intake. */
+  readonly intake?: string;
   /** Present if other programs write the topic by their own rules. */
   readonly shared?: SharedTopic;
 }

@@ -14,6 +14,7 @@ export * from './exact-json.js';
 export * from './file-text.js';
 export * from './glob.js';
 export * from './hidden-keys.js';
+export * from './intake-source.js';
 export * from './json-value.js';
 export * from './key-hash.js';
 export * from './level.js';

@@ -133,6 +133,8 @@ export const LEVEL_OF = {
   rangeConditions: 7,
   /** 0.5.0: `unique` and `belongsTo`: their errors, the guards and refusals of rounds, and the constraints in beats. */
   constraints: 7,
+  /** 0.5.0: topics that are bound to an intake, the topic of its state, its calls, and its report in beats. */
+  intakes: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

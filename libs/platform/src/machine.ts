@@ -1,7 +1,16 @@
 import { pbkdf2 } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import type { Catalog } from '#catalog';
-import { systemClock, systemIds, systemRng, systemScheduler, type Clock, type Rng, type Scheduler } from '#kernel';
+import {
+  systemClock,
+  systemIds,
+  systemRng,
+  systemScheduler,
+  type Clock,
+  type IntakeSource,
+  type Rng,
+  type Scheduler,
+} from '#kernel';
 import { tcpTransportWith, type Transport, type TransportTls } from '#net';
 import { nodeFileSystem, type FileSystem } from '#storage';
 import { oldSpaceBytesMax, systemHeap, type Heap } from './heap.js';
@@ -30,6 +39,8 @@ export interface Machine {
   lookUp(host: string): Promise<readonly { readonly address: string; readonly family: number }[]>;
   /** Default: the database of the URL. The materializer supplies that, so that other programs load no driver. */
   readonly openCatalog?: (url: string) => Promise<Catalog>;
+  /** Default: the PostgreSQL of the URL, which the materializer supplies. */
+  readonly intakeSourceOf?: (url: string) => IntakeSource;
   readonly joinKeyOf: typeof joinKeyOf;
   readonly joinSecretOf: typeof joinSecretOf;
   /** Hashes passwords in another thread. */

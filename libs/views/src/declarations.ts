@@ -21,6 +21,7 @@ import {
   withParents,
   type ConstrainedTopics,
 } from './topics/constraints.js';
+import { followedTopicOf } from './topics/followed-topics.js';
 import { isAsynchronous, type Schema } from './topics/schema.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
@@ -172,6 +173,7 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
   }
   assertTargetsFit(definitions, found);
   found.forEach(assertWritable);
+  found.forEach(followedTopicOf);
   assertConstraintsFit(definitions, found);
   return found;
 };

@@ -124,6 +124,8 @@ export { validate, type InputOf, type Misfit, type OutputOf, type Schema } from 
 export { conditionHolds } from './types/conditions.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
+export * from './topics/followed-topics.js';
+export type { PostgresBinding, PostgresEvents, PostgresRows } from './topics/postgres-binding.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';
 export * from './topics/topic-writes.js';

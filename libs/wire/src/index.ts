@@ -67,6 +67,7 @@ export {
   type StreamClockFigures,
 } from './messages/projection-service-v1.js';
 export * from './messages/feed-service-v1.js';
+export * from './messages/intake-service-v1.js';
 export * from './messages/meeting-service-v1.js';
 export * from './messages/memory-service-v1.js';
 export {

@@ -137,6 +137,10 @@ export class MemoryController implements ControllerCalls {
     return { exists: true };
   }
 
+  bindTopic(): Promise<void> {
+    return Promise.reject(new TidelineError('method-not-allowed', 'this cluster has no intakes'));
+  }
+
   /** The nodes of this cluster declare no topics. */
   async checkedTopics(): Promise<readonly string[]> {
     return [];

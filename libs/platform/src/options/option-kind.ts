@@ -175,6 +175,21 @@ export const catalogUrl: OptionKind<string> = {
   format: String,
 };
 
+export const postgresUrl: OptionKind<string | null> = {
+  placeholder: 'URL',
+  allowed: 'postgres://USER:PASSWORD@HOST:PORT/DATABASE',
+  parse: (text, cwd) => (text.startsWith('sqlite:') ? REJECTED : catalogUrl.parse(text, cwd)),
+  format: (value) => value ?? 'none',
+};
+
+/** PostgreSQL's names of slots have up to 63 characters, and that of a copy adds to this one. */
+export const slotName: OptionKind<string> = {
+  placeholder: 'NAME',
+  allowed: '1 to 40 lower-case letters, digits or underscores',
+  parse: (text) => (/^[a-z0-9_]{1,40}$/.test(text) ? text : REJECTED),
+  format: String,
+};
+
 /** The most items in a list option. A longer list is taken to be a mistake. */
 const LIST_ITEMS_MAX = 64;
 

@@ -365,6 +365,19 @@ export const OPTION_TABLE = {
     VIEW_TIME_MAX_MS,
     "time after which one call of a view's function or of a schema is stopped, which halts that view or refuses that write",
   ),
+  postgres: view(
+    VIEW,
+    kind.postgresUrl,
+    null,
+    'the PostgreSQL database that topics with the option postgres follow or fill',
+    { fallbackText: 'none', secret: true },
+  ),
+  'postgres-slot': view(
+    VIEW,
+    kind.slotName,
+    'tideline',
+    'name of the replication slot and of the publication in that database; each cluster needs its own',
+  ),
   'catalog-url': view(
     VIEW,
     kind.catalogUrl,

@@ -2,6 +2,13 @@ import { TidelineError, VIEW_LIMIT_NAMES, topicNameProblem, topicSettingsOf, typ
 import { placeOfCaller, type Place } from '../boundary/places.js';
 import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
 import type { By, KeyFieldOf, OrderFieldOf } from '../queries/query-types.js';
+import {
+  postgresProblem,
+  withPostgresDefaults,
+  type PostgresBinding,
+  type PostgresEvents,
+  type PostgresRows,
+} from './postgres-binding.js';
 import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
@@ -15,6 +22,7 @@ interface Declared {
   readonly check: 'node' | 'client';
   /** The option `upgrade`: one function, or one for each type of event that has changed. */
   readonly upgrade?: UpgradeFunction | Readonly<Record<string, UpgradeFunction>>;
+  readonly postgres?: PostgresBinding;
 }
 
 /** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
@@ -86,6 +94,7 @@ interface GivenOptions extends TopicOptions {
   readonly by?: unknown;
   readonly unique?: unknown;
   readonly belongsTo?: unknown;
+  readonly postgres?: unknown;
 }
 
 const listsOf = (unique: readonly unknown[]): unknown[][] => unique.map((fields) => [fields].flat());
@@ -115,7 +124,7 @@ const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): s
 };
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
-  const { value, events, check, upgrade, by, unique, belongsTo, ...settings } = options;
+  const { value, events, check, upgrade, by, unique, belongsTo, postgres, ...settings } = options;
   const unknown = Object.keys(settings).find((option) => !Object.hasOwn(SETTINGS, option));
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
@@ -134,7 +143,8 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
     (events !== undefined || checked.view?.kind === 'none' || check === 'client')
   )
     return 'unique and belongsTo are for a topic of values with a view, whose writes the node checks';
-  return byProblem(by) ?? uniqueProblem(unique) ?? parentsProblem(name, options) ?? upgradeProblem(upgrade, events);
+  const ofFields = byProblem(by) ?? uniqueProblem(unique) ?? parentsProblem(name, options);
+  return ofFields ?? upgradeProblem(upgrade, events) ?? postgresProblem(postgres, events !== undefined);
 };
 
 /**
@@ -202,6 +212,8 @@ export function topic<Value extends Schema>(
     )[];
     /** The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it. */
     readonly belongsTo?: { readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string };
+    /** The table that the topic follows, or fills, on a node with `--postgres`. */
+    readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string>;
   },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(
@@ -210,6 +222,8 @@ export function topic<Events extends EventSchemas>(
     readonly events: Events & { readonly [Type in keyof Events]: Storable<Events[Type]> };
     readonly value?: undefined;
     readonly upgrade?: EventUpgrade<NoInfer<Events>>;
+    /** The outbox or the messages that the topic follows on a node with `--postgres`. */
+    readonly postgres?: PostgresEvents;
   },
 ): EventTopic<Events>;
 export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
@@ -217,13 +231,21 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
   const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
-  const { value, events, check = 'node', upgrade, by, unique, belongsTo, ...settings } = options;
+  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, ...stated } = options;
+  const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({ by, unique: unique && listsOf(unique as unknown[]), belongsTo }).filter(
     ([, given]) => given,
   );
   const schemas =
     events === undefined ? { kind: 'values', value, ...Object.fromEntries(ofFields) } : { kind: 'events', events };
-  const declared = { name, settings, check, ...schemas, ...(upgrade !== undefined && { upgrade }) };
+  const declared = {
+    name,
+    settings,
+    check,
+    ...schemas,
+    ...(upgrade !== undefined && { upgrade }),
+    ...(postgres !== undefined && { postgres }),
+  };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }
 

@@ -147,6 +147,9 @@ const expiredSince = optionalField(LEVEL_OF.expiredTo, 'expiredSince', u64);
 
 export const compact = optionalField(LEVEL_OF.compaction, 'compact', bool);
 
+/** The kind of source whose intake alone writes the topic. */
+export const intake = optionalField(LEVEL_OF.intakes, 'intake', text);
+
 /** See TtlChange in libs/kernel. */
 const ttlChange = optionalField(
   LEVEL_OF.changedTtl,
@@ -173,7 +176,7 @@ const lineage = joined(
 
 const topic = joined(
   joined(message({ name: text, ...topicSettings, partitions: list(partition) }), lineage),
-  joined(joined(joined(topicConfigs, compact), joined(expiredTo, expiredSince)), ttlChange),
+  joined(joined(joined(topicConfigs, compact), joined(expiredTo, expiredSince)), joined(ttlChange, intake)),
 );
 export type TopicDescriptionMessage = Decoded<typeof topic>;
 

@@ -28,6 +28,7 @@ import {
   compact,
   expiredTo,
   expiredToChange,
+  intake,
   newTopic,
   partitionsChange,
   program,
@@ -344,7 +345,13 @@ export const clusterServiceV1 = {
     nothing,
   ),
   /** Creates the topic unless one of its name exists or has existed. It needs LEVEL_OF.declaredTopics. */
-  ensureTopic: requestCall(0x0508, joined(message(newTopic), joined(compact, expiredTo)), message({ exists: bool })),
+  ensureTopic: requestCall(
+    0x0508,
+    joined(message(newTopic), joined(joined(compact, expiredTo), intake)),
+    message({ exists: bool }),
+  ),
+  /** Binds a topic to an intake, or unbinds it with null. It needs LEVEL_OF.intakes. */
+  bindTopic: requestCall(0x050a, message({ group: groupId, intake: optional(text) }), nothing),
   /** The `checkedTopics` of all nodes' beats. It needs LEVEL_OF.declaredTopics. */
   checkedTopics: requestCall(0x0509, nothing, list(text)),
   /** The constraints of each process. A gateway that sends no beats tells its own. It needs LEVEL_OF.constraints. */

@@ -1,0 +1,140 @@
+/**
+ * The port of a system whose changes an *intake* appends to topics (apps/materializer intake/). libs/postgres implements it.
+ *
+ * The source orders its transactions by *position*, a number that only grows. "Up to position P" means every transaction before P. The
+ * source keeps the transactions from the last confirmed position on, and the intake confirms only a position that it has stored. Times are
+ * those of the source's clock, in ms since the epoch.
+ */
+
+/** The topic that has the state record of each intake. Its leader runs them. */
+export const INTAKE_TOPIC = '__tideline.intake';
+
+export interface FollowedField {
+  readonly name: string;
+  /** The column that the declaration names. With null, the column has the field's name, or that name in snake case. */
+  readonly column: string | null;
+  /** Whether the schema takes a number and no text, or a list of numbers. */
+  readonly isNumber: boolean;
+}
+
+/** What a topic follows. It is plain data, which the state record keeps for nodes whose files lack the declaration. */
+export interface FollowedTopic {
+  readonly name: string;
+  /** A `table` gives entries, and can be copied. The other kinds give events. */
+  readonly kind: 'table' | 'outbox' | 'messages';
+  /** The table's name as it was declared, or the prefix of the messages. */
+  readonly origin: string;
+  /** An outbox has the fields `key`, `type` and `value`. Messages have none. */
+  readonly fields: readonly FollowedField[];
+}
+
+/** The state of a topic's origin. */
+export interface Inspection {
+  /** Changes whenever the origin may have changed in a way that its transactions do not show. Null if the source gives no changes of it. */
+  readonly fingerprint: string | null;
+  /** Why the topic cannot be followed, with the remedy; null if it can. A table with a problem has no fingerprint. */
+  readonly problem: string | null;
+  /** Null if the source has no estimate. */
+  readonly rowsEstimate: number | null;
+}
+
+/** A row that is put or deleted, or an event. */
+export interface SourceChange {
+  readonly topic: string;
+  /** Only an event may have none. */
+  readonly key: string | null;
+  /** JSON, or null for a deletion. */
+  readonly value: string | PartialRow | null;
+  readonly type?: string | undefined;
+}
+
+/** A row of which the source has left out the large values that have not changed. */
+export interface PartialRow {
+  readonly formerKey: string;
+  /** Returns the whole row, given the text that the topic has under `formerKey`. */
+  complete(former: string): string;
+}
+
+/** Gets whole transactions, in the order of their positions. A later stream gives the same changes of a topic in the same order. */
+export interface ChangeSink {
+  begin(position: number, time: number): void;
+  change(change: SourceChange): void;
+  /** The open transaction has changed the topic's origin in a way that no change can tell. */
+  miss(topic: string, reason: string): void;
+  /** Ends the open transaction, if there is one. All transactions up to this position have been given. */
+  reach(position: number): void;
+}
+
+export interface ChangeStream {
+  /** A few changes may still arrive after the call. */
+  pause(): void;
+  resume(): void;
+  /** Lets the source forget the transactions up to this position. It must be called every second, also with the same position. */
+  confirm(position: number): void;
+}
+
+/** A table as it was at one position. */
+export interface TableSnapshot {
+  readonly position: number;
+  readonly time: number;
+  /** Resolves with the next rows, or with none at the end. */
+  next(): Promise<readonly { readonly key: string; readonly value: string }[]>;
+  close(): void;
+}
+
+export interface SourceClaim {
+  /** Names the source and its history. Positions under different identities have nothing to do with each other. */
+  readonly identity: string;
+  /** The position from which the source has all transactions; null if it keeps none. */
+  readonly keptFrom: number | null;
+  readonly end: number;
+}
+
+export interface SourceEnd {
+  /** The stream reaches this position without further writes. Every transaction that has committed is before it. */
+  readonly position: number;
+  readonly time: number;
+  /** False if an origin may differ from the last inspection. */
+  readonly isInspected: boolean;
+}
+
+export interface SourceFigures {
+  readonly end: number;
+  /** The bytes that the source keeps on its disk for the intake. */
+  readonly retainedBytes: number | null;
+  /** Dangers to the source, as problems of the cluster's status. */
+  readonly warnings: readonly { readonly code: string; readonly detail: string }[];
+}
+
+/** One attempt to follow the source. Every call rejects with a TidelineError that has no secret. */
+export interface SourceSession {
+  /** Resolves with the reason once the session has failed or is closed. */
+  readonly ended: Promise<Error>;
+  /** What the session is waiting for in the source, as a phrase; null if it waits for nothing but answers. */
+  readonly holdup: string | null;
+  /** Ends the sessions of earlier runs. It rejects if the source keeps changes under this name for another cluster. */
+  claim(knownIdentity: string | null): Promise<SourceClaim>;
+  /** Has the source forget what it keeps, and keep all transactions from the returned position on. */
+  renew(): Promise<number>;
+  /** Has the source give the changes of each topic, where it may, and tells their state by name. It comes after `claim`. */
+  inspect(): Promise<ReadonlyMap<string, Inspection>>;
+  /** Streams the transactions from `from` on, for the topics as they were last inspected. `confirmed` is the first position to confirm. */
+  stream(positions: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream;
+  /** Asks for the present end. Only one call is under way at a time. */
+  end(): Promise<SourceEnd>;
+  /** Takes a snapshot of a table as it was last inspected. The snapshot fails if the table has changed, or if it is in the source's way. */
+  snapshot(topic: string): Promise<TableSnapshot>;
+  figures(): Promise<SourceFigures>;
+  /** Removes everything that the source keeps for the intake. It comes after `claim`. */
+  release(): Promise<void>;
+  close(): void;
+}
+
+export interface IntakeSource {
+  /** The name that bound topics store, such as `postgres`. */
+  readonly kind: string;
+  /** Tells people where the source is. It has no secret. */
+  readonly label: string;
+  /** Returns at once. The first call of the session connects. */
+  open(topics: readonly FollowedTopic[], clusterId: string): SourceSession;
+}

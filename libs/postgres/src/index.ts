@@ -1,0 +1,1 @@
+export { PostgresConnection, labelOf } from './connection.js';

@@ -1,0 +1,76 @@
+import { TidelineError, VIEW_LIMIT_NAMES, type FollowedField, type FollowedTopic } from '#kernel';
+import type { Schema } from './schema.js';
+import type { DeclaredTopic } from './topic.js';
+
+const OUTBOX_FIELDS = ['key', 'type', 'value'];
+
+interface JsonSchema {
+  readonly type?: string | readonly string[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly items?: JsonSchema;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly oneOf?: readonly JsonSchema[];
+  readonly allOf?: readonly JsonSchema[];
+}
+
+const wrong = ({ name }: DeclaredTopic, problem: string): TidelineError =>
+  new TidelineError('bad-option', `topic ${name}: ${problem}`);
+
+/** Returns the schema and all its alternatives and parts. */
+const branchesOf = (schema: JsonSchema): JsonSchema[] => [
+  schema,
+  ...[schema.anyOf, schema.oneOf, schema.allOf].flatMap((each = []) => each.flatMap(branchesOf)),
+];
+
+const typesOf = (schema: JsonSchema): string[] =>
+  branchesOf(schema).flatMap(({ type = [], items }) => [type, items ? typesOf(items) : []].flat());
+
+/** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
+const membersOf = (schema: Schema): Map<string, string[]> => {
+  const members = new Map<string, string[]>();
+  let described: JsonSchema;
+  try {
+    // The options keep zod and ArkType from refusing a schema with a date or a check that JSON Schema cannot state.
+    const libraryOptions = { unrepresentable: 'any', fallback: ({ base }: { base: unknown }) => base };
+    described = schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions }) ?? {};
+  } catch {
+    return members;
+  }
+  for (const [name, member] of branchesOf(described).flatMap(({ properties = {} }) => Object.entries(properties)))
+    members.set(name, [...(members.get(name) ?? []), ...typesOf(member)]);
+  return members;
+};
+
+/** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */
+export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
+  const { columns = {}, messages } = declared.postgres!;
+  const members =
+    declared.kind === 'values'
+      ? membersOf(declared.value)
+      : new Map(messages === undefined ? OUTBOX_FIELDS.map((name) => [name, [] as string[]]) : []);
+  const isDescribed = members.size > 0 || declared.kind === 'events';
+  const unknown = Object.keys(columns).find((name) => isDescribed && !members.has(name));
+  if (unknown !== undefined) throw wrong(declared, `postgres.columns names ${unknown}, which is no field of it`);
+  const names = isDescribed ? [...members.keys()] : Object.keys(columns);
+  if (!isDescribed && names.length === 0)
+    throw wrong(declared, 'its schema tells no fields by JSON Schema, so postgres.columns must name each one');
+  return names.map((name) => {
+    const types = members.get(name) ?? [];
+    const isNumber = !types.includes('string') && (types.includes('number') || types.includes('integer'));
+    return { name, column: Object.hasOwn(columns, name) ? columns[name] : null, isNumber };
+  });
+};
+
+/** Whether the declaration has `table`, `outbox` or `messages`. */
+export const followsPostgres = (declared: DeclaredTopic | undefined): boolean =>
+  declared?.postgres !== undefined && declared.postgres.into === undefined;
+
+/** Returns what the topic follows, or null. @throws TidelineError `bad-option` */
+export const followedTopicOf = (declared: DeclaredTopic): FollowedTopic | null => {
+  if (!followsPostgres(declared)) return null;
+  const kind = (['table', 'outbox', 'messages'] as const).find((each) => declared.postgres![each] !== undefined)!;
+  const { view } = declared.settings;
+  if (kind === 'table' && (view?.kind === 'none' || VIEW_LIMIT_NAMES.some((limit) => view?.[limit])))
+    throw wrong(declared, 'postgres.table needs a view without expiry or eviction, which copies are compared with');
+  return { name: declared.name, kind, origin: declared.postgres![kind]!, fields: postgresFieldsOf(declared) };
+};

@@ -1,0 +1,62 @@
+import type { GivenTopicSettings } from '#kernel';
+
+/** The columns of those fields whose column has neither their name nor that name in snake case. */
+type Columns<Field extends string> = { readonly [Name in Field]?: string };
+
+/**
+ * The option `postgres` of a topic of values. A table's name keeps its case, and is in the schema `public` unless it is `schema.table`.
+ *
+ * - `table`: each row is an entry, with the declared fields alone. Its key is the text of the primary key; several columns are joined with
+ *   `/`, in which `%` and `/` are escaped as `%25` and `%2F`. The topic is compacted unless it declares a retention.
+ * - `into`: the table, which has `key text primary key` and a column for each field, gets the topic's entries.
+ *
+ * | column | JSON |
+ * |---|---|
+ * | `bigint`, `numeric` | text, or a number if the field is declared as one and is below 2^53 |
+ * | `timestamptz`, `timestamp` (taken as UTC) | `"2026-03-01T07:10:11.000000Z"` |
+ * | other numbers, `boolean`, `json`, `jsonb`, arrays | themselves; `NaN` and `Infinity` are text |
+ * | `bytea` | Base64 |
+ * | the rest | PostgreSQL's text, with ISO dates and intervals |
+ *
+ * A validator without JSON Schema needs every field in `columns`.
+ */
+export type PostgresRows<Field extends string = string> =
+  | { readonly table: string; readonly into?: undefined; readonly columns?: Columns<Field> }
+  | { readonly into: string; readonly table?: undefined; readonly columns?: Columns<Field> };
+
+/**
+ * The option `postgres` of a topic of events.
+ *
+ * - `outbox`: each later insert into the table is an event, from the columns `key`, `type` and `value`. Updates and deletions are ignored.
+ * - `messages`: each `pg_logical_emit_message(true, PREFIX, '{"key":…,"type":…,"value":…}')` is an event. Any role can send one.
+ */
+export type PostgresEvents =
+  | { readonly outbox: string; readonly messages?: undefined; readonly columns?: Columns<'key' | 'type' | 'value'> }
+  | { readonly messages: string; readonly outbox?: undefined; readonly columns?: undefined };
+
+/** Either option, as a declaration has it. Exactly one of the four names is present. */
+export interface PostgresBinding {
+  readonly table?: string;
+  readonly into?: string;
+  readonly outbox?: string;
+  readonly messages?: string;
+  readonly columns?: Readonly<Record<string, string>>;
+}
+
+const isName = (value: unknown): boolean => typeof value === 'string' && /^[^\0]+$/.test(value);
+
+export const postgresProblem = (postgres: unknown, hasEvents: boolean): string | null => {
+  if (postgres === undefined) return null;
+  const { columns = {}, ...named } = (postgres ?? {}) as PostgresBinding;
+  const given = Object.entries(named).filter(([, name]) => name !== undefined);
+  const kinds = hasEvents ? ['outbox', 'messages'] : ['table', 'into'];
+  if (given.length !== 1 || !kinds.includes(given[0][0]) || !isName(given[0][1]))
+    return `postgres of a topic of ${hasEvents ? 'events' : 'values'} has either ${kinds.join(' or ')}, as { ${kinds[0]}: 'name' }`;
+  return typeof columns === 'object' && Object.values(columns ?? [null]).every(isName)
+    ? null
+    : "postgres.columns has the name of a column for each field, as { total: 'total_cents' }";
+};
+
+/** The log of a table would grow for ever, although only each row's latest record is needed. */
+export const withPostgresDefaults = (settings: GivenTopicSettings, postgres?: PostgresBinding): GivenTopicSettings =>
+  postgres?.table === undefined || settings.retention !== undefined ? settings : { compact: true, ...settings };

@@ -1,0 +1,55 @@
+import { bool, choice, list, message, nothing, optional, text, u32, u64, type Decoded } from '../codec.js';
+import { requestCall } from '../service-call.js';
+
+/**
+ * The calls about intakes, version 1; part of a materializer's service. Any host takes them, and sends them on with `isForwarded` if
+ * another node runs the intake. Hosts before 0.5.0 do not have them, and no topic is bound while there is one.
+ */
+
+/** With `wanted`, the caller is a stream that needs all records up to that timestamp, and no read waits for the answer. */
+const drainRequest = message({ topic: text, timeoutMs: u32, wanted: optional(u64), isForwarded: bool });
+export type IntakeDrainRequest = Decoded<typeof drainRequest>;
+
+/** All records with a timestamp below `before` have been appended. */
+const drainAnswer = message({ before: u64 });
+export type IntakeDrainAnswer = Decoded<typeof drainAnswer>;
+
+/** `remove` without a topic unbinds all topics. When none is left, the source keeps nothing for the intake any more. */
+const changeRequest = message({ action: choice('accept-gap', 'remove'), topic: optional(text), isForwarded: bool });
+export type IntakeChangeRequest = Decoded<typeof changeRequest>;
+
+const followedStatus = message({
+  name: text,
+  kind: choice('table', 'outbox', 'messages'),
+  origin: text,
+  /** `waiting`: the topic is to be copied after another one. */
+  state: choice('following', 'waiting', 'copying', 'stopped'),
+  /** The rows that the present copy has read, and the source's estimate of all rows. */
+  rowsCopied: u64,
+  rowsEstimate: optional(u64),
+  /** Whether events may have been lost, and nobody has accepted that yet. */
+  hasGap: bool,
+});
+
+/** The report of the node that runs an intake. Its figures are null until the source has answered. */
+export const intakeStatus = message({
+  source: text,
+  /** Where the source is, without a secret. */
+  label: text,
+  state: choice('starting', 'following', 'stopped'),
+  /** The time since the intake last had all changes of the source, as seen once a second. */
+  lagMs: optional(u64),
+  /** The bytes of the source's log that the intake has not appended. */
+  lagBytes: optional(u64),
+  /** The bytes that the source keeps on its disk for the intake. */
+  retainedBytes: optional(u64),
+  topics: list(followedStatus),
+});
+export type IntakeStatus = Decoded<typeof intakeStatus>;
+
+export const intakeServiceV1 = {
+  /** Answers once the topic has every change that its source had committed before the call. With `wanted`, it answers after a moment. */
+  drainIntake: requestCall(0x0370, drainRequest, drainAnswer),
+  /** Answers with the names of the topics that it has changed. */
+  changeIntake: requestCall(0x0371, changeRequest, list(text)),
+} as const;
