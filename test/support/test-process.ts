@@ -13,7 +13,7 @@ const LINES_SHOWN = 20;
 /** Makes `#apps/standalone` the bundled server (package.json), which loads in a quarter of the time. */
 const BUNDLED = '--conditions=tideline-bundled';
 
-export interface ProcessOptions extends Pick<SpawnOptions, 'cwd' | 'env'> {
+export interface ProcessOptions extends Pick<SpawnOptions, 'cwd' | 'env' | 'uid' | 'gid'> {
   /** The name in failures. Default: the program's. */
   readonly name?: string;
 }

@@ -12,7 +12,7 @@ import {
   type Sample,
 } from '../bench.js';
 import { runInFlight } from '../in-flight.js';
-import { startPostgres } from '../peers/postgres.js';
+import { startPostgresPeer } from '../peers/postgres.js';
 import { articles, spreadArticles } from '../query-views.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
 
@@ -137,7 +137,7 @@ const ours = async (settings: BenchmarkSettings, which: string): Promise<Contend
 };
 
 const peer = async (settings: BenchmarkSettings, which: string): Promise<Contender | null> => {
-  const server = await startPostgres();
+  const server = await startPostgresPeer();
   if (server === null) return null;
   const { client } = server;
   const rows = rowsOf(settings);
