@@ -20,6 +20,7 @@ import {
   type ProcessPort,
 } from '#platform';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
 import type { SimulatedProcess } from './simulated-process.js';
@@ -44,6 +45,8 @@ export class SeededNode {
   isStopping = false;
   /** The bytes in use of its heap of 2 GiB. */
   heapBytes = 0;
+  /** Its way to the simulation's database; null until a process with `--postgres` has asked for it. */
+  source: MemorySource | null = null;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
   private log: LogProcess | null = null;
@@ -137,7 +140,7 @@ export class SeededNode {
     this.simulation.http.listen(this.httpAddress, { process, fastify });
   }
 
-  private machineOf({ scheduler, transport }: SimulatedProcess, port: ProcessPort): Machine {
+  private machineOf({ scheduler, io, transport }: SimulatedProcess, port: ProcessPort): Machine {
     const { clock, rng } = this.simulation;
     return {
       clock,
@@ -153,6 +156,7 @@ export class SeededNode {
       transportWith: () => transport,
       lookUp: async () => [],
       openCatalog: async () => this.catalog,
+      intakeSourceOf: () => (this.source = new MemorySource(this.simulation.database, io)),
       joinKeyOf: () => null,
       joinSecretOf: () => null,
       pbkdf2: (password, salt, _iterations, bytes, digest, done) =>

@@ -1,4 +1,5 @@
 import { SeededRng, randomBelow, type Clock } from '#kernel';
+import { MemoryDatabase } from '../../../libs/kernel/src/testing/index.js';
 import { MemoryNetwork } from '../../../libs/net/src/testing/index.js';
 import { EventQueue } from '../event-queue.js';
 import { Trace } from '../trace.js';
@@ -31,6 +32,7 @@ export class Simulation {
   private readonly processes: SimulatedProcess[] = [];
   private readonly byName = new Map<string, SimulatedProcess>();
   private failure: Error | null = null;
+  private postgres: MemoryDatabase | null = null;
 
   constructor(
     seed: number,
@@ -49,6 +51,11 @@ export class Simulation {
 
   get current(): SimulatedProcess {
     return this.processes[this.queue.owner];
+  }
+
+  /** The database of every `--postgres`. It is made at its first use, so that it draws no random number in other runs. */
+  get database(): MemoryDatabase {
+    return (this.postgres ??= new MemoryDatabase({ clock: this.clock, scheduler: this.test.io, rng: this.rng.fork() }));
   }
 
   spawn(program: string): SimulatedProcess {

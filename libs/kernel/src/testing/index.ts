@@ -3,3 +3,11 @@ export { VirtualTime } from './virtual-time.js';
 export { cleanups } from './cleanups.js';
 export { isCollected } from './is-collected.js';
 export { POSIX, runsOn } from './systems.js';
+export {
+  MemoryDatabase,
+  type MemoryCommit,
+  type MemoryEvent,
+  type MemoryRow,
+  type MemoryTransaction,
+} from './memory-database.js';
+export { MemorySource } from './memory-source.js';
