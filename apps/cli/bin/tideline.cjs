@@ -22,7 +22,7 @@ const runProgram = () => {
   }
 };
 
-/** Runs this file again in a thread. The main thread keeps what only it can do: signals, output, the mask of file modes and the exit. */
+/** Runs this file again in a thread. The main thread keeps what only it can do: signals, output, the title, the mask of file modes and the exit. */
 const startThread = () => {
   require('node:v8').setFlagsFromString(HEAP_FLAGS.join(' '));
   process.umask(process.umask() | 0o007);
@@ -33,8 +33,9 @@ const startThread = () => {
     workerData: { terminals: { stdout: process.stdout.isTTY, stderr: process.stderr.isTTY } },
   });
   const forward = (signal) => thread.postMessage(signal);
-  thread.on('message', ({ signal, stream, chunk, encoding }) => {
+  thread.on('message', ({ signal, title, stream, chunk, encoding }) => {
     if (signal) process.off(signal, forward).on(signal, forward);
+    else if (title) process.title = title;
     else process[stream].write(chunk, encoding);
   });
   thread.on('exit', (code) => process.exit(code));
@@ -50,6 +51,8 @@ const runInThread = () => {
     };
     Object.assign(process[stream], { isTTY, _writev: writeAll });
   }
+  const { title } = process;
+  Object.defineProperty(process, 'title', { get: () => title, set: (text) => parentPort.postMessage({ title: text }) });
   process.on('newListener', (event) => {
     if (event in constants.signals && process.listenerCount(event) === 0) parentPort.postMessage({ signal: event });
   });

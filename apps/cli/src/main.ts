@@ -1,5 +1,5 @@
 import { Command, CommanderError, Option } from 'commander';
-import { VERSION, isTidelineError } from '#kernel';
+import { VERSION, hideDatabaseUrlsInTitle, isTidelineError, withoutDatabaseUrl } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { registerApplyCommand } from './commands/apply.js';
 import { registerArchiveCommand } from './commands/archive.js';
@@ -58,6 +58,7 @@ export const buildProgram = (): Command => {
     .option('--timeout <duration>', 'total time allowed for each request, e.g. 500ms or 10s', '10s')
     .addHelpText('after', NOTES)
     .showHelpAfterError('(tideline --help lists the commands)')
+    .configureOutput({ outputError: (text, write) => write(withoutDatabaseUrl(text)) })
     .exitOverride();
   registerStartCommand(program);
   registerClusterCommands(program);
@@ -83,6 +84,7 @@ export const buildProgram = (): Command => {
 
 /** Runs one command; the exit code is set, nothing is thrown. */
 export const main = async (argv: readonly string[]): Promise<void> => {
+  hideDatabaseUrlsInTitle();
   const program = buildProgram();
   try {
     // The server parses its own options, --help included.

@@ -28,6 +28,7 @@ mkdirSync(out, { recursive: true });
 /** Large libraries have files of their own, which are read only if they are used. */
 const SEPARATE = {
   typeorm: './typeorm.cjs',
+  pg: './pg.cjs',
   '@grpc/grpc-js': './grpc.cjs',
   yaml: './yaml.cjs',
   typescript: './typescript.cjs',
@@ -96,11 +97,14 @@ await Promise.all([
   bundle({ 'watchdog-thread': 'dist/libs/view-files/src/supervision/watchdog-thread.js' }),
   // These libraries need no names, and fewer line breaks make them smaller.
   bundle(
-    { typescript: 'typescript', grpc: '@grpc/grpc-js', yaml: 'yaml' },
+    { typescript: 'typescript', grpc: '@grpc/grpc-js', yaml: 'yaml', pg: './node_modules/pg/lib/index.js' },
     { minifyIdentifiers: true, lineLimit: 800 },
   ),
   // TypeORM names its errors after their classes.
-  bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true, lineLimit: 800 }),
+  bundle(
+    { typeorm: 'typeorm' },
+    { files: { pg: SEPARATE.pg }, minifyIdentifiers: true, keepNames: true, lineLimit: 800 },
+  ),
   bundle(
     { tideline: 'dist/apps/cli/src/main.js' },
     {

@@ -7,6 +7,7 @@ export * from './bytes.js';
 export * from './clock.js';
 export * from './confidential.js';
 export * from './copy-name.js';
+export * from './database-url.js';
 export * from './duration.js';
 export * from './errors.js';
 export * from './event-loop-turn.js';

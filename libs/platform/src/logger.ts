@@ -42,7 +42,7 @@ export class TidelineLogger implements LoggerService {
         base: pretty ? null : { ...options.fields },
         timestamp: stdTimeFunctions.isoTime,
         formatters: { level: (label) => ({ level: label }) },
-        redact: { paths: ['catalogUrl', 'password', 'authorization'], censor: '(hidden)' },
+        redact: { paths: ['catalogUrl', 'postgres', 'password', 'authorization'], censor: '(hidden)' },
       },
       { write: (line: string) => void out.write(shown(line)) },
     );

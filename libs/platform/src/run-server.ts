@@ -2,7 +2,7 @@ import { isMainThread } from 'node:worker_threads';
 import type { DynamicModule, Type, INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
-import { stopWhileStarting } from '#kernel';
+import { hideDatabaseUrlsInTitle, stopWhileStarting } from '#kernel';
 import { limitBufferGarbage } from './buffer-garbage.js';
 import type { HttpEdge } from './http/http-adapter.js';
 import { TidelineLogger } from './logger.js';
@@ -54,6 +54,7 @@ export const listen = async ({ options, stop }: Platform, app: INestApplication)
 export const runServer = (server: ServerApp): Promise<void> =>
   runMain(async () => {
     stopWhileStarting();
+    hideDatabaseUrlsInTitle();
     const { app: name, argv } = server;
     if (wantsHelp(argv)) {
       process.stdout.write(optionsHelp(name, server.usage));

@@ -1,5 +1,8 @@
+import type { Socket } from 'node:net';
 import pg from 'pg';
 import { TidelineError } from '#kernel';
+import { connectionParametersOf, type Environment } from './connection-parameters.js';
+import { Login, messageOf } from './login.js';
 
 /** The settings fix the text of values, and keep the role's own timeouts from ending a copy. */
 const SETTINGS = {
@@ -12,8 +15,16 @@ const SETTINGS = {
   row_security: 'off',
   statement_timeout: '0',
   default_transaction_read_only: 'off',
+  // The server ends the session of a machine that is gone within a minute, and frees its locks and its slot.
+  tcp_keepalives_idle: '30',
+  tcp_keepalives_interval: '10',
+  tcp_keepalives_count: '3',
+  // A pooler refuses or drops settings, so this one shows that there is none.
+  'tideline.is_direct': 'on',
 };
-const CONNECT_TIMEOUT_MS = 5_000;
+const POOLER = "the URL leads to a connection pooler, such as PgBouncer: give the database's own host and port";
+const KEEP_ALIVE_AFTER_MS = 10_000;
+const SILENCE_MS = 4_000;
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
 
 export type Text = string | null;
@@ -24,6 +35,10 @@ export interface ConnectionOptions {
   /** True for a connection that takes replication commands. Such a connection takes no bound values. */
   readonly isReplication?: boolean;
   readonly settings?: Readonly<Record<string, string>>;
+  /** The PG* variables. Default: those of the process. */
+  readonly env?: Environment;
+  /** The pause between two looks at a statement or a stream that gets no answer. */
+  readonly silenceMs?: number;
 }
 
 /** The two directions of a replication stream. */
@@ -50,10 +65,10 @@ export const quotedTable = (declared: string): string => {
   return `${quotedName(schema)}.${quotedName(name)}`;
 };
 
-/** Returns the host, the port and the database of a URL, for people. */
+/** Returns the host, the port and the database of a URL, for people. @throws TidelineError `bad-option` for a URL that cannot be used */
 export const labelOf = (url: string): string => {
-  const { host, pathname } = new URL(url);
-  return `${host}${pathname}`;
+  const { host, port, dbname } = connectionParametersOf(url);
+  return `${host.includes(':') ? `[${host}]` : host}:${port}/${dbname}`;
 };
 
 /** Returns PostgreSQL's code of an error of this library, such as `42501`, or null if the server has sent none. */
@@ -61,35 +76,67 @@ export const sqlStateOf = (error: unknown): string | null =>
   error instanceof TidelineError ? ((error.details['sqlState'] as string | undefined) ?? null) : null;
 
 const errorOf = (cause: unknown): TidelineError => {
-  const { message, code } = cause as NodeJS.ErrnoException;
-  const details = cause instanceof pg.DatabaseError ? { sqlState: code } : {};
-  return new TidelineError('not-ready', message || (code ?? 'the connection has failed'), { details });
+  if (cause instanceof TidelineError) return cause;
+  const details = cause instanceof pg.DatabaseError ? { sqlState: cause.code } : {};
+  const message = messageOf(cause);
+  return new TidelineError('not-ready', /unsupported startup parameter/i.test(message) ? POOLER : message, { details });
 };
 
-/** One connection, on which every value is text. It connects at once, and its calls run in their order. They reject with `not-ready`. */
+/** The server takes the last value of a setting, so ours follow those of the URL. */
+const optionsOf = (ofUrl: string | undefined, settings: ConnectionOptions['settings']): string =>
+  Object.entries({ ...SETTINGS, ...settings }).reduce(
+    (options, [setting, value]) => `${options} -c ${setting}=${value.replaceAll(/[\\\s]/g, '\\$&')}`,
+    ofUrl ?? '',
+  );
+
+const IDENTITY = `SELECT pg_backend_pid() AS pid, current_setting('tideline.is_direct', true) AS "isDirect"`;
+/** A backend that waits for its client has not got the statement, or its answer does not arrive. A stream answers each confirmation. */
+const AT_WORK = `
+  SELECT FROM pg_stat_activity WHERE pid = $1 AND application_name = current_setting('application_name')
+  AND (wait_event IN ('ClientRead', 'ClientWrite') OR $2 AND wait_event_type = 'Client') IS NOT TRUE`;
+
+/**
+ * One connection, on which every value is text. It connects at once, and its calls run in their order. They reject with `not-ready`.
+ *
+ * No statement has a time limit, since a new slot or a lock may take hours. Instead, while a statement or a stream gets no answer, a second
+ * connection asks whether its backend is at work. After two denials in a row, which take about 20 s at most, the connection ends.
+ */
 export class PostgresConnection {
   /** Resolves with the reason once the connection has failed or is closed. */
   readonly ended: Promise<TidelineError>;
   private end!: (reason: TidelineError) => void;
   private reason: TidelineError | null = null;
-  private readonly client: pg.Client;
+  private readonly login: Login;
+  private client!: pg.Client;
+  private pid: Text = null;
   private last: Promise<unknown>;
+  /** Counts the beginnings and the ends of statements, so it is odd while one runs. */
+  private steps = 0;
+  private stream: 'none' | 'flowing' | 'paused' = 'none';
+  private timer: NodeJS.Timeout | undefined;
+  /** The latest connection that has asked about this one. Nothing asks about a probe. */
+  private probe: PostgresConnection | null = null;
+  private isProbe = false;
+  /** The language's own privacy keeps the password out of a printed object. */
+  readonly #url: string;
+  readonly #options: ConnectionOptions;
 
-  constructor(url: string, { name, isReplication = false, settings }: ConnectionOptions) {
+  /** @throws TidelineError `bad-option` for a URL that cannot be used */
+  constructor(url: string, options: ConnectionOptions) {
+    const { name, isReplication = false, settings, env = process.env } = options;
+    const parameters = connectionParametersOf(url, env);
+    this.#url = url;
+    this.#options = options;
     this.ended = new Promise((resolve) => (this.end = resolve));
-    this.client = new pg.Client({
-      connectionString: url,
+    this.login = new Login(parameters, env);
+    this.last = this.open({
       application_name: name,
       types: AS_TEXT,
       keepAlive: true,
-      connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
-      options: Object.entries({ ...SETTINGS, ...settings })
-        .map(([setting, value]) => `-c ${setting}=${value}`)
-        .join(' '),
+      keepAliveInitialDelayMillis: KEEP_ALIVE_AFTER_MS,
+      options: optionsOf(parameters.options, settings),
       ...(isReplication && { replication: 'database' }),
-    });
-    this.client.on('error', (error) => this.close(errorOf(error)));
-    this.last = this.client.connect().catch((error: unknown) => this.close(errorOf(error)));
+    }).catch((error: unknown) => this.close(errorOf(error)));
   }
 
   /** A statement with a `name` is prepared once. */
@@ -101,20 +148,34 @@ export class PostgresConnection {
     return (await this.run({ text: sql, rowMode: 'array' } as pg.QueryConfig)).rows as Text[][];
   }
 
-  /** Runs a command that begins a replication stream. A message is valid only during its call. The stream's end closes the connection. */
+  /**
+   * Runs a command that begins a replication stream. A message is valid only during its call. The stream's end closes the connection. The
+   * caller must ask the server for a reply every second, because a silent stream is taken for a dead one.
+   */
   copyBoth(sql: string, onMessage: (message: Buffer) => void): CopyBoth {
-    const connection = this.client.connection as DriverConnection;
-    let hasBegun = false;
-    connection.once('replicationStart', () => (hasBegun = true));
-    connection.on('copyData', ({ chunk }: { chunk: Buffer }) => this.reason === null && onMessage(chunk));
-    this.rows(sql).then(
+    let begun: DriverConnection | null = null;
+    let isPaused = false;
+    const setPaused = (value: boolean): void => {
+      isPaused = value;
+      if (begun === null) return;
+      this.stream = value ? 'paused' : 'flowing';
+      begun.stream[value ? 'pause' : 'resume']();
+    };
+    const listen = (connection: DriverConnection): void => {
+      connection.once('replicationStart', () => {
+        begun = connection;
+        setPaused(isPaused);
+      });
+      connection.on('copyData', ({ chunk }: { chunk: Buffer }) => this.reason === null && onMessage(chunk));
+    };
+    this.run({ text: sql }, listen).then(
       () => this.close(new TidelineError('not-ready', 'the server has ended the replication stream')),
       (error: TidelineError) => this.close(error),
     );
     return {
-      send: (message) => void (hasBegun && this.reason === null && connection.sendCopyFromChunk(message)),
-      pause: () => void connection.stream.pause(),
-      resume: () => void connection.stream.resume(),
+      send: (message) => void (this.reason === null && begun?.sendCopyFromChunk(message)),
+      pause: () => setPaused(true),
+      resume: () => setPaused(false),
     };
   }
 
@@ -123,20 +184,74 @@ export class PostgresConnection {
     if (this.reason !== null) return;
     this.reason = reason;
     this.end(reason);
-    this.client.connection.stream.destroy();
+    clearTimeout(this.timer);
+    // The server logs a socket that closes without the message Terminate.
+    if (this.pid !== null && this.steps % 2 === 0) this.client.connection.end();
+    this.login.cancel();
+    this.probe?.close();
   }
 
-  private run(query: pg.QueryConfig): Promise<pg.QueryResult> {
-    const result = this.last.then(async () => {
+  private async open(config: pg.ClientConfig): Promise<void> {
+    this.client = await this.login.connect(config);
+    this.client.on('error', (error) => this.close(errorOf(error)));
+    this.watch('', 0);
+    const [{ pid, isDirect }] = (await this.ask({ text: IDENTITY })).rows as Record<string, Text>[];
+    if (isDirect !== 'on') throw new Error(POOLER);
+    this.pid = pid;
+  }
+
+  private run(query: pg.QueryConfig, before?: (connection: DriverConnection) => void): Promise<pg.QueryResult> {
+    const result = this.last.then(() => {
       if (this.reason !== null) throw this.reason;
-      return this.client.query(query).catch((cause: unknown) => {
-        throw cause instanceof pg.DatabaseError ? errorOf(cause) : (this.reason ?? errorOf(cause));
-      });
+      before?.(this.client.connection as DriverConnection);
+      return this.ask(query);
     });
     this.last = result.then(
       () => undefined,
       () => undefined,
     );
     return result;
+  }
+
+  private async ask(query: pg.QueryConfig): Promise<pg.QueryResult> {
+    this.steps++;
+    try {
+      return await this.client.query(query);
+    } catch (cause) {
+      throw cause instanceof pg.DatabaseError ? errorOf(cause) : (this.reason ?? errorOf(cause));
+    } finally {
+      this.steps++;
+    }
+  }
+
+  /** Changes with each statement and each byte from the server. */
+  private get progress(): string {
+    return `${this.steps} ${(this.client.connection.stream as Socket).bytesRead}`;
+  }
+
+  private watch(seen: string, denials: number): void {
+    if (this.reason !== null) return;
+    const look = async (): Promise<void> => {
+      const isSilent = this.steps % 2 === 1 && this.stream !== 'paused' && this.progress === seen;
+      if (!isSilent) this.watch(this.progress, 0);
+      else if ((await this.isAtWork()) || this.progress !== seen) this.watch(seen, 0);
+      else if (denials === 0) this.watch(seen, 1);
+      else this.close(new TidelineError('not-ready', 'the server has stopped answering'));
+    };
+    this.timer = setTimeout(look, this.#options.silenceMs ?? SILENCE_MS).unref();
+  }
+
+  private async isAtWork(): Promise<boolean> {
+    if (this.pid === null || this.isProbe) return false;
+    const probe = (this.probe = new PostgresConnection(this.#url, { ...this.#options, isReplication: false }));
+    probe.isProbe = true;
+    try {
+      return (await probe.rows(AT_WORK, [this.pid, this.stream !== 'none'])).length > 0;
+    } catch (error) {
+      // A server that refuses, for example a further connection, is alive.
+      return sqlStateOf(error) !== null;
+    } finally {
+      probe.close();
+    }
   }
 }

@@ -175,10 +175,11 @@ export const catalogUrl: OptionKind<string> = {
   format: String,
 };
 
+/** libs/postgres reads the rest as `psql` does, which takes more than Node's parser. */
 export const postgresUrl: OptionKind<string | null> = {
   placeholder: 'URL',
   allowed: 'postgres://USER:PASSWORD@HOST:PORT/DATABASE',
-  parse: (text, cwd) => (text.startsWith('sqlite:') ? REJECTED : catalogUrl.parse(text, cwd)),
+  parse: (text) => (/^postgres(ql)?:\/\//.test(text) && !AROUND_URL.test(text) ? text : REJECTED),
   format: (value) => value ?? 'none',
 };
 

@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
 import { hostname as systemHostname, networkInterfaces } from 'node:os';
 import { basename } from 'node:path';
 import { parseDocument } from 'yaml';
-import { TidelineError, VIEW_DEFAULTS, textOfFile } from '#kernel';
+import { TidelineError, VIEW_DEFAULTS, textOfFile, withoutDatabaseUrl } from '#kernel';
 import { nearestName } from './nearest-name.js';
 import { checkTogether } from './option-checks.js';
 import * as kind from './option-kind.js';
@@ -318,7 +318,13 @@ function shown(spec: OptionSpec<unknown>, text: string): string {
   return text.length <= SHOWN_VALUE_CHARS_MAX ? text : `${text.slice(0, SHOWN_VALUE_CHARS_MAX)}…`;
 }
 
-function badOptions(problems: readonly OptionProblem[]): TidelineError {
+function badOptions(found: readonly OptionProblem[]): TidelineError {
+  // A URL may have been given without its option, or to another one.
+  const problems = found.map(({ option, value, message }) => ({
+    option: withoutDatabaseUrl(option),
+    ...(value !== undefined && { value: withoutDatabaseUrl(value) }),
+    message: value === undefined || value === withoutDatabaseUrl(value) ? message : withoutDatabaseUrl(message),
+  }));
   const lines = problems.map(({ option, value, message }) =>
     value === undefined ? `  ${option}: ${message}` : `  ${option} = ${JSON.stringify(value)}: ${message}`,
   );

@@ -1,0 +1,146 @@
+/**
+ * Reads a URL and the PG* variables as libpq, and so `psql`, reads them. The driver's own reading differs in TLS, and ignores what it does
+ * not know. No message quotes the URL, since any part of a mistyped one may be a password.
+ *
+ *   postgres://[USER[:PASSWORD]@][HOST][:PORT][/DATABASE][?NAME=VALUE&…]
+ */
+import { existsSync } from 'node:fs';
+import { homedir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { TidelineError } from '#kernel';
+
+interface Parameter {
+  /** The variable that has the value if the URL has none. */
+  readonly variable?: string;
+  /** The values that can be honoured. Default: all. */
+  readonly values?: readonly string[];
+}
+
+const TLS_VERSIONS = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3'];
+
+const PARAMETERS = {
+  host: { variable: 'PGHOST' },
+  hostaddr: { variable: 'PGHOSTADDR' },
+  port: { variable: 'PGPORT' },
+  dbname: { variable: 'PGDATABASE' },
+  user: { variable: 'PGUSER' },
+  password: { variable: 'PGPASSWORD' },
+  passfile: { variable: 'PGPASSFILE' },
+  options: { variable: 'PGOPTIONS' },
+  connect_timeout: { variable: 'PGCONNECT_TIMEOUT' },
+  channel_binding: { variable: 'PGCHANNELBINDING', values: ['disable', 'prefer', 'require'] },
+  sslmode: { variable: 'PGSSLMODE', values: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'] },
+  sslrootcert: { variable: 'PGSSLROOTCERT' },
+  sslcrl: { variable: 'PGSSLCRL' },
+  sslcert: { variable: 'PGSSLCERT' },
+  sslkey: { variable: 'PGSSLKEY' },
+  sslpassword: {},
+  ssl_min_protocol_version: { variable: 'PGSSLMINPROTOCOLVERSION', values: TLS_VERSIONS },
+  ssl_max_protocol_version: { variable: 'PGSSLMAXPROTOCOLVERSION', values: TLS_VERSIONS },
+  // These values ask for what is done anyway.
+  fallback_application_name: {},
+  client_encoding: { values: ['UTF8', 'utf8'] },
+  gssencmode: { variable: 'PGGSSENCMODE', values: ['disable', 'prefer'] },
+  sslcertmode: { variable: 'PGSSLCERTMODE', values: ['allow'] },
+  sslnegotiation: { variable: 'PGSSLNEGOTIATION', values: ['postgres'] },
+  sslsni: { variable: 'PGSSLSNI', values: ['1'] },
+  target_session_attrs: { variable: 'PGTARGETSESSIONATTRS', values: ['any'] },
+  // Without these, a connection would go elsewhere or be less safe than that of `psql`.
+  service: { variable: 'PGSERVICE', values: [] },
+  require_auth: { variable: 'PGREQUIREAUTH', values: [] },
+  requirepeer: { variable: 'PGREQUIREPEER', values: [] },
+  requiressl: { variable: 'PGREQUIRESSL', values: [] },
+  sslcrldir: { variable: 'PGSSLCRLDIR', values: [] },
+} satisfies Record<string, Parameter>;
+
+type Name = keyof typeof PARAMETERS;
+type Given = { [Each in Name]?: string };
+type Defaulted = 'host' | 'port' | 'dbname' | 'user' | 'passfile' | 'connect_timeout' | `ssl${SslDefaulted}`;
+type SslDefaulted = 'mode' | 'rootcert' | 'crl' | 'cert' | 'key';
+
+/** The parameters by libpq's names. A `host` that begins with a slash is the folder of a Unix socket. */
+export type ConnectionParameters = Readonly<Given & Record<Defaulted, string>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The folders in which builds of libpq look for a socket by default. */
+export const SOCKET_FOLDERS = ['/var/run/postgresql', '/tmp'];
+
+const URL_PARTS =
+  /^postgres(?:ql)?:\/\/(?:([^:/?]*)(?::([^/]*))?@)?(?:\[([^\]/@]+)\]|([^:/?@[]*))(?::([^/?@]*))?(?:\/([^?@]*))?(?:\?([^@]*))?$/;
+const ENCODING = 'in a name or a password, write / as %2F, @ as %40, & as %26 and % as %25';
+
+const refused = (problem: string): TidelineError => new TidelineError('bad-option', `PostgreSQL's URL: ${problem}`);
+
+const decoded = (text = ''): string => {
+  try {
+    if (!text.includes('%00')) return decodeURIComponent(text);
+  } catch {
+    // The refusal below names the remedy.
+  }
+  throw refused(`a % begins no encoded character; ${ENCODING}`);
+};
+
+const givenIn = (url: string): Given => {
+  const parts = URL_PARTS.exec(url);
+  if (parts === null) throw refused(`it is not postgres://USER:PASSWORD@HOST:PORT/DATABASE; ${ENCODING}`);
+  const [user, password, address, host, port, dbname] = parts.slice(1, 7).map((part) => decoded(part));
+  const named = Object.entries({ user, password, host: address || host, port, dbname });
+  const given: Given = Object.fromEntries(named.filter(([, value]) => value !== ''));
+  let mayBePassword = false;
+  for (const pair of parts[7]?.split('&').filter(Boolean) ?? []) {
+    const [name, value] = pair.split(/=(.*)/s, 2).map((part) => decoded(part));
+    if (name === 'ssl' && value === 'true') given.sslmode = 'require';
+    else if (Object.hasOwn(PARAMETERS, name) && value !== undefined) given[name as Name] = value;
+    else if (mayBePassword) throw refused(`the parameter after the password is not supported; ${ENCODING}`);
+    else
+      throw refused(`the parameter ${name} ${Object.hasOwn(PARAMETERS, name) ? 'has no value' : 'is not supported'}`);
+    mayBePassword = name.endsWith('password');
+  }
+  return given;
+};
+
+const defaultHostOf = (port: string): string =>
+  SOCKET_FOLDERS.find((folder) => existsSync(`${folder}/.s.PGSQL.${port}`)) ??
+  (process.platform === 'win32' ? 'localhost' : SOCKET_FOLDERS[0]);
+
+/** @throws TidelineError `bad-option`, which names the parameter or the variable that cannot be honoured */
+export const connectionParametersOf = (url: string, env: Environment = process.env): ConnectionParameters => {
+  const inUrl = givenIn(url);
+  const given: Given = {};
+  const spellingOf = (name: Name): string =>
+    name in inUrl ? `the parameter ${name}` : `the variable ${(PARAMETERS[name] as Parameter).variable}`;
+  for (const [name, { variable = '', values }] of Object.entries(PARAMETERS) as [Name, Parameter][]) {
+    const value = inUrl[name] ?? env[variable];
+    if (value === undefined || value === '') continue;
+    if (values?.includes(value) === false)
+      throw refused(`${spellingOf(name)} ${values.length > 0 ? `must be ${values.join(' or ')}` : 'is not supported'}`);
+    given[name] = value;
+  }
+  const { port = '5432', connect_timeout = '5', user = userInfo().username } = given;
+  if (`${given.host}${given.hostaddr}${port}`.includes(','))
+    throw refused('several hosts are not supported; give a name or an address that leads to the primary');
+  if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65_535)
+    throw refused(`${spellingOf('port')} must be 1 to 65535`);
+  if (!/^[1-9]\d{0,3}$/.test(connect_timeout))
+    throw refused(`${spellingOf('connect_timeout')} must be 1 to 9999 seconds`);
+  const { sslmode = given.sslrootcert === 'system' ? 'verify-full' : 'prefer' } = given;
+  if (given.sslrootcert === 'system' && sslmode !== 'verify-full')
+    throw refused('sslrootcert=system needs sslmode=verify-full, since anyone can get a certificate that it accepts');
+  const isWindows = process.platform === 'win32';
+  const userFolder = env['HOME'] || homedir();
+  const folder = isWindows ? join(env['APPDATA'] ?? userFolder, 'postgresql') : join(userFolder, '.postgresql');
+  return {
+    host: given.host ?? given.hostaddr ?? defaultHostOf(port),
+    port,
+    user,
+    dbname: user,
+    connect_timeout,
+    passfile: isWindows ? join(folder, 'pgpass.conf') : join(userFolder, '.pgpass'),
+    sslmode,
+    sslrootcert: join(folder, 'root.crt'),
+    sslcrl: join(folder, 'root.crl'),
+    sslcert: join(folder, 'postgresql.crt'),
+    sslkey: join(folder, 'postgresql.key'),
+    ...given,
+  };
+};

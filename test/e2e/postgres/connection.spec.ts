@@ -1,0 +1,262 @@
+import { execFile } from 'node:child_process';
+import { createPrivateKey } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { inspect, promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { PostgresConnection } from '#postgres';
+import { cleanups } from '../../../libs/kernel/src/testing/index.js';
+import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
+import { untilTrue } from '../../support/until-true.js';
+
+type Variables = Record<string, string>;
+
+const MODES = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
+const PASSWORD = String.raw`p@ss:w/ö#?%&\ 'x`;
+const HOW = `SELECT CASE WHEN ssl THEN 'tls' ELSE 'plain' END AS how FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
+const HBA = `
+  local all postgres trust
+  local all ada scram-sha-256
+  host all postgres 127.0.0.1/32 trust
+  host all ada 127.0.0.1/32 scram-sha-256
+  host all clear 127.0.0.1/32 password
+  hostssl all encrypted 127.0.0.1/32 trust
+  hostnossl all unencrypted 127.0.0.1/32 trust
+  hostssl all second 127.0.0.1/32 cert`;
+
+const pem = (name: string): string => readFileSync(`test/support/certificates/${name}`, 'utf8');
+
+(hasPostgres('connecting to PostgreSQL') ? describe : describe.skip)('a connection to PostgreSQL', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'tideline-connection-'));
+  let secure: PostgresServer;
+  let plain: PostgresServer;
+
+  const fileOf = (name: string, text: string, mode = 0o600): string => {
+    const path = join(folder, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text, { mode });
+    return path;
+  };
+  const authority = fileOf('authority.pem', pem('authority.pem'));
+  const stranger = fileOf('stranger.pem', pem('second-authority.pem'));
+
+  beforeAll(async () => {
+    const files = { 'server.crt': pem('first.pem'), 'server.key': pem('first.key'), 'ca.crt': pem('authority.pem') };
+    [secure, plain] = await Promise.all([
+      startPostgres({ settings: { ssl: 'on', ssl_ca_file: 'ca.crt' }, files: { ...files, 'pg_hba.conf': HBA } }),
+      startPostgres(),
+    ]);
+    for (const role of ['ada', 'clear', 'encrypted', 'unencrypted', 'second'])
+      await secure.sql(`CREATE ROLE ${role} LOGIN REPLICATION PASSWORD $$${PASSWORD}$$`);
+  });
+
+  afterAll(async () => {
+    await Promise.all([secure?.stop(), plain?.stop()]);
+    rmSync(folder, { recursive: true });
+  });
+
+  const urlOf = (user: string, query = '', { port } = secure, host = '127.0.0.1'): string =>
+    `postgres://${user}@${host}:${port}/postgres${query && `?${query}`}`;
+
+  const open = (url: string, options: { isReplication?: boolean; env?: Variables; silenceMs?: number } = {}) => {
+    const env = { HOME: folder, ...options.env };
+    const connection = new PostgresConnection(url, { name: 'tideline', ...options, env });
+    cleanups.push(() => connection.close());
+    return connection;
+  };
+
+  const ours = (url: string, env: Variables, isReplication: boolean): Promise<string> => {
+    const connection = open(url, { env, isReplication });
+    return connection
+      .rows<{ how: string }>(HOW)
+      .then(([{ how }]) => how)
+      .catch(() => 'refused')
+      .finally(() => connection.close());
+  };
+
+  const ofPsql = (url: string, env: Variables): Promise<string> =>
+    promisify(execFile)(join(secure.programs, 'psql'), ['-XAtwc', HOW, url], { env: { HOME: folder, ...env } }).then(
+      ({ stdout }) => stdout.trim(),
+      () => 'refused',
+    );
+
+  /** Returns `tls`, `plain` or `refused`, after a check that psql and both kinds of connection agree on it. */
+  const outcomeOf = async (url: string, env: Variables = {}): Promise<string> => {
+    const [psql, ...both] = await Promise.all([ofPsql(url, env), ours(url, env, false), ours(url, env, true)]);
+    expect({ url, outcomes: both }).toEqual({ url, outcomes: [psql, psql] });
+    return psql;
+  };
+
+  const refusalOf = async (url: string, env: Variables = {}): Promise<string> => {
+    expect(await outcomeOf(url, env)).toBe('refused');
+    return (await open(url, { env }).ended).message;
+  };
+
+  test.each<[string, () => string, string]>([
+    ['no TLS', () => urlOf('postgres', `sslrootcert=${authority}`, plain), 'plain plain plain refused refused refused'],
+    ['no root certificate', () => urlOf('postgres', 'sslcrl=none'), 'plain plain tls tls refused refused'],
+    ['the right authority', () => urlOf('postgres', `sslrootcert=${authority}`), 'plain plain tls tls tls tls'],
+    [
+      'another authority',
+      () => urlOf('postgres', `sslrootcert=${stranger}`),
+      'plain plain plain refused refused refused',
+    ],
+    [
+      'a certificate for another name',
+      () => urlOf('postgres', `sslrootcert=${authority}&hostaddr=127.0.0.1`, secure, 'other.example'),
+      'plain plain tls tls tls refused',
+    ],
+    [
+      'a certificate for the name',
+      () => urlOf('postgres', `sslrootcert=${authority}&hostaddr=127.0.0.1`, secure, 'localhost'),
+      'plain plain tls tls tls tls',
+    ],
+    ['a role that needs TLS', () => urlOf('encrypted', `sslrootcert=${authority}`), 'refused tls tls tls tls tls'],
+    [
+      'a role that must not use TLS',
+      () => urlOf('unencrypted', `sslrootcert=${authority}`),
+      'plain plain plain refused refused refused',
+    ],
+    [
+      'a Unix socket',
+      () => urlOf('postgres', `host=${secure.folder}`, secure, ''),
+      'plain plain plain plain plain plain',
+    ],
+  ])('takes each sslmode as psql does, with %s', async (_case, url, expected) => {
+    const outcomes = await Promise.all(MODES.map((mode) => outcomeOf(`${url()}&sslmode=${mode}`)));
+    expect(outcomes.join(' ')).toBe(expected);
+  });
+
+  test('prefers TLS, and takes the variables and the default files of psql', async () => {
+    expect(await outcomeOf(urlOf('postgres'))).toBe('tls');
+    expect(await outcomeOf(urlOf('postgres'), { PGSSLMODE: 'disable' })).toBe('plain');
+    expect(await outcomeOf(urlOf('postgres'), { PGSSLMODE: 'require', PGSSLROOTCERT: stranger })).toBe('refused');
+    fileOf('user/.postgresql/root.crt', pem('authority.pem'));
+    fileOf('user/.postgresql/postgresql.crt', pem('second.pem'));
+    fileOf('user/.postgresql/postgresql.key', pem('second.key'));
+    expect(await outcomeOf(urlOf('second', 'sslmode=verify-full'), { HOME: join(folder, 'user') })).toBe('tls');
+  });
+
+  test("checks against the system's authorities with sslrootcert=system", async () => {
+    const url = urlOf('postgres', 'sslrootcert=system');
+    // psql knows this value from version 16 on.
+    const outcome = secure.version.startsWith('PostgreSQL 15')
+      ? (env: Variables) => ours(url, env, true)
+      : (env: Variables) => outcomeOf(url, env);
+    expect(await outcome({})).toBe('refused');
+    expect(await outcome({ SSL_CERT_FILE: authority })).toBe('tls');
+  });
+
+  test("shows a client's certificate, and says why one cannot be used", async () => {
+    const withKey = (key: string, more = ''): string =>
+      urlOf('second', `sslmode=require&sslcert=${fileOf('second.pem', pem('second.pem'))}&sslkey=${key}${more}`);
+    const encoding = { format: 'pem', type: 'pkcs8', cipher: 'aes-128-cbc', passphrase: 'opens' } as const;
+    const locked = fileOf('locked.key', createPrivateKey(pem('second.key')).export(encoding) as string);
+    expect(await outcomeOf(withKey(locked, '&sslpassword=opens'))).toBe('tls');
+    expect(await refusalOf(withKey(locked, '&sslpassword=wrong'))).toContain('and sslpassword cannot be used');
+    expect(await refusalOf(withKey(fileOf('open.key', pem('second.key'), 0o644)))).toContain('chmod 600');
+    expect(await refusalOf(withKey(fileOf('first.key', pem('first.key'))))).toContain('cannot be used');
+    expect(await refusalOf(withKey('missing.key'))).toContain('needs its key missing.key');
+    expect(await refusalOf(urlOf('second', 'sslmode=require'))).toContain('requires a valid client certificate');
+  });
+
+  test('says why TLS fails', async () => {
+    expect(await refusalOf(urlOf('postgres', 'sslmode=require', plain))).toContain('the server has no TLS');
+    expect(await refusalOf(urlOf('postgres', 'sslmode=verify-ca'))).toContain('give sslrootcert=FILE');
+    expect(await refusalOf(urlOf('encrypted', `sslrootcert=${stranger}`))).toMatch(/certificate.*; then: .*pg_hba/);
+  });
+
+  test('takes a password with special characters from the URL, PGPASSWORD or .pgpass', async () => {
+    const encoded = encodeURIComponent(PASSWORD);
+    expect(await outcomeOf(urlOf(`ada:${encoded}`))).toBe('tls');
+    expect(await outcomeOf(urlOf('ada', `password=${encoded}&host=${secure.folder}`))).toBe('plain');
+    expect(await outcomeOf(urlOf('ada'), { PGPASSWORD: PASSWORD })).toBe('tls');
+    const lines = `# a comment\n*:*:other:ada:wrong\n127.0.0.1:${secure.port}:*:ada:${PASSWORD.replaceAll(/[:\\]/g, '\\$&')}\n`;
+    expect(await outcomeOf(urlOf('ada'), { HOME: dirname(fileOf('ada/.pgpass', lines)) })).toBe('tls');
+    expect(await refusalOf(urlOf('ada'), { PGPASSFILE: fileOf('open-pgpass', lines, 0o644) })).toContain('chmod 600');
+    expect(await refusalOf(urlOf('ada'))).toContain('the server asks for a password');
+  });
+
+  test('binds the password to the TLS channel if that is required', async () => {
+    const env = { PGPASSWORD: PASSWORD, PGCHANNELBINDING: 'require' };
+    expect(await outcomeOf(urlOf('ada'), env)).toBe('tls');
+    for (const url of [urlOf('ada', 'sslmode=disable'), urlOf('clear'), urlOf('postgres')])
+      expect(await refusalOf(url, env)).toContain('channel_binding=require');
+  });
+
+  test('shows a wrong password neither in its error nor when it is printed', async () => {
+    const connection = open(urlOf('ada:s3cret'));
+    const error = await connection.ended;
+    expect(error.message).toBe('password authentication failed for user "ada"');
+    expect(inspect([error, connection], { depth: 20 })).not.toContain('s3cret');
+  });
+
+  test("takes the URL's options, but keeps its own settings and name", async () => {
+    const options = encodeURIComponent('-c TimeZone=Asia/Tokyo -c application_name=other -c work_mem=7MB');
+    const settings = `SELECT current_setting('TimeZone'), current_setting('application_name'), current_setting('work_mem')`;
+    expect(await open(urlOf('postgres', `options=${options}`)).arrays(settings)).toEqual([['UTC', 'tideline', '7MB']]);
+  });
+
+  /** Forwards to the server without TLS. `cut` drops all further bytes of the present connections, or also of later ones. */
+  const startProxy = async (change = (chunk: Buffer): Buffer => chunk) => {
+    const sockets: Socket[] = [];
+    let cutBelow = 0;
+    const proxy = createServer((near) => {
+      const index = sockets.length;
+      const far = connect(plain.port, '127.0.0.1');
+      sockets.push(near, far);
+      near.on('data', (chunk) => index >= cutBelow && far.write(change(chunk)));
+      far.on('data', (chunk) => index >= cutBelow && near.write(chunk));
+      for (const socket of [near, far]) socket.on('error', () => undefined);
+      near.on('close', () => far.destroy());
+    });
+    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+    cleanups.push(() => {
+      for (const socket of sockets) socket.destroy();
+      proxy.close();
+    });
+    return {
+      url: `postgres://postgres@127.0.0.1:${(proxy.address() as AddressInfo).port}/postgres?sslmode=disable`,
+      connections: () => sockets.length / 2,
+      cut: (which: 'present' | 'all') => (cutBelow = which === 'all' ? Infinity : sockets.length),
+    };
+  };
+
+  test('names a pooler, which drops its settings', async () => {
+    const { url } = await startProxy((chunk) =>
+      Buffer.from(chunk.toString('latin1').replace('is_direct=on', 'is_ignore=on'), 'latin1'),
+    );
+    await expect(open(url).rows('SELECT')).rejects.toThrow('the URL leads to a connection pooler');
+  });
+
+  test.each(['present', 'all'] as const)('ends when %s connections get no more answers', async (which) => {
+    const proxy = await startProxy();
+    const connection = open(`${proxy.url}${which === 'all' ? '&connect_timeout=1' : ''}`, { silenceMs: 20 });
+    await connection.rows('SELECT');
+    proxy.cut(which);
+    await expect(connection.rows('SELECT')).rejects.toThrow('the server has stopped answering');
+  });
+
+  test('ends when its stream is cut off', async () => {
+    const proxy = await startProxy();
+    const connection = open(proxy.url, { isReplication: true, silenceMs: 100 });
+    await connection.rows('CREATE_REPLICATION_SLOT cut TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT');
+    const start = `START_REPLICATION SLOT cut LOGICAL 0/0 (proto_version '1', publication_names 'none')`;
+    await new Promise((resolve) => connection.copyBoth(start, resolve));
+    proxy.cut('present');
+    expect((await connection.ended).message).toBe('the server has stopped answering');
+  });
+
+  test('waits for as long as a new slot waits for an open transaction', async () => {
+    const writer = open(plain.url);
+    await writer.rows('BEGIN; SELECT txid_current()');
+    const proxy = await startProxy();
+    const connection = open(proxy.url, { isReplication: true, silenceMs: 100 });
+    const created = connection.rows('CREATE_REPLICATION_SLOT late TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT');
+    await untilTrue('four questions about the backend', async () => proxy.connections() > 4);
+    await writer.rows('COMMIT');
+    expect(await created).toMatchObject([{ slot_name: 'late' }]);
+  });
+});
