@@ -52,7 +52,10 @@ const runInThread = () => {
     Object.assign(process[stream], { isTTY, _writev: writeAll });
   }
   const { title } = process;
-  Object.defineProperty(process, 'title', { get: () => title, set: (text) => parentPort.postMessage({ title: text }) });
+  Object.defineProperty(process, 'title', {
+    get: () => title,
+    set: (text) => void parentPort.postMessage({ title: text }),
+  });
   process.on('newListener', (event) => {
     if (event in constants.signals && process.listenerCount(event) === 0) parentPort.postMessage({ signal: event });
   });
