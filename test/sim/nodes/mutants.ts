@@ -42,7 +42,7 @@ export const NODE_MUTANTS = {
     {
       file: 'apps/materializer/src/streams/hosted-streams.js',
       find: 'if (hosted.haltedError !== null) return reject(',
-      replace: 'if (hosted.haltedError !== null || hosted.forwardError?.retriable === false) return reject(',
+      replace: 'if (hosted.haltedError !== null || hosted.sendProblem?.retriable === false) return reject(',
     },
   ],
   'ready-before-first-topics': [

@@ -1,21 +1,11 @@
 import { viewOffsetOf, type LogTopic } from '#command-log';
-import {
-  LEVEL_OF,
-  NO_OFFSET,
-  TidelineError,
-  murmur2,
-  partitionOf,
-  pause,
-  retryDelayMs,
-  toTidelineError,
-  type NodeId,
-  type Offset,
-} from '#kernel';
+import { LEVEL_OF, NO_OFFSET, TidelineError, murmur2, partitionOf, type NodeId, type Offset } from '#kernel';
 import { TopicDifferences, bytesOfKey, type Entry, type IndexedTable, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import type { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import { PositionWaiters } from '../partition/position-waiters.js';
+import { SenderLoop, type Sender } from '../partition/sender-loop.js';
 import { TopicBookmarks } from '../partition/topic-bookmarks.js';
 import { FeedReader } from './feed-reader.js';
 import { assertMayFollow, positionOf, rankOfBookmark, rankOfRows, type PublisherRank } from './publisher-rank.js';
@@ -28,7 +18,6 @@ const POLL_MS = 200;
 /** Time between those reads while a reader waits. The other host's batch may need this event loop to be committed. */
 const AWAITED_POLL_MS = 5;
 const WAIT_MS = 5_000;
-const RETRY = { minMs: 100, maxMs: 2_000 };
 const SCAN_KEYS = 200;
 /** The writers of `expiredTo` have the numbers of Raft groups, which are lower. */
 const WRITER_MIN = 2 ** 31;
@@ -109,8 +98,8 @@ export class ViewPublisher implements Publisher {
     const waiting = [...this.partitions.values()].filter(({ differences }) => differences.size > 0);
     const node = waiting.map(({ earlierHost }) => earlierHost).find((id) => id !== undefined);
     if (node !== undefined) return `node ${node} publishes until it is upgraded`;
-    const failed = [...this.partitions.values()].find(({ problem }) => problem !== null);
-    if (failed !== undefined) return failed.problem!.message;
+    const failed = [...this.partitions.values()].find(({ loop }) => loop.problem !== null);
+    if (failed !== undefined) return failed.loop.problem!.message;
     const spared = [...this.partitions.values()].reduce((sum, { differences }) => sum + differences.spared.size, 0);
     return spared === 0 ? '' : `${spared} entries stay as they were, while rows of a source do not fit their schema`;
   }
@@ -177,12 +166,13 @@ interface Batch {
   readonly changes: number | null;
 }
 
-class PartitionPublisher {
+class PartitionPublisher implements Sender {
+  readonly isBehind = true;
   /** Counts the changes of the rows. */
   rowChanges = 0;
   readonly differences: TopicDifferences;
   readonly feed: FeedReader;
-  problem: TidelineError | null = null;
+  readonly loop: SenderLoop;
   private readonly writer: BookmarkedWriter;
   /** Waiters for an offset of the topic. */
   private readonly waiters: PositionWaiters;
@@ -190,7 +180,6 @@ class PartitionPublisher {
   private continuesFrom: Bookmark | null = null;
   /** The last bookmark from before the topic's last split. It counts until the partition has a bookmark of the present count. */
   private inherited = NO_BOOKMARK;
-  private isWorking = false;
   private drains: Drain[] = [];
   /** The value of `rowChanges` for which this host's last batch has left no difference; −1: there is no such batch. */
   private publishedChanges = -1;
@@ -205,6 +194,7 @@ class PartitionPublisher {
     this.feed = new FeedReader(this.differences.input, topic, host);
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
     this.writer = bookmarks.writerOf(partition);
+    this.loop = new SenderLoop(this, { scheduler: host.scheduler, subscription, gatherMs: GATHER_MS });
     const applied = this.feed.read().pipe(concatMap(() => inTurns(this.applyChunk(), host, subscription)));
     subscription.add(applied.subscribe());
     subscription.add(() => {
@@ -223,7 +213,8 @@ class PartitionPublisher {
     if (this.place.subscription.closed) return Promise.reject(new TidelineError('not-ready', 'the view is closed'));
     return new Promise((resolve, reject) => {
       this.drains.push({ left: null, done: (error) => (error === null ? resolve() : reject(error)) });
-      this.wake();
+      if (this.loop.problem?.retriable === false) this.loop.retryNow();
+      this.loop.hurry();
     });
   }
 
@@ -241,7 +232,7 @@ class PartitionPublisher {
   }
 
   wake(): void {
-    if (!this.isWorking && this.isPending) void this.work();
+    if (this.isPending) this.loop.wake();
   }
 
   /** A host of 0.3.0 computes other rows under the same version, and would undo those of this one. So it is left to publish. */
@@ -249,38 +240,25 @@ class PartitionPublisher {
     return this.host.hosts.hostBelow(LEVEL_OF.derivedRules, this.place.hosted);
   }
 
-  private get isPending(): boolean {
+  get isPending(): boolean {
     return (this.differences.size > 0 || this.drains.length > 0) && !this.place.subscription.closed;
   }
 
-  private async work(): Promise<void> {
-    const { scheduler, events } = this.host;
-    this.isWorking = true;
-    await pause(scheduler, this.drains.length > 0 ? 0 : GATHER_MS);
-    for (let failures = 0; this.isPending;) {
-      try {
-        await this.attempt();
-        this.problem = null;
-        failures = 0;
-      } catch (thrown) {
-        if (!this.isPending) break;
-        const error = (this.problem = toTidelineError(thrown));
-        this.failDrains(error);
-        const view = this.view.placement.plan.definition.name;
-        events.next({ type: 'publish-failed', view, partition: this.place.partition, error });
-        await pause(scheduler, retryDelayMs(failures++, RETRY));
-      }
-    }
-    this.problem = null;
-    this.writer.rest();
-    this.isWorking = false;
+  failed(error: TidelineError, isForReader: boolean): void {
+    this.failDrains(error);
+    const view = this.view.placement.plan.definition.name;
+    if (!isForReader) this.host.events.next({ type: 'publish-failed', view, partition: this.place.partition, error });
   }
 
-  private async attempt(): Promise<void> {
-    const { writer, host } = this;
+  rested(): void {
+    this.writer.rest();
+  }
+
+  async attempt(): Promise<void> {
+    const { writer } = this;
     const isOwnTurn = this.earlierHost === undefined && (writer.isOwnTurn() || this.drains.length > 0);
     if (isOwnTurn && (await this.append())) return;
-    await pause(host.scheduler, isOwnTurn && this.drains.length > 0 ? AWAITED_POLL_MS : POLL_MS);
+    await this.loop.wait(isOwnTurn && this.drains.length > 0 ? AWAITED_POLL_MS : POLL_MS);
     if (this.isPending) await writer.read();
   }
 

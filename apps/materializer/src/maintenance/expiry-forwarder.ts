@@ -38,7 +38,6 @@ class ExpiryForwarder implements Outbox<Removal, RemovalRound> {
   stop(): void {
     if (this.forwarder.isStopped) return;
     this.forwarder.subscription.unsubscribe();
-    this.partition.forwardError = null;
     this.partition.view.removals.closeOutbox();
     this.released();
   }

@@ -263,7 +263,7 @@ export class SnapshotRounds {
     try {
       const drainUntil = clock.monotonicMs() + DRAIN_MS_MAX;
       while (hosted.queuedBytes > 0) {
-        const isStuck = archiver?.lastError || (stream !== null && hosted.forwardError !== null);
+        const isStuck = archiver?.lastError || (stream !== null && hosted.sendProblem !== null);
         if (cancelled() || clock.monotonicMs() >= drainUntil || isStuck) return null;
         await pause(scheduler, DRAIN_POLL_MS);
       }

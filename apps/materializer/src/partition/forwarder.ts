@@ -1,9 +1,9 @@
-import { retryDelayMs, toTidelineError } from '#kernel';
+import { retryDelayMs, type TidelineError } from '#kernel';
 import { comparePlaces, type RemovalPlace } from '#views';
-import { audit, startWith, type Subscription } from 'rxjs';
+import { Subscription } from 'rxjs';
 import type { BookmarkedWriter, WriterIdentity } from './bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
-import { after } from './scheduled.js';
+import { SenderLoop, type Sender } from './sender-loop.js';
 import { TopicBookmarks } from './topic-bookmarks.js';
 
 /** Time in which items gather for a round. */
@@ -15,7 +15,6 @@ const POLL_MS = 100;
  * host is not committed, and the commit needs the event loop.
  */
 const AWAITED_POLL = { minMs: 1, maxMs: POLL_MS };
-const RETRY = { minMs: 100, maxMs: 2_000 };
 
 export interface ForwardTarget extends WriterIdentity {
   readonly topic: string;
@@ -62,15 +61,15 @@ export interface Outbox<Item extends RemovalPlace, Collected extends Round<Item>
  * keeps an item until that bookmark has passed it, whichever host moved it. So no snapshot lacks an item that has not arrived, and a host
  * that replays the log skips those that have.
  */
-export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>> {
-  /** Ends with the partition, or at `stop`. */
-  readonly subscription: Subscription;
+export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>> implements Sender {
+  /** Ends with the partition, or when the owner of the outbox stops it. */
+  readonly subscription = new Subscription();
+  readonly loop: SenderLoop;
   private bookmarks: TopicBookmarks | null = null;
-  private isWorking = false;
-  /** Whether records were applied since the current round began. */
-  private hasApplied = false;
-  /** The functions that end the present waits for other hosts. */
-  private readonly waits = new Set<() => void>();
+  /** The round that has not arrived whole. */
+  private round: Collected | null = null;
+  /** The round's lanes that are under way or have arrived, by their partition. The other lanes go on while a failed one waits. */
+  private readonly lanes = new Map<number, Promise<void>>();
 
   constructor(
     private readonly partition: HostedPartition,
@@ -78,23 +77,23 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
     private readonly target: ForwardTarget,
     private readonly host: PartitionHost,
   ) {
-    this.subscription = partition.applied
-      .pipe(
-        startWith(0),
-        audit(() => after(host.scheduler, GATHER_MS)),
-      )
-      .subscribe(() => void this.work());
-    partition.subscriptions.add(this.subscription);
-  }
-
-  /** Begins a round without gathering, and stops waiting for other hosts. */
-  hurry(): void {
-    for (const end of this.waits) end();
-    void this.work();
+    const { subscription } = this;
+    this.loop = new SenderLoop(this, { scheduler: host.scheduler, subscription, gatherMs: GATHER_MS });
+    partition.addSender(this.loop, subscription);
+    subscription.add(partition.applied.subscribe(() => this.loop.wake()));
+    this.loop.wake();
   }
 
   get isStopped(): boolean {
     return this.subscription.closed;
+  }
+
+  get isPending(): boolean {
+    return this.round !== null || this.outbox.mayHaveMore;
+  }
+
+  get isBehind(): boolean {
+    return this.outbox.isBehind;
   }
 
   /** A round is given up when the target gains partitions, because its items are grouped by the old count. */
@@ -102,31 +101,50 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
     return this.isStopped || this.bookmarks?.isOutdated === true;
   }
 
-  private async work(): Promise<void> {
-    const { outbox } = this;
-    this.hasApplied = true;
-    if (this.isWorking) return;
-    this.isWorking = true;
-    while (this.hasApplied || outbox.isBehind) {
-      this.hasApplied = false;
-      if (!outbox.mayHaveMore) break;
-      if (this.isRoundOver) this.bookmarks = null;
-      await this.retry(async () => {
-        this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), this.target);
-        await this.bookmarks.readFrozen();
-      });
-      const round = await this.collect();
-      if (round === null) return;
-      await Promise.all([...round.byPartition].map(([to, items]) => this.retry(() => this.send(to, items))));
-      if (this.isStopped) return;
+  /** Resolves when a round has arrived, or the forwarder is stopped. */
+  async attempt(): Promise<void> {
+    do {
       if (this.isRoundOver) {
-        this.hasApplied = true;
-        continue;
+        await Promise.allSettled(this.lanes.values());
+        this.endRound();
+        this.bookmarks = null;
       }
-      this.partition.forwardError = null;
-      outbox.release(round);
+      await this.sendRound().catch((error: unknown) => {
+        if (!this.isRoundOver) throw error;
+      });
+      if (this.isStopped) return;
+    } while (this.isRoundOver);
+    const round = this.round!;
+    this.endRound();
+    this.outbox.release(round);
+  }
+
+  failed(error: TidelineError, isForReader: boolean): void {
+    const { view, partition } = this.partition.source;
+    const { topic } = this.target;
+    if (!isForReader) this.host.events.next({ type: 'forward-failed', view, partition, topic, error });
+  }
+
+  private endRound(): void {
+    this.round = null;
+    this.lanes.clear();
+  }
+
+  private async sendRound(): Promise<void> {
+    const { lanes } = this;
+    if (this.round === null) {
+      this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), this.target);
+      await this.bookmarks.readFrozen();
+      this.round = await this.collect();
     }
-    this.isWorking = false;
+    if (this.isRoundOver) return;
+    for (const [to, items] of this.round!.byPartition) {
+      if (lanes.has(to)) continue;
+      const lane = this.send(to, items);
+      lanes.set(to, lane);
+      lane.catch(() => lanes.delete(to));
+    }
+    await Promise.all(lanes.values());
   }
 
   /** Returns null if the forwarder was stopped. */
@@ -139,23 +157,6 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
       if (left() <= 0) left = await this.host.share.next();
     }
     return null;
-  }
-
-  /** Repeats the attempt until it succeeds or the round is over. */
-  private async retry(attempt: () => Promise<void>): Promise<void> {
-    const { events } = this.host;
-    const { view, partition } = this.partition.source;
-    for (let failures = 0, isForReader = false; !this.isRoundOver; failures++) {
-      try {
-        return await attempt();
-      } catch (thrown) {
-        if (this.isRoundOver) return;
-        const error = (this.partition.forwardError = toTidelineError(thrown));
-        // The reader gets the error itself, and many readers would fill the log.
-        if (!isForReader) events.next({ type: 'forward-failed', view, partition, topic: this.target.topic, error });
-        isForReader = await this.partition.forwardPauses.afterFailure(retryDelayMs(failures, RETRY));
-      }
-    }
   }
 
   /** Resolves when all these items have arrived, or the round is over. */
@@ -179,20 +180,8 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
         if (count !== null) host.events.next({ type: 'forwarded', view, partition, count });
         if (count !== null) continue;
       }
-      await this.waitForOthers(outbox.isAwaited ? retryDelayMs(refusals++, AWAITED_POLL) : POLL_MS);
+      await this.loop.wait(outbox.isAwaited ? retryDelayMs(refusals++, AWAITED_POLL) : POLL_MS);
       if (!this.isStopped) await writer.read();
     }
-  }
-
-  private waitForOthers(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        cancel();
-        this.waits.delete(end);
-        resolve();
-      };
-      const cancel = this.host.scheduler.after(ms, end);
-      this.waits.add(end);
-    });
   }
 }

@@ -37,9 +37,9 @@ import type { MemoryBudget } from '../memory/memory-budget.js';
 import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
+import type { SenderLoop } from './sender-loop.js';
 import { SharedOrigin } from './shared-origin.js';
 import { TransactionWatch } from './transaction-watch.js';
-import { RetryPauses } from './retry-pauses.js';
 import { LateEvents } from './late-events.js';
 import { VersionHandover } from './version-handover.js';
 
@@ -146,13 +146,11 @@ export class HostedPartition implements LogReader {
   readonly subscriptions = new Subscription();
   /** Set while the view is paused by the memory limit. */
   memoryError: TidelineError | null = null;
-  /** Why records do not reach the topic of `expiredTo` or of a stream; null if the last ones have. */
-  forwardError: TidelineError | null = null;
-  readonly forwardPauses: RetryPauses;
   /** Set for a stream before it applies anything. */
   streamTime: StreamTime | null = null;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
+  private readonly senders = new Set<SenderLoop>();
   private isAskingTime = false;
   /** The view's log time, and when it was first seen to be that, by the monotonic clock. */
   private lastTime: { readonly logTime: LogTime; readonly atMs: number };
@@ -183,7 +181,6 @@ export class HostedPartition implements LogReader {
     if (projection === null) this.followCompaction();
     this.backlog = new Backlog(this.applier);
     this.creditBytes = this.stream === null ? LOG_CREDIT_BYTES : STREAM_CREDIT_BYTES;
-    this.forwardPauses = new RetryPauses(scheduler);
     this.split = new PartitionSplit(this, host);
     this.handover = new VersionHandover(this, host);
     this.lateEvents = new LateEvents(this, clock);
@@ -270,16 +267,33 @@ export class HostedPartition implements LogReader {
     return this.queuedBytes >= (this.stream === null ? ARCHIVE_QUEUE_BYTES_MAX : STREAM_SIZES.outboxBytesMax);
   }
 
+  /** Notes a loop that the partition's records wait for. Its subscription ends with the partition at the latest. */
+  addSender(loop: SenderLoop, subscription: Subscription): void {
+    this.senders.add(loop);
+    subscription.add(() => this.senders.delete(loop));
+    this.subscriptions.add(subscription);
+  }
+
+  get failingSender(): SenderLoop | undefined {
+    for (const loop of this.senders) if (loop.problem !== null) return loop;
+    return undefined;
+  }
+
+  /** Why records do not reach the topic of `expiredTo` or of a stream; null if the last ones have. */
+  get sendProblem(): TidelineError | null {
+    return this.failingSender?.problem ?? null;
+  }
+
   /** Why a stream is paused, or a full queue of removed entries does not empty, as a phrase; otherwise null. */
   get lastingStall(): string | null {
-    const { stream, forwardError } = this;
+    const { stream, sendProblem } = this;
     if (stream !== null)
       return (
-        forwardError && `it is paused, and sends nothing to topic ${stream.definition.target}: ${forwardError.message}`
+        sendProblem && `it is paused, and sends nothing to topic ${stream.definition.target}: ${sendProblem.message}`
       );
-    const error = this.isQueueFull ? (forwardError ?? this.archiver?.lastError ?? null) : null;
+    const error = this.isQueueFull ? (sendProblem ?? this.archiver?.lastError ?? null) : null;
     if (error === null) return null;
-    const target = error === forwardError ? 'the topic of expiredTo' : 'the archive';
+    const target = error === sendProblem ? 'the topic of expiredTo' : 'the archive';
     return `it applies no records while its removed entries wait for ${target}: ${error.message}`;
   }
 

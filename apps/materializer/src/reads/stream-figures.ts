@@ -45,7 +45,7 @@ export const streamFiguresOf = (
   const none = { to: target, lookups: chain.lookupViews, lag: isRejected ? null : 0, lateEvents: 0, problem: '' };
   const newest = new Map(partitions.map((hosted) => [hosted.partition, hosted]));
   const all = [...newest.values()].map((hosted): StreamFigures => {
-    const { partition, stream, forwardError, handover, lateEvents } = hosted;
+    const { partition, stream, sendProblem, handover, lateEvents } = hosted;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
     const lastLate = lateEvents.last;
     const { keys, events } = stream!.fullKeys;
@@ -54,7 +54,7 @@ export const streamFiguresOf = (
       ...none,
       lag,
       lateEvents: stream!.note.lateEvents,
-      problem: forwardError === null ? '' : `partition ${partition}: ${forwardError.message}`,
+      problem: sendProblem === null ? '' : `partition ${partition}: ${sendProblem.message}`,
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),
       ...(fullKeys && { fullKeys }),

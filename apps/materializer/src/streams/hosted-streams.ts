@@ -155,9 +155,9 @@ export class HostedStreams implements LocalWriters {
       new Promise((resolve, reject) => {
         if (hosted.haltedError !== null) return reject(reasonOf(hosted));
         // The cause of an earlier failure may be gone, as when the target was just created. So only a new failure refuses the read.
-        const earlier = hosted.forwardError;
+        const earlier = hosted.sendProblem;
         const retry =
-          earlier?.retriable === false ? hosted.forwardPauses.retryNow(() => reject(reasonOf(hosted))) : undefined;
+          earlier?.retriable === false ? hosted.failingSender!.retryNow(() => reject(reasonOf(hosted))) : undefined;
         add(untilMs - this.parts.clock.monotonicMs(), (error) => {
           retry?.unsubscribe();
           if (error === null) resolve();
@@ -192,13 +192,13 @@ export class HostedStreams implements LocalWriters {
 
 /** Returns why a stream does not go on, or null if it does. The failure `earlier` may be outdated, so it is no lasting refusal. */
 const reasonOf = (
-  { source, haltedError, forwardError, lastingStall }: HostedPartition,
+  { source, haltedError, sendProblem, lastingStall }: HostedPartition,
   earlier: TidelineError | null = null,
 ): TidelineError | null => {
   if (haltedError !== null) return haltedError;
-  if (forwardError === null) return null;
+  if (sendProblem === null) return null;
   const message = `view ${source.view}, partition ${source.partition}: ${lastingStall}`;
-  return forwardError.retriable || forwardError === earlier
+  return sendProblem.retriable || sendProblem === earlier
     ? new TidelineError('not-ready', message)
     : lastingRefusal(message);
 };

@@ -91,7 +91,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   drain(timeoutMs: number, done: PositionCallback): void {
     if (!this.mayHaveMore) return done(null);
     this.waiters.add(asOffset(this.stream.outbox.added), timeoutMs, done);
-    this.forwarder.hurry();
+    this.forwarder.loop.hurry();
   }
 
   get mayHaveMore(): boolean {

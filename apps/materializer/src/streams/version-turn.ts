@@ -1,9 +1,9 @@
-import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel } from '#kernel';
-import { pause, retryDelayMs, toTidelineError } from '#kernel';
+import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel, retryDelayMs } from '#kernel';
 import type { StreamProjection } from '#views';
-import { first } from 'rxjs';
+import { Subscription, first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import { SenderLoop } from '../partition/sender-loop.js';
 import type { HeldVersions } from '../projections/held-versions.js';
 import { StreamTurns } from './stream-turns.js';
 import type { Timekeeper } from './timekeeper.js';
@@ -38,7 +38,6 @@ export class VersionTurn {
     const { hosted, stream } = this;
     hosted.backlog.pause('turn');
     await this.until(() => this.take());
-    hosted.forwardError = null;
     hosted.backlog.resume('turn');
     if (stream.lastOffsetMax === Infinity) this.time.follow();
     // Readers and the partition itself learn of a halt in this way.
@@ -51,18 +50,17 @@ export class VersionTurn {
   }
 
   /** Repeats the attempt until it returns true, or the partition is closed. */
-  private async until(attempt: () => Promise<boolean>): Promise<void> {
-    const { hosted, host } = this;
-    for (let attempts = 0; !hosted.isClosed; attempts++) {
-      const delayMs = retryDelayMs(attempts, RETRY);
-      try {
-        if (await attempt()) return;
-        await pause(host.scheduler, delayMs);
-      } catch (thrown) {
-        hosted.forwardError = toTidelineError(thrown);
-        await hosted.forwardPauses.afterFailure(delayMs);
-      }
-    }
+  private until(isDone: () => Promise<boolean>): Promise<void> {
+    return new Promise((resolve) => {
+      const subscription = new Subscription(resolve);
+      let polls = 0;
+      const attempt = async (): Promise<void> =>
+        (await isDone()) ? subscription.unsubscribe() : loop.wait(retryDelayMs(polls++, RETRY));
+      const options = { scheduler: this.host.scheduler, subscription, retry: RETRY };
+      const loop = new SenderLoop({ isPending: true, isBehind: true, attempt }, options);
+      this.hosted.addSender(loop, subscription);
+      loop.hurry();
+    });
   }
 
   private async take(): Promise<boolean> {
