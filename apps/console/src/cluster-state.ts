@@ -40,6 +40,10 @@ export const diskText = (topic: string, partition?: number): string => {
   return sizeText(partition === undefined ? sizes.reduce((sum, bytes) => sum + bytes, 0) : (sizes[partition] ?? 0));
 };
 
+/** Whether the topic follows a source, and so refuses writes. */
+export const isBound = (topic: string): boolean =>
+  topics.value?.find(({ name }) => name === topic)?.intake !== undefined;
+
 const POLL_MS = 2000;
 /** The pause between two polls is at least this multiple of the time that a poll took. */
 const POLL_PAUSE_FACTOR = 5;

@@ -71,7 +71,7 @@ const Health = (): JSX.Element => {
   if (unreachableSince.value !== null)
     return <State is="bad">No answer since {timeText(unreachableSince.value).slice(0, 8)}</State>;
   const { nodes = [] } = cluster.value ?? {};
-  const problems = distinctProblems(cluster.value?.problems ?? []);
+  const problems = distinctProblems(cluster.value?.problems ?? []).filter(({ isWarning }) => !isWarning);
   const up = nodes.filter(({ state }) => state !== 'away').length;
   const failed = checks.value?.filter(({ ok }) => !ok).length ?? 0;
   // A node that is away explains more than the checks that fail because of it.

@@ -1,3 +1,5 @@
+import type { Intake } from './intakes.js';
+
 /** Bytes of a disk, or of the memory that views may fill. */
 export interface Room {
   readonly free: number;
@@ -64,6 +66,8 @@ export interface Cluster {
     readonly to: number;
     readonly nodes: readonly number[];
   }[];
+  /** Absent if no node runs an intake. */
+  readonly intakes?: readonly Intake[];
   readonly moves: readonly {
     readonly topic: string;
     readonly partition: number;
@@ -71,7 +75,8 @@ export interface Cluster {
     readonly to: number | null;
     readonly percent: number;
   }[];
-  readonly problems: readonly { readonly code: string; readonly detail: string }[];
+  /** A warning names a danger, while everything works. */
+  readonly problems: readonly { readonly code: string; readonly detail: string; readonly isWarning?: true }[];
   /** The newest event is first. */
   readonly events: readonly { readonly at: string; readonly code: string; readonly detail: string }[];
 }

@@ -1,5 +1,6 @@
 export type * from './cluster.js';
 export type * from './groups.js';
+export type * from './intakes.js';
 export type * from './records.js';
 export type * from './topics.js';
 export type * from './transactions.js';

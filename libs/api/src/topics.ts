@@ -1,3 +1,5 @@
+import type { Followed } from './intakes.js';
+
 export interface Partition {
   readonly partition: number;
   readonly leader: number;
@@ -30,6 +32,10 @@ export interface Topic {
   readonly partitions: readonly Partition[];
   /** Present while the topic grows to this count. */
   readonly nextPartitions?: number;
+  /** The kind of source that the topic is bound to, such as `postgres`. Such a topic refuses writes. */
+  readonly intake?: string;
+  /** Present while a node reports the state of a bound topic. */
+  readonly followed?: Followed;
 }
 
 export interface TopicList {

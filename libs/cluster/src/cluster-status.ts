@@ -1,4 +1,5 @@
 import {
+  INTAKE_TOPIC,
   LEVEL_OF,
   MEMORY_REMEDY,
   allowsTrimming,
@@ -89,6 +90,7 @@ export const clusterStatus = ({
   }));
   const nodes = [...members.nodes.values()].filter(({ state }) => state !== 'gone').sort((a, b) => a.id - b.id);
   const partitions = topics.flatMap((topic) => topic.partitions.map((each) => ({ topic: topic.name, ...each })));
+  const intakes = runningIntakes(beats, partitions.find(({ topic }) => topic === INTAKE_TOPIC)?.leader);
   return {
     id: clusterId,
     node,
@@ -114,6 +116,7 @@ export const clusterStatus = ({
     moves: [...movesOf(metadata, beats), ...viewMovesOf(metadata, reported)],
     ...(splits.length > 0 && { splits }),
     ...(handovers.length > 0 && { handovers }),
+    ...(intakes.length > 0 && { intakes }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
       ...[...refused].map(outdatedProblem),
@@ -137,6 +140,16 @@ export const clusterStatus = ({
     home: members.cluster.home ?? '',
     regions,
   };
+};
+
+/** The last beat of a node that has died still reports its intake, so the report of the state topic's leader comes first. */
+const runningIntakes = (
+  beats: ReadonlyMap<NodeId, Beat>,
+  leader: NodeId | undefined,
+): NonNullable<ClusterStatus['intakes']> => {
+  const all = [...beats].flatMap(([node, { intakes = [] }]) => intakes.map((status) => ({ node, status })));
+  const leaderLast = all.toSorted((a, b) => Number(a.node === leader) - Number(b.node === leader));
+  return [...new Map(leaderLast.map((report) => [report.status.source, report])).values()];
 };
 
 const movesOf = ({ partitions }: ClusterMetadata, beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['moves'] =>

@@ -1,5 +1,4 @@
 import {
-  GROUPS_TOPIC,
   LEVEL_OF,
   PARTITIONS_MAX,
   TidelineError,
@@ -8,6 +7,7 @@ import {
   copyName,
   roughByteSize,
   formatDurationMs,
+  isReservedName,
   nodeOfCopy,
   type GroupId,
   type NodeId,
@@ -56,7 +56,9 @@ export const obstacleTo = (
   count = groupsOf(topic).length,
 ): string | null => {
   const { name, partitions, view } = topic;
-  if (name === GROUPS_TOPIC) return 'it belongs to the system';
+  if (isReservedName(name)) return 'it belongs to the system';
+  if (topic.intake !== undefined)
+    return 'it follows PostgreSQL. Declare a new topic with more partitions on the same source';
   if (view.kind === 'map' && name.endsWith('-changelog'))
     return 'Kafka Streams places the records of a changelog by task, not by key';
   const source = [...metadata.topics.values()].find(({ expiredTo }) => expiredTo === name);

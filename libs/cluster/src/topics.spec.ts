@@ -1,11 +1,21 @@
-import { expect, test } from '@jest/globals';
-import { LEVEL_OF, asGroupId, asLogTime, asNodeId, asOffset, asTerm, type ConfiguredTopicChanges } from '#kernel';
+import { describe, expect, test } from '@jest/globals';
+import {
+  INTAKE_TOPIC,
+  LEVEL_OF,
+  asGroupId,
+  asLogTime,
+  asNodeId,
+  asOffset,
+  asTerm,
+  type ConfiguredTopicChanges,
+} from '#kernel';
 import { encodeBatch, stampBatch, type RecordInput } from '#wire';
 import { clusterStatus } from './cluster-status.js';
 import { ClusterMetadata } from './metadata.js';
 import { recordOf } from './records.js';
 import { Reports } from './reports.js';
-import { alterTopic, createTopic, type TopicSpec } from './topics.js';
+import { decideSplit } from './split-rules.js';
+import { alterTopic, bindTopic, createTopic, recordOfTopic, type TopicSpec } from './topics.js';
 import { lateTtlChanges } from './ttl-changes.js';
 
 const WEEK = { ms: 7 * 86_400_000, bytes: null };
@@ -138,4 +148,45 @@ test.each([
   expect(lateTtlChanges(metadata, 0)).toEqual([]);
   apply([recordOf('level', { level: LEVEL_OF.changedTtl })]);
   expect(lateTtlChanges(metadata, 0)).toMatchObject(late);
+});
+
+describe('a bound topic', () => {
+  const FIRST = asGroupId(1);
+  const EXPIRING = { 'cleanup.policy': 'compact,delete', 'retention.ms': '1000' };
+
+  test('gains no partitions until it is unbound, and neither does the topic of the intake', () => {
+    const { create, apply, metadata, topic } = start(LEVEL_OF.intakes);
+    create({ name: 'a', intake: 'postgres' });
+    create({ name: INTAKE_TOPIC });
+    const split = (name: string) =>
+      decideSplit(topic(name)!, { partitions: 2 }, { metadata, beats: new Map(), wallMs: 0, pauseMs: 0 });
+    expect(() => split('a')).toThrow('cannot gain partitions: it follows PostgreSQL');
+    expect(() => split(INTAKE_TOPIC)).toThrow('it belongs to the system');
+    apply(bindTopic(FIRST, null, metadata));
+    apply(split('a'));
+    expect(() => bindTopic(FIRST, 'postgres', metadata)).toThrow('is gaining partitions');
+    const { growth: _growth, ...unsplit } = topic('a')!;
+    apply([recordOfTopic({ ...unsplit, isSettling: true })]);
+    expect(() => bindTopic(FIRST, 'postgres', metadata)).toThrow('is gaining partitions');
+  });
+
+  test('is no target of expiredTo, whichever comes first', () => {
+    const { create, alter, apply, metadata } = start(LEVEL_OF.intakes);
+    create({ name: 'a' });
+    create({ name: 'bound', intake: 'postgres' });
+    expect(() => create({ name: 'b', expiredTo: 'bound' })).toThrow('follows PostgreSQL');
+    expect(() => alter({ expiredTo: 'bound' })).toThrow('follows PostgreSQL');
+    apply(bindTopic(asGroupId(2), null, metadata));
+    alter({ expiredTo: 'bound' });
+    expect(() => bindTopic(asGroupId(2), 'postgres', metadata)).toThrow('the expired entries of a go to topic bound');
+  });
+
+  test("gets no TTL from Kafka's configs, and keeps its binding through other changes", () => {
+    const { create, alter, topic } = start(LEVEL_OF.intakes);
+    create({ name: 'a', compact: true, intake: 'postgres' });
+    expect(() => alter({ retention: WEEK, configs: EXPIRING })).toThrow('its entries would expire');
+    expect(() => alter({ configs: EXPIRING })).toThrow('its entries would expire');
+    alter({ retention: WEEK, configs: { 'cleanup.policy': 'compact' } });
+    expect(topic('a')).toMatchObject({ intake: 'postgres', retention: WEEK, view: { defaultTtlMs: null } });
+  });
 });

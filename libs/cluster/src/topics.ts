@@ -37,10 +37,19 @@ import { isDeepStrictEqual } from 'node:util';
 import { assertNoExpiryTarget, checkExpiryTarget } from './expiry-targets.js';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { choosePlaces } from './places.js';
-import { differencesOf, isTrimmedMap, placeKey, recordOf, settingsOf, topicKey, type TopicEntry } from './records.js';
+import {
+  isBeingSplit,
+  differencesOf,
+  isTrimmedMap,
+  placeKey,
+  recordOf,
+  settingsOf,
+  topicKey,
+  type TopicEntry,
+} from './records.js';
 import { SPREAD_REGIONS, assertRegionsKnown, checkRegions, regionsOf } from './regions.js';
 import { assertFilesFor } from './room.js';
-import { withTtlOfConfigs } from './ttl-changes.js';
+import { checkBoundTtl, withTtlOfConfigs } from './ttl-changes.js';
 
 /* The records that create, alter and delete a topic; none if nothing would change. Pure. */
 
@@ -237,6 +246,7 @@ export const alterTopic = (
   const { partitions: _partitions, view: _view, ...changed } = settings;
   const mark = retention || becomesCompacted ? {} : { wasCalledCompact };
   const given = { ...unmarked, ...mark, ...changed, configs };
+  checkBoundTtl(given);
   // A retention that comes with configs follows from them.
   const altered =
     retention && configChanges
@@ -248,13 +258,22 @@ export const alterTopic = (
   return [recordOfTopic({ ...rest, ...(expiredTo && { expiredTo, expiredSince: wallMs }) })];
 };
 
-/** `group` is the first partition of the topic, and null unbinds it. Errors: `unknown-topic`, `unsupported-version`, `not-ready`. */
+/** `group` is the first partition of the topic, and null unbinds it. Errors: `unknown-topic`, `bad-request`, `unsupported-version`, `not-ready`. */
 export const bindTopic = (group: GroupId, intake: string | null, metadata: ClusterMetadata): readonly RecordInput[] => {
   const topic = metadata.topicOf(group);
   if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
   const { intake: before = null, ...unbound } = topic;
   if (intake === before) return [];
   assertIntakesKnown(metadata.members);
+  if (intake !== null) {
+    if (isBeingSplit(topic))
+      throw new TidelineError(
+        'bad-request',
+        `topic ${topic.name} is gaining partitions, and follows no source meanwhile`,
+      );
+    assertNoExpiryTarget(topic.name, metadata);
+    checkBoundTtl({ ...topic, intake });
+  }
   return [recordOfTopic({ ...unbound, ...(intake !== null && { intake }) })];
 };
 

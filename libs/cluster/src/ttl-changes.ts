@@ -1,4 +1,4 @@
-import { CLEANUP_POLICY, LEVEL_OF, ttlOfConfigs } from '#kernel';
+import { CLEANUP_POLICY, LEVEL_OF, TidelineError, ttlOfConfigs } from '#kernel';
 import type { ClusterMetadata } from './metadata.js';
 import type { TopicEntry } from './records.js';
 
@@ -11,6 +11,14 @@ const wantedTtlMs = ({ compact, configs, view }: TopicEntry): number =>
 const historyMsOf = ({ retention }: TopicEntry): number => (retention === 'state' ? 0 : (retention.ms ?? Infinity));
 
 const orNull = (ms: number): number | null => (ms === Infinity ? null : ms);
+
+/** The entries of a bound topic end only in its source. Errors: `bad-request` if the configs ask for another TTL. */
+export const checkBoundTtl = (topic: TopicEntry): void => {
+  const wantedMs = wantedTtlMs(topic);
+  if (topic.intake === undefined || wantedMs === Infinity || wantedMs === topic.view.defaultTtlMs) return;
+  const message = `topic ${topic.name} follows PostgreSQL, and with ${CLEANUP_POLICY}=compact,delete its entries would expire: delete the rows there`;
+  throw new TidelineError('bad-request', message);
+};
 
 /** Returns the altered topic with the TTL that its configs ask for, if the cluster has the level for that. */
 export const withTtlOfConfigs = (

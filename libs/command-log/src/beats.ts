@@ -1,5 +1,5 @@
 import { NO_OFFSET, toTidelineError, type NodeId, type Offset, type Scheduler, type TidelineError } from '#kernel';
-import type { Beat, BeatAnswer, LogCopy, NodeProblem, SplitObstacle, ViewReport } from '#wire';
+import type { Beat, BeatAnswer, IntakeStatus, LogCopy, NodeProblem, SplitObstacle, ViewReport } from '#wire';
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
@@ -53,6 +53,8 @@ export class Beats {
   views: ViewCopies | null = null;
   /** Set where the process has declared topics. */
   declared: { readonly checkedNames: readonly string[]; readonly constraintNames: readonly string[] } | null = null;
+  /** The intakes of this process. One has a status while it runs here. */
+  readonly intakes = new Set<{ readonly status: IntakeStatus | null }>();
   /** The parts of the process that know of problems. */
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
@@ -128,11 +130,13 @@ export class Beats {
       .flatMap((source) => source())
       .slice(0, PROBLEMS_MAX)
       .map((problem) => ({ ...problem, detail: problem.detail.slice(0, DETAIL_CHARS_MAX) }));
+    const intakes = [...this.intakes].flatMap(({ status }) => status ?? []);
     return {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
+      ...(intakes.length > 0 && { intakes }),
       ...(this.isStopping && { isStopping: true }),
       viewBytes,
       ...room(viewBytes),

@@ -15,13 +15,14 @@ import { wrongStream } from './streams/stream-checks.js';
 import { StreamDefinition } from './streams/stream-definition.js';
 import {
   constraintsOf,
+  mixedParentProblem,
   namesOfConstraints,
   ownWriterProblem,
   widthProblem,
   withParents,
   type ConstrainedTopics,
 } from './topics/constraints.js';
-import { followedTopicOf } from './topics/followed-topics.js';
+import { followedTopicOf, followsPostgres } from './topics/followed-topics.js';
 import { isAsynchronous, type Schema } from './topics/schema.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
@@ -100,11 +101,8 @@ const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: Readon
   }
 };
 
-/** The cluster's own appends are no transactions, so they cannot obey constraints. */
-const assertConstraintsFit = (
-  definitions: readonly ViewDefinition[],
-  topics: ReadonlyMap<string, DeclaredTopic>,
-): void => {
+/** The cluster's own appends are no transactions, so they cannot obey constraints. A followed topic has no writer but its intake. */
+const assertWritersFit = (definitions: readonly ViewDefinition[], topics: ReadonlyMap<string, DeclaredTopic>): void => {
   const constrained = constraintsOf(topics);
   const writers = [
     ...definitions.map((view) => ({
@@ -119,11 +117,16 @@ const assertConstraintsFit = (
       target: settings.expiredTo,
     })),
   ];
-  const writer = writers.find(({ target }) => constrained.has(target || ''));
+  const ofWriters = writers.map(({ who, target }) => {
+    if (!target) return null;
+    if (followsPostgres(topics.get(target)))
+      return `${who} writes to topic ${target}, which follows PostgreSQL and takes no writes: give it another target`;
+    return constrained.has(target) ? ownWriterProblem(who, target) : null;
+  });
   const problem =
-    writer === undefined
-      ? widthProblem(constrained, (name) => topics.get(name)?.settings.partitions ?? 1)
-      : ownWriterProblem(writer.who, writer.target as string);
+    mixedParentProblem(topics) ??
+    ofWriters.find((each) => each !== null) ??
+    widthProblem(constrained, (name) => topics.get(name)?.settings.partitions ?? 1);
   if (problem !== null) throw new TidelineError('bad-option', problem);
 };
 
@@ -174,7 +177,7 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
   assertTargetsFit(definitions, found);
   found.forEach(assertWritable);
   found.forEach(followedTopicOf);
-  assertConstraintsFit(definitions, found);
+  assertWritersFit(definitions, found);
   return found;
 };
 

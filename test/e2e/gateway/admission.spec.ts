@@ -6,7 +6,7 @@ import { firstValueFrom } from 'rxjs';
 import request from 'supertest';
 import { z } from 'zod';
 import { GatewayServices } from '#apps/gateway';
-import { saslAuthenticate, saslHandshake } from '#kafka';
+import { KafkaError, saslAuthenticate, saslHandshake } from '#kafka';
 import { LEVEL_OF, NO_NODE, THIS_PROGRAM, TidelineError, hiddenKey, systemClock, systemScheduler } from '#kernel';
 import { ask, tcpTransport } from '#net';
 import { topic } from '#views';
@@ -74,7 +74,7 @@ const produce = async (write: Write, producer: Parameters<typeof batchOf>[1]): P
   await kafka.ask(saslAuthenticate, { authBytes: Buffer.from(`\0${write.user}\0${password}`) });
   const batch = batchOf([record('1', { key: write.key ? Buffer.from(write.key) : null })], producer);
   const { errorCode, errorMessage } = await new TopicRequests(kafka, write.topic).sendBatch(batch);
-  if (errorCode !== 0) throw new Error(errorMessage!);
+  if (errorCode !== 0) throw new Error(errorMessage!, { cause: errorCode });
 };
 
 const DOORS: Readonly<Record<string, (write: Write) => Promise<unknown>>> = {
@@ -132,12 +132,42 @@ interface Rule {
   readonly notAt?: RegExp;
 }
 
+/** Binds a topic to an intake until the end of the test. */
+const bind = async (name: string): Promise<void> => {
+  const { cluster } = gateway.log.ports;
+  const [{ group }] = cluster!.describe().topics.find((each) => each.name === name)!.partitions;
+  const change = async (intake: string | null): Promise<void> => {
+    await cluster!.controller.bindTopic({ group, intake });
+    await cluster!.refresh();
+  };
+  cleanups.push(() => change(null));
+  await change('postgres');
+};
+
+const FOLLOWS = /topic default follows PostgreSQL and takes no writes: write there/;
+
 const RULES: Readonly<Record<string, Rule>> = {
   'without the right to its key': { write: { user: 'ada' }, refusal: /may not write|NOPERM/ },
   'without the right to a topic that does not exist': {
     write: { user: 'ada', topic: 'absent' },
     refusal: /may not write/,
     notAt: /Redis/,
+  },
+  'to a bound topic': { arrange: () => bind('default'), refusal: FOLLOWS },
+  'to a bound topic, whatever its schema says': {
+    arrange: () => {
+      services.declared.byName = new Map([['default', topic('default', { value: z.int().min(2) })]]);
+      cleanups.push(() => (services.declared.byName = new Map()));
+      return bind('default');
+    },
+    refusal: FOLLOWS,
+  },
+  'to a bound topic that the gateway has yet to look up': {
+    arrange: () => {
+      jest.spyOn(services.topics, 'intakeOf').mockReturnValue(undefined);
+      return bind('default');
+    },
+    refusal: FOLLOWS,
   },
   'of a hidden key without a guard': { write: { key: HIDDEN }, refusal: /hidden key/, notAt: /script/ },
   'against the schema': {
@@ -191,7 +221,7 @@ describe.each(Object.entries(DOORS))('%s', (door, send) => {
   const rules = Object.entries(RULES).filter(([, { notAt }]) => !notAt?.test(door));
 
   test.each(rules)('refuses a write %s, and appends nothing', async (_name, { write, arrange, refusal }) => {
-    arrange?.();
+    await arrange?.();
     const before = allBatches();
     await expect(send({ ...PLAIN, ...write })).rejects.toHaveProperty('message', expect.stringMatching(refusal));
     expect(allBatches()).toEqual(before);
@@ -236,6 +266,27 @@ test("Kafka's administration neither gives a compacted parent a TTL nor deletes 
   await expect(
     services.deletion.deleteWithEntries(SYSTEM_USER, { topic: 'compacted', partition: 0 }, null),
   ).rejects.toThrow('delete its keys');
+});
+
+test('a bound topic is neither cleared, expired nor cut, and Redis still reads it', async () => {
+  const redis = redisOf(PLAIN);
+  await redis.set('row', 1);
+  await bind('default');
+  const before = allBatches();
+  for (const [name, ...words] of [['flushdb'], ['flushall'], ['del', 'row'], ['expire', 'row', '1'], ['getdel', 'row']])
+    await expect(redis.call(name, ...words)).rejects.toThrow(FOLLOWS);
+  await expect(services.writes.clear(SYSTEM_USER, 'default')).rejects.toMatchObject({ code: 'method-not-allowed' });
+  await expect(
+    services.deletion.deleteWithEntries(SYSTEM_USER, { topic: 'default', partition: 0 }, null),
+  ).rejects.toThrow(FOLLOWS);
+  expect(await redis.eval("return redis.call('get', KEYS[1])", 1, 'row')).toBe('1');
+  expect(await redis.multi().get('row').exec()).toEqual([[null, '1']]);
+  expect(allBatches()).toEqual(before);
+});
+
+test("Kafka's producers are told not to retry a write to a bound topic", async () => {
+  await bind('default');
+  await expect(produce(PLAIN, {})).rejects.toHaveProperty('cause', KafkaError.policyViolation);
 });
 
 test('a refused Redis command does not fail those that are pipelined with it', async () => {

@@ -2,12 +2,19 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Option, type Command } from 'commander';
 import type { RestoreResult, Survey, SurveyedPartition } from '#backup';
-import { GROUPS_TOPIC, parseByteSize, systemClock, systemRng, systemScheduler } from '#kernel';
+import { GROUPS_TOPIC, INTAKE_TOPIC, parseByteSize, systemClock, systemRng, systemScheduler } from '#kernel';
 import { confirmClusterId } from '../confirmation.js';
 import { credentials } from '../credentials.js';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { countText, printObject, printRows, sizeText, timeText } from '../output.js';
-import { isGroupsPartition, keptText, partitionLines, stateText } from '../partition-notes.js';
+import {
+  INTAKE_TEXT,
+  isGroupsPartition,
+  isIntakePartition,
+  keptText,
+  partitionLines,
+  stateText,
+} from '../partition-notes.js';
 import { startProgress } from '../progress.js';
 import { durationOption, formatOf, timeOption } from '../session.js';
 
@@ -171,7 +178,7 @@ const restore = async (
 const deviationNotes = ({ time: wanted, deviations }: Pick<RestoreResult, 'time' | 'deviations'>): string[] => {
   const lines = partitionLines(deviations, ({ time, reason }) => `restored ${stateText(time)}, because ${reason}`);
   const isLater = ({ time }: { readonly time: number | null }): boolean => time !== null && time > wanted;
-  const topics = deviations.filter(({ name }) => !isGroupsPartition(name));
+  const topics = deviations.filter(({ name }) => !isGroupsPartition(name) && !isIntakePartition(name));
   const groups = deviations.find(({ name }) => isGroupsPartition(name));
   if (!topics.every(isLater))
     lines.push('what consumers and expiredTo wrote to those partitions since then may not be written again');
@@ -216,7 +223,8 @@ const printSurvey = ({ clusterId, node, others, users, partitions }: Survey): vo
   const rowOf = (surveyed: SurveyedPartition): Record<string, unknown> => {
     const { topic, partition, log } = surveyed;
     return {
-      partition: topic === GROUPS_TOPIC ? 'consumer groups' : `${topic}/${partition}`,
+      partition:
+        topic === GROUPS_TOPIC ? 'consumer groups' : topic === INTAKE_TOPIC ? INTAKE_TEXT : `${topic}/${partition}`,
       offsets: log && `${log.firstOffset} … ${log.lastOffset}`,
       until: log && timeText(log.logTime),
       lacks: lackOf(surveyed),

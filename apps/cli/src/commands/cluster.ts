@@ -3,6 +3,7 @@ import type { Cluster, ClusterNode } from '#api';
 import { UsageError } from '../exit-code.js';
 import { registerMemberCommands } from './cluster-members.js';
 import { registerMayStopCommand } from './may-stop.js';
+import { intakeLines } from '../intake-texts.js';
 import { countText, printObject, printRows, sizeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
@@ -61,7 +62,10 @@ const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): s
   const partitions = topics.flatMap((topic) => topic.partitions);
   const led = partitions.filter(({ leader }) => leader > 0).length;
   const served = led === partitions.length ? 'all have a leader' : `${partitions.length - led} without a leader`;
-  return `cluster ${id} · level ${level} · ${partitions.length} partitions, ${served}${moves.length > 0 ? ` · ${countText(moves.length, 'move')}` : ''} · ${countText(problems.length, 'problem')}`;
+  const warnings = problems.filter(({ isWarning }) => isWarning).length;
+  const faults =
+    countText(problems.length - warnings, 'problem') + (warnings > 0 ? `, ${countText(warnings, 'warning')}` : '');
+  return `cluster ${id} · level ${level} · ${partitions.length} partitions, ${served}${moves.length > 0 ? ` · ${countText(moves.length, 'move')}` : ''} · ${faults}`;
 };
 
 /** Returns shell lines that join a new machine. The leading space keeps the secret out of most histories, and `echo` out of `ps`. */
@@ -118,7 +122,9 @@ lists under problems.`,
       if (status.lastBackupAt !== undefined) console.log(backupText(status.lastBackupAt));
       for (const split of status.splits ?? []) console.log(splitText(split));
       for (const handover of status.handovers ?? []) console.log(handoverText(handover));
-      for (const { detail } of status.problems) console.log(terminalText(detail, '\n'));
+      for (const line of status.intakes?.flatMap(intakeLines) ?? []) console.log(line);
+      for (const { detail, isWarning } of status.problems)
+        console.log(`${isWarning ? 'warning: ' : ''}${terminalText(detail, '\n')}`);
     });
 
   registerMayStopCommand(cluster);

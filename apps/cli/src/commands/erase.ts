@@ -10,6 +10,7 @@ const NOTES = `
 It deletes the key's entry, every state under that key in the topic's projections
 and streams, and its skipped events and archived entries. Consumers get a
 deletion. The key's records stay in the log until the topic's retention ends.
+In a topic that follows a table of PostgreSQL, delete the row there first.
 It needs the right admin, cannot be undone, and may be repeated.`;
 
 const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}`;

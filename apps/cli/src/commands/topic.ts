@@ -16,8 +16,10 @@ import {
   type TopicReads,
 } from '#kernel';
 import type { Command } from 'commander';
+import type { Topic } from '#api';
 import { confirmByTyping } from '../confirmation.js';
 import { UsageError } from '../exit-code.js';
+import { followedText } from '../intake-texts.js';
 import { printObject, printRows, type OutputFormat } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, durationOption, formatOf, sizeOption, withClient } from '../session.js';
@@ -174,8 +176,13 @@ const rowOf = (topic: TopicDescription): Readonly<Record<string, unknown>> => {
     ...(reads.consistency !== 'linearizable' && { reads: readsText(reads) }),
     view: viewText(view),
     ...(topic.expiredTo !== undefined && { expiredTo: topic.expiredTo }),
+    ...(topic.intake !== undefined && { follows: topic.intake }),
   };
 };
+
+/** Only REST tells the state of a bound topic. The rest of the description is shown without it. */
+const followedOf = async (command: Command, name: string): Promise<Topic['followed']> =>
+  (await restJson<Topic>(command, 'GET', `/v1/topics/${encodeURIComponent(name)}`).catch(() => null))?.followed;
 
 const copiesText = (wanted: number, now: number): string =>
   now >= wanted ? String(wanted) : `${now}, ${wanted} when there are ${wanted} nodes`;
@@ -302,11 +309,13 @@ export const registerTopicCommands = (program: Command): void => {
     .action(async (name: string, _options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         const found = await client.describeTopic(name);
+        const followed = found.intake === undefined ? undefined : await followedOf(command, name);
         if (format === 'json') {
-          printObject(format, { ...found });
+          printObject(format, { ...found, followed });
           return;
         }
-        printObject(format, rowOf(found));
+        const ofSource = followed && { [followed.kind]: followed.origin, state: followedText(followed) };
+        printObject(format, { ...rowOf(found), ...ofSource });
         console.log(keptText(found));
         const rows = found.partitions.map(async ({ partition, leader, replicas, learners }) => ({
           partition,

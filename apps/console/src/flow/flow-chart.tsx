@@ -74,6 +74,7 @@ export const FlowChart = (): JSX.Element => {
       views: views.value ?? [],
       groups: groups.data ?? [],
       problems: cluster.value?.problems ?? [],
+      intakes: cluster.value?.intakes,
     }),
     text,
   );

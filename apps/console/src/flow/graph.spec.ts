@@ -287,3 +287,51 @@ describe('a rate', () => {
     expect(['topic t', 'view derived', 'view stream.s', 'group g'].map((id) => rates.of(id))).toEqual([50, 10, 10, 10]);
   });
 });
+
+describe('a source', () => {
+  const followed = {
+    kind: 'table',
+    origin: 'orders',
+    state: 'following',
+    rowsCopied: 0,
+    rowsEstimate: null,
+    hasGap: false,
+  };
+  const bound = (name: string, more: object = {}): Topic =>
+    topic(name, { intake: 'postgres', followed: { ...followed, ...more } });
+  const titlesOf = ({ boxes }: Graph): Record<string, string[]> =>
+    Object.fromEntries(
+      boxes.map(({ name, troubles }) => [name, troubles.map(({ title, detail }) => `${title}: ${detail}`)]),
+    );
+
+  test('comes before its topics, also for a user who may not see the cluster', () => {
+    const drawn = graph({ topics: [bound('orders'), bound('users'), topic('carts')] });
+    expect(arrowsOf(drawn)).toEqual(['source postgres > topic orders', 'source postgres > topic users']);
+    expect(drawn.boxes[0]).toMatchObject({ kind: 'source', name: 'PostgreSQL', troubles: [] });
+  });
+
+  test('shows the progress of a copy, and no percentage once the copy has passed its estimate', () => {
+    const copying = (rowsCopied: number): string[] =>
+      titlesOf(graph({ topics: [bound('orders', { state: 'copying', rowsCopied, rowsEstimate: 4000 })] }))[
+        'PostgreSQL'
+      ];
+    expect(copying(1000)).toEqual(['copying, 25 %: orders: 1,000 of about 4,000 rows']);
+    expect(copying(5000)).toEqual(['copying: orders: 5,000 rows']);
+  });
+
+  test('has its own problems, and each topic has those that name it', () => {
+    const topics = [bound('orders', { state: 'stopped' }), bound('mails', { hasGap: true }), topic('rows')];
+    const problems = [
+      { code: 'slot-unbounded', detail: 'no limit' },
+      { code: 'intake-stopped', detail: 'node 1: topic orders: no key' },
+      { code: 'intake-gap', detail: 'node 1: topic mails may lack events' },
+      { code: 'outlet-stopped', detail: 'node 1: topic rows: refused' },
+    ];
+    expect(titlesOf(graph({ topics, problems }))).toEqual({
+      PostgreSQL: ['slot has no limit: no limit'],
+      orders: ['not followed: node 1: topic orders: no key'],
+      mails: ['gap: node 1: topic mails may lack events'],
+      rows: ['outlet stopped: node 1: topic rows: refused'],
+    });
+  });
+});

@@ -1,9 +1,17 @@
-import type { Cluster, GroupSummary, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Intake, Topic, View } from '#api';
 import { byTopic, groupLagOf, type Lag } from '../group-progress';
+import { sourceName } from '../intake-texts';
 import { STREAM_PREFIX } from '../stream-texts';
-import { troublesOfGroup, troublesOfTopic, troublesOfView, worstFirst, type Trouble } from './troubles';
+import {
+  troublesOfGroup,
+  troublesOfSource,
+  troublesOfTopic,
+  troublesOfView,
+  worstFirst,
+  type Trouble,
+} from './troubles';
 
-export type BoxKind = 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
+export type BoxKind = 'source' | 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
 
 export interface Box {
   readonly id: string;
@@ -11,8 +19,10 @@ export interface Box {
   readonly name: string;
   /** The path of its page. */
   readonly path: readonly string[];
-  /** Null for a topic without a view, which cannot lag. */
+  /** Null for a topic without a view, which cannot lag, and for a source, which has no offsets. */
   readonly lag: Lag | null;
+  /** The report of a source, if the user may see it. */
+  readonly intake?: Intake | undefined;
   readonly troubles: readonly Trouble[];
 }
 
@@ -36,8 +46,10 @@ export interface Lists {
   readonly views: readonly View[];
   readonly groups: readonly GroupSummary[];
   readonly problems: Cluster['problems'];
+  readonly intakes?: Cluster['intakes'];
 }
 
+const sourceId = (source: string): string => `source ${source}`;
 export const topicId = (name: string): string => `topic ${name}`;
 export const viewId = (name: string): string => `view ${name}`;
 export const groupId = (name: string): string => `group ${name}`;
@@ -75,8 +87,23 @@ const topicBox = (topic: Topic, view: View | undefined, { topics, problems }: Su
   name: topic.name,
   path: ['topics', topic.name],
   lag: topic.view.kind === 'none' ? null : shownLag(view, topics),
-  troubles: worstFirst([...troublesOfTopic(topic), ...(view ? troublesOfView(view, problems) : [])]),
+  troubles: worstFirst([...troublesOfTopic(topic, problems), ...(view ? troublesOfView(view, problems) : [])]),
 });
+
+const sourceBox = (source: string, { topics, problems, intakes }: Lists): Box => {
+  const intake = intakes?.find((each) => each.source === source);
+  const bound = topics.filter((topic) => topic.intake === source);
+  const troubles = troublesOfSource(intake, bound, problems);
+  return {
+    id: sourceId(source),
+    kind: 'source',
+    name: sourceName(source),
+    path: ['cluster'],
+    lag: null,
+    intake,
+    troubles,
+  };
+};
 
 const viewBox = (view: View, { topics, problems }: Surroundings): Box => ({
   id: viewId(view.view),
@@ -116,11 +143,14 @@ const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
  * Builds the graph. Its order does not depend on the order of the lists, so that the picture stays still.
  * An arrow is left out if one of its ends does not exist, or the user may not see it.
  */
-export const graphOf = ({ topics, views, groups, problems }: Lists): Graph => {
+export const graphOf = (lists: Lists): Graph => {
+  const { topics, views, groups, problems, intakes = [] } = lists;
+  const sources = new Set([...topics.flatMap(({ intake }) => intake ?? []), ...intakes.map(({ source }) => source)]);
   const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
   const computed = views.filter(({ kind }) => kind !== 'map');
   const surroundings = { topics: new Map(topics.map((topic) => [topic.name, topic])), problems };
   const boxes = [
+    ...Array.from(sources, (source) => sourceBox(source, lists)),
     ...topics.map((topic) => topicBox(topic, maps.get(topic.name), surroundings)),
     ...computed.map((view) => viewBox(view, surroundings)),
     ...groups.map(groupBox),
@@ -128,6 +158,9 @@ export const graphOf = ({ topics, views, groups, problems }: Lists): Graph => {
   const ids = new Set(boxes.map(({ id }) => id));
   const tableId = (name: string): string => (ids.has(viewId(name)) ? viewId(name) : topicId(name));
   const arrows = [
+    ...topics.flatMap(({ name, intake }): Arrow[] =>
+      intake === undefined ? [] : [{ from: sourceId(intake), to: topicId(name), label: null }],
+    ),
     ...topics.flatMap(({ name, expiredTo }): Arrow[] =>
       expiredTo ? [{ from: topicId(name), to: topicId(expiredTo), label: 'expiredTo' }] : [],
     ),

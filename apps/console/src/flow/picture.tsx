@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { countText, figureText } from '../display';
+import { countText, figureText, sizeText } from '../display';
+import { lagText } from '../intake-texts';
 import { State } from '../parts/basics';
 import { link } from '../route';
 import { arrowId, type Arrow, type Box, type Graph } from './graph';
@@ -44,8 +45,13 @@ const figuresText = (lag: Box['lag'], rate: Rate): string => {
   return `lag ${lag.isPartial ? '≥ ' : ''}${figureText(lag.offsets)} · ${rateText}`;
 };
 
+const sourceFiguresText = (intake: Box['intake']): string => {
+  const { lagMs = null, retainedBytes = null } = intake ?? {};
+  return `lag ${lagMs === null ? 'unknown' : lagText(lagMs)}${retainedBytes === null ? '' : ` · retains ${sizeText(retainedBytes)}`}`;
+};
+
 const BoxItem = ({
-  box: { id, kind, name, path, lag, troubles },
+  box: { id, kind, name, path, lag, intake, troubles },
   rate,
   neighbours,
   corner,
@@ -58,7 +64,7 @@ const BoxItem = ({
   width?: number;
 }): JSX.Element => {
   const worst = troubles.at(0);
-  const figures = figuresText(lag, rate);
+  const figures = kind === 'source' ? sourceFiguresText(intake) : figuresText(lag, rate);
   return (
     <li
       id={elementIdOf(id)}
@@ -66,7 +72,7 @@ const BoxItem = ({
       data-kind={kind}
       style={corner && { ...placed(corner), width: `${width}px` }}
     >
-      <a data-row href={link(path)} title={name}>
+      <a data-row href={link(path)} title={intake?.label ?? name}>
         <small>{kind}</small> <bdi>{name}</bdi>
       </a>
       <span class="figures">{figures}</span>{' '}

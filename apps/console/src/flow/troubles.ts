@@ -1,6 +1,7 @@
-import type { Cluster, GroupSummary, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Intake, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { STUCK_HINT, groupLagOf, stuckAmong } from '../group-progress';
+import { copiedText, percentCopied } from '../intake-texts';
 import { STREAM_PREFIX, handoverText, inputText, lateText, waitText } from '../stream-texts';
 
 /** Something that keeps data from flowing, or from being complete. */
@@ -70,14 +71,58 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
   return worstFirst(troubles);
 };
 
-export const troublesOfTopic = ({ partitions, nextPartitions }: Topic): Trouble[] => {
+const topicIn = (detail: string): string | undefined => /\btopic ([\w.-]*[\w-])/.exec(detail)?.[1];
+
+/** The problems of intakes and outlets name their topic in their text. Those of a whole source name none. */
+const detailOf = (wanted: string, topic: string | undefined, ofCluster: Cluster['problems']): string | undefined =>
+  ofCluster.find(({ code, detail }) => code === wanted && topicIn(detail) === topic)?.detail;
+
+/** `intake` is undefined if no node reports it, or the user may not see the cluster. */
+export const troublesOfSource = (
+  intake: Intake | undefined,
+  topics: readonly Topic[],
+  ofCluster: Cluster['problems'],
+): Trouble[] => {
+  const troubles: Trouble[] = [];
+  const stop = detailOf('intake-stopped', undefined, ofCluster);
+  if (stop !== undefined || intake?.state === 'stopped') troubles.push(bad('stopped', stop));
+  else if (intake?.state === 'starting') troubles.push(busy('starting'));
+  for (const { name, followed } of topics) {
+    if (followed?.state !== 'copying') continue;
+    const percent = percentCopied(followed);
+    troubles.push(busy(`copying${percent === null ? '' : `, ${percent} %`}`, `${name}: ${copiedText(followed)}`));
+  }
+  for (const { code, detail } of ofCluster) {
+    if (code === 'slot-large') troubles.push(bad('retains much', detail));
+    if (code === 'slot-unbounded') troubles.push(busy('slot has no limit', detail));
+  }
+  return worstFirst(troubles);
+};
+
+const TITLES_OF_BINDINGS = { 'intake-unbound': 'differs from its declaration', 'outlet-stopped': 'outlet stopped' };
+
+const troublesOfBinding = ({ name, followed }: Topic, ofCluster: Cluster['problems']): Trouble[] => {
+  const troubles: Trouble[] = [];
+  if (followed?.state === 'stopped') troubles.push(bad('not followed', detailOf('intake-stopped', name, ofCluster)));
+  if (followed?.state === 'copying') troubles.push(busy('being copied'));
+  if (followed?.state === 'waiting') troubles.push(busy('waits for its copy'));
+  if (followed?.hasGap) troubles.push(bad('gap', detailOf('intake-gap', name, ofCluster)));
+  for (const [code, title] of Object.entries(TITLES_OF_BINDINGS)) {
+    const detail = detailOf(code, name, ofCluster);
+    if (detail !== undefined) troubles.push(bad(title, detail));
+  }
+  return troubles;
+};
+
+export const troublesOfTopic = (topic: Topic, ofCluster: Cluster['problems']): Trouble[] => {
+  const { partitions, nextPartitions } = topic;
   const silent = partitions.filter(({ commitOffset }) => commitOffset === null).length;
   const leaderless = partitions.filter(({ leader }) => leader === 0).length;
   const troubles: Trouble[] = [];
   if (leaderless > 0) troubles.push(bad('no leader', `in ${countOf(leaderless, 'partition')}`));
   else if (silent > 0) troubles.push(bad('no answer', `from ${countOf(silent, 'partition')}`));
   if (nextPartitions !== undefined) troubles.push(busy('being split', `into ${nextPartitions} partitions`));
-  return troubles;
+  return [...troubles, ...troublesOfBinding(topic, ofCluster)];
 };
 
 export const troublesOfGroup = ({ state, partitions = [] }: GroupSummary): Trouble[] => {

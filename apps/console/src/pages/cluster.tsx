@@ -9,6 +9,7 @@ import { countText, dateText, sizeText } from '../display';
 import { Command, Confirm, Problems, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite, type Write } from '../parts/write';
+import { Intakes } from './intakes';
 import { go, linkWith, route } from '../route';
 import { Handovers } from './stream-notices';
 
@@ -260,6 +261,7 @@ export const ClusterPage = (): JSX.Element => {
       )}
       <Problems of={status.problems} />
       <Handovers of={status.handovers} />
+      <Intakes of={status.intakes} />
       <h2>Nodes</h2>
       <div class="scroll" tabIndex={0} role="region" aria-label="Nodes">
         <table>

@@ -3,6 +3,7 @@ import { useEffect, useState, useRef } from 'preact/hooks';
 import type { TopicSchema } from '#api';
 import { Problem, request, clockSkewMs, keyPath, send } from '../api';
 import { keyText, plainKey } from '../bytes';
+import { isBound } from '../cluster-state';
 import { collectionOf } from '../collections';
 import { entryCommands } from '../commands';
 import { dateText, spanText, timeText } from '../display';
@@ -54,6 +55,7 @@ export const EntryPanel = ({
 }): JSX.Element => {
   const { query } = route.value;
   const isMap = kind === 'map';
+  const isWritable = isMap && !isBound(view);
   const takesValues = schemas !== null && !hasEvents(schemas);
   const check = useSchemaCheck(view);
   /** `version` is an offset in one partition, so it applies to this entry alone. `at` is a time, and applies to the whole list. */
@@ -153,7 +155,7 @@ export const EntryPanel = ({
               type={collection}
               offset={entry.offset}
               moment={moment}
-              isWritable={isLive && isMap}
+              isWritable={isLive && isWritable}
               onChange={done}
             />
           ) : editing ? (
@@ -175,7 +177,7 @@ export const EntryPanel = ({
           />
         </>
       )}
-      {!editing && isMap && (
+      {!editing && isWritable && (
         <p class="actions">
           {isLive && entry.expiresAt !== null && (
             <>
@@ -253,7 +255,7 @@ export const EntryPanel = ({
       )}
       {!isLive && check.notice}
       {write.outcome}
-      {isMap && takesValues && !editing && at === null && (
+      {isWritable && takesValues && !editing && at === null && (
         <CommandForm view={view} entryKey={entryKey} onChange={done} />
       )}
       {isMap && <HistoryList view={view} entryKey={entryKey} at={at} changed={changed} />}

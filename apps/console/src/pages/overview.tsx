@@ -93,7 +93,9 @@ export const Overview = (): JSX.Element => {
   // Sample orders must not get into an application's topics. The entry of the other first step is no data of an application.
   const isEmpty =
     topics.value !== null &&
-    list.every(({ name }) => ['default', 'orders', EXPIRING_SAMPLE.view].includes(name)) &&
+    list.every(
+      ({ name, intake }) => intake === undefined && ['default', 'orders', EXPIRING_SAMPLE.view].includes(name),
+    ) &&
     views.value?.every(
       ({ view, kind, entries: count = 0 }) => kind === 'map' && count <= (view === EXPIRING_SAMPLE.view ? 1 : 0),
     );

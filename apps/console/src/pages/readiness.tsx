@@ -43,7 +43,7 @@ export const Readiness = (): JSX.Element | null => {
   if (unreachableSince.value !== null) return <Verdict is="bad" title="No answer" />;
   if (!checks.value) return null;
   const failed = checks.value.filter(({ ok }) => !ok);
-  const ofCluster = cluster.value?.problems ?? [];
+  const ofCluster = cluster.value?.problems.filter(({ isWarning }) => !isWarning) ?? [];
   const listed = distinctProblems(ofCluster);
   if (failed.length > 0)
     return (

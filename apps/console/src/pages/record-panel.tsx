@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import type { TopicSchema } from '#api';
 import { send } from '../api';
 import { keyText, plainKey } from '../bytes';
+import { isBound } from '../cluster-state';
 import { recordCommands } from '../commands';
 import { dateText, spanText } from '../display';
 import { parseExact, textOf } from '../exact-json';
@@ -97,7 +98,7 @@ export const RecordPanel = ({
             Records of this key
           </a>
         )}
-        {command === null && (
+        {command === null && !isBound(topic) && (
           <button type="button" onClick={() => setDraft(draft === null ? inputOf(row) : null)}>
             Append again
           </button>

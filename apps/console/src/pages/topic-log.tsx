@@ -189,9 +189,11 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
           </label>
         )}
         <span class="grow" />
-        <button type="button" onClick={() => setAppending(!appending)}>
-          Append
-        </button>
+        {topic.intake === undefined && (
+          <button type="button" onClick={() => setAppending(!appending)}>
+            Append
+          </button>
+        )}
         <button type="button" class="quiet" onClick={() => exportRows(topic.name, rows, false)}>
           Export JSON
         </button>
@@ -200,7 +202,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         </button>
         <CopyAs of={logCommands(log.searchPath(), topic.name, { ...parseFilter(line), from, to }, raw)} />
       </div>
-      {appending && schemas && (
+      {appending && topic.intake === undefined && schemas && (
         <AppendForm
           topic={topic.name}
           schemas={schemas}

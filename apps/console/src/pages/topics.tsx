@@ -10,6 +10,7 @@ import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link, linkWith, route } from '../route';
 import { RETENTION, retentionText } from '../topic-settings';
+import { FollowedNotice } from './intakes';
 import { SettingsForm } from './settings-form';
 import { TopicLog } from './topic-log';
 
@@ -196,6 +197,7 @@ export const TopicPage = ({ name, tab = 'log' }: { name: string; tab?: string })
           {topic.view.kind === 'map' && <a href={link(['views', name])}>Entries</a>}
         </nav>
       </header>
+      <FollowedNotice topic={name} />
       {tab === 'partitions' ? (
         <Partitions topic={topic} />
       ) : tab === 'settings' ? (

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import type { View } from '#api';
 import { keyOfText } from '../bytes';
-import { problems, views } from '../cluster-state';
+import { isBound, problems, views } from '../cluster-state';
 import { scanCommands } from '../commands';
 import { countText } from '../display';
 import { SORTED_MAX, entriesPath, useEntries, type ListOrder } from '../entry-list';
@@ -47,10 +47,11 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const list = useEntries(name, asked, order);
   const { entries } = list;
   const schemas = useSchemas(kind === 'map' ? name : null);
-  const isWritable = kind === 'map' && schemas !== null && !hasEvents(schemas);
+  const hasValues = kind === 'map' && schemas !== null && !hasEvents(schemas);
+  const isWritable = hasValues && !isBound(name);
   const chosen = query.get('columns');
   const { all, columns } = useMemo(() => {
-    const declared = isWritable && schemas[0]?.jsonSchema ? declaredFields(schemas[0].jsonSchema, DEPTH_MAX) : [];
+    const declared = hasValues && schemas[0]?.jsonSchema ? declaredFields(schemas[0].jsonSchema, DEPTH_MAX) : [];
     const counts = fieldNames(entries, declared);
     const shown = (chosen === null ? commonFields(counts) : columnsOf(chosen)).map((field) => columnOf(field, entries));
     // Lists are wide, and would push the other fields out of sight.

@@ -4,6 +4,7 @@ import { views } from '../cluster-state';
 import { countText } from '../display';
 import { link } from '../route';
 import { kindOf } from '../view-kind';
+import { FollowedNotice } from './intakes';
 import { StreamNotices } from './stream-notices';
 import { Sources } from './view-sources';
 
@@ -49,6 +50,7 @@ export const ViewTabs = ({ name, shown }: { name: string; shown: Tab }): JSX.Ele
           <span class="muted">{KIND_TEXTS[kind]}</span> <Sources view={view} />
         </div>
       )}
+      <FollowedNotice topic={name} />
       {view && <StreamNotices of={view} />}
     </>
   );

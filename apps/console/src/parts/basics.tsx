@@ -87,10 +87,10 @@ export const ErrorNotice = ({
 export const Problems = ({
   of: problems,
 }: {
-  of: readonly { readonly code: string; readonly detail: string }[];
+  of: readonly { readonly code: string; readonly detail: string; readonly isWarning?: true }[];
 }): JSX.Element => (
   <>
-    {distinctProblems(problems).map(({ code, detail }) => {
+    {distinctProblems(problems).map(({ code, detail, isWarning }) => {
       if (code === LEFT_OUT_CODE)
         return (
           <p class="notice bad" key={code}>
@@ -101,8 +101,8 @@ export const Problems = ({
       // The command has a user's text, whose spaces a paragraph would collapse.
       const at = code === 'transaction-open' ? detail.indexOf(ABORT_COMMAND) : -1;
       return at < 0 ? (
-        <p class="notice bad" key={detail}>
-          <b>Problem</b> <code>{code}</code>: {detail}
+        <p class={`notice ${isWarning ? 'busy' : 'bad'}`} key={detail}>
+          <b>{isWarning ? 'Warning' : 'Problem'}</b> <code>{code}</code>: {detail}
         </p>
       ) : (
         <div class="notice bad" key={detail}>

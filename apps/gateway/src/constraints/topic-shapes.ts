@@ -7,6 +7,7 @@ export interface TopicShape extends Pick<TopicSettings, 'partitions' | 'view'> {
   readonly name: string;
   readonly expiredTo?: string | null | undefined;
   readonly isExternal?: boolean;
+  readonly intake?: string | undefined;
 }
 
 export const shapeOf = ({
@@ -16,21 +17,25 @@ export const shapeOf = ({
   view,
   expiredTo,
   sharedId,
+  intake,
 }: TopicDescription): TopicShape => ({
   name,
   partitions: nextPartitions ?? partitions.length,
   view,
   expiredTo,
   isExternal: sharedId !== undefined,
+  intake,
 });
 
 const problemOf = (
   constrained: ConstrainedTopics,
-  { name, view, expiredTo, isExternal }: TopicShape,
+  { name, view, expiredTo, isExternal, intake }: TopicShape,
 ): string | null => {
   if (constrained.has(expiredTo ?? '')) return ownWriterProblem(`expiredTo of topic ${name}`, expiredTo!);
   const constraints = constrained.get(name);
   if (constraints === undefined) return null;
+  if (intake !== undefined)
+    return `topic ${name} still follows PostgreSQL, whose changes are not checked: tideline intake remove ${name}`;
   if (isExternal || view.kind === 'none')
     return `topic ${name} has constraints, which need a view and Tideline's own log: declare a new topic`;
   const limit = VIEW_LIMIT_NAMES.find((each) => view[each] !== null);

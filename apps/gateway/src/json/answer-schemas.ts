@@ -43,6 +43,24 @@ const inputValue =
   'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json. ' +
   'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
 
+const followed = {
+  kind: Type.Enum(['table', 'outbox', 'messages']),
+  origin: { ...string, description: 'The table, or the prefix of the messages' },
+  state: Type.Enum(['following', 'waiting', 'copying', 'stopped']),
+  rowsCopied: { ...integer, description: 'Rows that the present copy has read' },
+  rowsEstimate: orNull(integer),
+  hasGap: { ...boolean, description: 'Events may have been lost, and nobody has accepted that yet' },
+};
+const intake = object({
+  node: integer,
+  ...all(string, 'source', 'label'),
+  state: Type.Enum(['starting', 'following', 'stopped']),
+  lagMs: { ...orNull(integer), description: 'Time since the intake last had all changes of the source' },
+  lagBytes: orNull(integer),
+  retainedBytes: { ...orNull(integer), description: 'Bytes that the source keeps on its disk for the intake' },
+  topics: array(object({ name: string, ...followed })),
+});
+
 const groupPartitions = array(
   object(
     {
@@ -159,6 +177,8 @@ export const components = {
       compact: boolean,
       expiredTo: string,
       expiredSince: integer,
+      intake: { ...string, description: 'The kind of source that the topic is bound to; such a topic refuses writes' },
+      followed: { ...object(followed), description: 'The state of a bound topic, while a node reports it' },
       nextPartitions: { ...integer, description: 'The count of partitions to which the topic is growing' },
       splits: array(
         object(
@@ -383,7 +403,12 @@ export const components = {
       ...orNull(time),
       description: 'Time of the last complete backup; null if there is none, absent if it is not known',
     }),
-    problems: array(object(all(string, 'code', 'detail'))),
+    intakes: Type.Optional({ ...array(intake), description: 'The sources that topics follow' }),
+    problems: array(
+      object(all(string, 'code', 'detail'), {
+        isWarning: { ...boolean, description: 'The problem names a danger, while everything works' },
+      }),
+    ),
     events: {
       ...array(object({ at: time, ...all(string, 'code', 'detail') })),
       description: 'The last 50 cluster events, newest first',

@@ -51,6 +51,7 @@ export const errorNumberOf = (thrown: unknown): number => {
   if (outcome === 'unknown') return KafkaError.requestTimedOut;
   // Producers would retry a storage error in silence until their timeout.
   if (isMemoryFull({ code, details })) return KafkaError.policyViolation;
+  if (details['intake'] !== undefined && code === 'method-not-allowed') return KafkaError.policyViolation;
   if (details['isOldEpoch'] === true) return KafkaError.invalidProducerEpoch;
   return NUMBERS[code] ?? KafkaError.unknownServerError;
 };

@@ -4,6 +4,7 @@ import { checkPartition } from '#view-reads';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { checkUnbound } from '../service/writes/record-rules.js';
 import { KafkaError, KafkaRefusal } from './errors.js';
 
 /** The most ids whose producer is remembered. Another one costs a read. */
@@ -36,6 +37,7 @@ export class TransactionalIds {
     user.allowAll('write', name);
     const topic = topics.known(name) ?? (await topics.topic(name));
     checkPartition(topic, partition);
+    checkUnbound(name, topic.intake);
     if (topic.shared === undefined) return { topic: name, topicId: topic.id, partition };
     throw new KafkaRefusal(
       KafkaError.policyViolation,

@@ -19,6 +19,8 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;
+/** The codes of the problems that name a danger, while everything works. */
+const WARNINGS: ReadonlySet<string> = new Set(['slot-unbounded']);
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
@@ -254,7 +256,7 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
 
 /** Versions come from the node's own description, because an older leader of group 0 does not collect them. */
 const statusToJson = (
-  { nodes, topics, events, home, lastBackupAt, ...status }: ClusterStatus,
+  { nodes, topics, events, home, lastBackupAt, intakes, problems, ...status }: ClusterStatus,
   { level, nodes: described }: ClusterDescription,
 ): Cluster => ({
   ...status,
@@ -267,5 +269,7 @@ const statusToJson = (
     since: since === null ? null : new Date(since).toISOString(),
   })),
   topics: topics.filter(({ name }) => !isReservedName(name)),
+  ...(intakes && { intakes: intakes.map(({ node, status: report }) => ({ node, ...report })) }),
+  problems: problems.map((problem) => (WARNINGS.has(problem.code) ? { ...problem, isWarning: true } : problem)),
   events: events.map(({ at, ...event }) => ({ at: new Date(at).toISOString(), ...event })),
 });

@@ -1,3 +1,4 @@
+import type { Followed } from '#api';
 import {
   CLEANUP_POLICY,
   LEVEL_OF,
@@ -15,6 +16,7 @@ import {
   topicNameProblem,
   topicSettingsOf,
   ttlOfConfigs,
+  waitAtMost,
   withConfigs,
   isTidelineError,
   type ConfigChanges,
@@ -22,6 +24,7 @@ import {
   type GivenTopicSettings,
   type GroupId,
   type Offset,
+  type Scheduler,
 } from '#kernel';
 import {
   NO_LEADER,
@@ -65,6 +68,7 @@ export interface TopicWithLogs extends Omit<TopicDescription, 'partitions'> {
     readonly commitOffset: Offset | null;
     readonly logStartOffset: Offset | null;
   })[];
+  readonly followed?: Followed;
 }
 
 /** Describes a topic whose log is not a Tideline cluster. */
@@ -94,6 +98,7 @@ export class TopicDirectory extends ViewDirectory {
   /** Judges the splits that are not forced. It reads views, and so is made after this directory. */
   splitCheck: { allowSplit(topic: LogTopic): Promise<void> } | null = null;
   private readonly stopListening: () => void;
+  private readonly scheduler: Scheduler;
   private readonly declared: DeclaredTopics | undefined;
 
   constructor(
@@ -103,6 +108,7 @@ export class TopicDirectory extends ViewDirectory {
   ) {
     super({ ...parts, log: ports.log }, isHidden);
     this.declared = declared;
+    this.scheduler = parts.time.scheduler;
     const subscription = ports.log.topicChanges.subscribe((topics) => {
       this.topics = new Map(topics.map((topic) => [topic.name, topic]));
     });
@@ -135,6 +141,7 @@ export class TopicDirectory extends ViewDirectory {
       });
     const { topics } = await this.describe(user);
     const wanted = topics.filter(({ name }) => only === undefined || name === only);
+    const reported = wanted.some(({ intake }) => intake !== undefined) ? this.followed() : null;
     return Promise.all(
       wanted.map(async ({ ttlChange: _ttlChange, ...topic }) => {
         const partitions = topic.partitions.map(async (partition) => {
@@ -146,9 +153,18 @@ export class TopicDirectory extends ViewDirectory {
             logStartOffset: extent?.firstOffset ?? null,
           };
         });
-        return { ...topic, partitions: await Promise.all(partitions) };
+        const followed = topic.intake === undefined ? undefined : (await reported)?.get(topic.name);
+        return { ...topic, partitions: await Promise.all(partitions), ...(followed && { followed }) };
       }),
     );
+  }
+
+  /** Returns the states that the intakes have reported, by topic. There is none if the leader of the metadata does not answer in time. */
+  async followed(): Promise<ReadonlyMap<string, Followed>> {
+    const asked = this.administration.controller.status().catch(() => undefined);
+    const status = (await waitAtMost(this.scheduler, EXTENT_TIMEOUT_MS, asked)) as Awaited<typeof asked>;
+    const topics = status?.intakes?.flatMap((intake) => intake.status.topics) ?? [];
+    return new Map(topics.map(({ name, ...followed }) => [name, followed]));
   }
 
   /** Resolves when the topic accepts writes. It also succeeds if the topic exists with the same settings. */
@@ -311,6 +327,11 @@ export class TopicDirectory extends ViewDirectory {
 
   override known(name: string): LogTopic | null {
     return this.isHidden(name) ? null : (this.topics.get(name) ?? null);
+  }
+
+  /** Returns the kind of source that the cached topic is bound to. */
+  intakeOf(name: string): string | undefined {
+    return this.topics.get(name)?.intake;
   }
 
   /** Returns the cached topic, or undefined if it is deleted or too new to be known. */

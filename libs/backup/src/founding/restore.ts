@@ -6,6 +6,7 @@ import {
   NO_TERM,
   TidelineError,
   asNodeId,
+  isReservedName,
   asPartitionId,
   nodeOfCopy,
   type NodeId,
@@ -223,7 +224,7 @@ class Restore {
 
   get result(): Omit<RestoreResult, 'clusterId' | 'bytes'> {
     const { node, plan, metadata, manifest, partitions, notes } = this;
-    const topics = [...metadata.topics.keys()].filter((name) => name !== GROUPS_TOPIC).length;
+    const topics = [...metadata.topics.keys()].filter((name) => !isReservedName(name)).length;
     const deviations = partitions.flatMap(({ files: { name }, deviation }) =>
       deviation ? [{ name, ...deviation }] : [],
     );

@@ -2,10 +2,10 @@ import type { SnapshotCatalog, SnapshotEntry } from '#catalog';
 import { ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
 import {
-  GROUPS_TOPIC,
   META_GROUP,
   TidelineError,
   asOffset,
+  isReservedName,
   asPartitionId,
   birthOf,
   copyName,
@@ -119,8 +119,8 @@ class Salvage {
       for (const [partition, group] of partitions.entries()) {
         const snapshots = await this.snapshotsOf(topicIdOf(clusterId, partitions[0]), partition);
         let found = await this.bestCopy(entry, partition, folders);
-        // An operator deletes a topic whose view cannot be built, but cannot delete the groups topic. So that one starts empty.
-        if (topic === GROUPS_TOPIC && snapshots.length === 0 && (found.log?.firstOffset ?? 1) > 1)
+        // An operator deletes a topic whose view cannot be built, but cannot delete one of the system. So that one starts empty.
+        if (isReservedName(topic) && snapshots.length === 0 && (found.log?.firstOffset ?? 1) > 1)
           found = this.newCopy(group, [found.copy, ...found.spare], 'its log is trimmed, and there is no snapshot');
         const chosen = chooseSnapshots(snapshots, { ...found, isChild: birthOf(entry, partition) !== null });
         const own = chosen.kept.filter((kept) => kept.view === topic);

@@ -137,8 +137,14 @@ export class MemoryController implements ControllerCalls {
     return { exists: true };
   }
 
-  bindTopic(): Promise<void> {
-    return Promise.reject(new TidelineError('method-not-allowed', 'this cluster has no intakes'));
+  async bindTopic({ group, intake }: Parameters<ControllerCalls['bindTopic']>[0]): Promise<void> {
+    this.leading();
+    const { topics } = this.cluster;
+    const index = topics.findIndex(({ groups }) => groups[0] === group);
+    if (index < 0) throw new TidelineError('unknown-topic', 'the topic is deleted');
+    const { intake: _before, ...unbound } = topics[index];
+    topics[index] = { ...unbound, ...(intake !== null && { intake }) };
+    this.cluster.recordChange();
   }
 
   /** The nodes of this cluster declare no topics. */

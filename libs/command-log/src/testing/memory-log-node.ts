@@ -62,7 +62,7 @@ export class MemoryLogCluster {
   readonly metadata = new MemoryMetadata();
   readonly logs = new Map<GroupId, MemoryLog>();
   topics: (Omit<TopicSettings, 'partitions'> &
-    WithConfigs & { readonly name: string; readonly groups: readonly GroupId[] })[] = [];
+    WithConfigs & { readonly name: string; readonly intake?: string; readonly groups: readonly GroupId[] })[] = [];
   nextGroup = 1;
   /** The program that every node runs, which decides the cluster's level. */
   program = THIS_PROGRAM;

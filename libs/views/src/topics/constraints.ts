@@ -1,5 +1,6 @@
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
 import { fieldIn, formOf, type FieldLists, type FieldValue } from '../queries/fields.js';
+import { followsPostgres } from './followed-topics.js';
 import type { DeclaredTopic, ValueTopic } from './topic.js';
 
 /** A field of a child topic that holds the key of an entry in a parent topic. */
@@ -34,8 +35,25 @@ export const withParents = (declared: DeclaredTopic): DeclaredTopic[] => {
   return [...found];
 };
 
+const ofValuesAmong = (topics: ReadonlyMap<string, DeclaredTopic>): ValueTopic[] =>
+  [...topics.values()].filter((declared) => declared.kind === 'values');
+
+/** Says why a `belongsTo` between a followed topic and another one cannot hold, or returns null. */
+export const mixedParentProblem = (topics: ReadonlyMap<string, DeclaredTopic>): string | null => {
+  for (const { child, field, parent } of ofValuesAmong(topics).flatMap(referencesOf)) {
+    const isFollowed = followsPostgres(topics.get(child));
+    if (isFollowed === followsPostgres(topics.get(parent))) continue;
+    const reason = isFollowed
+      ? `${child} follows PostgreSQL, which does not know the entries of ${parent}`
+      : `${parent} follows PostgreSQL, which deletes rows without regard to ${child}`;
+    return `topic ${child}: belongsTo { ${field}: ${parent} } cannot hold, since ${reason}. To find entries by that field, use by`;
+  }
+  return null;
+};
+
+/** A followed topic leaves its constraints to the database, whether or not this process has one. */
 export const constraintsOf = (topics: ReadonlyMap<string, DeclaredTopic>): ConstrainedTopics => {
-  const ofValues = [...topics.values()].filter((declared) => declared.kind === 'values');
+  const ofValues = ofValuesAmong(topics).filter((declared) => !followsPostgres(declared));
   const references = ofValues.flatMap(referencesOf);
   const all = ofValues.map((declared): Constraints => ({
     declared,

@@ -5,7 +5,12 @@ import type { DeclaredTopic } from './topic.js';
 const OUTBOX_FIELDS = ['key', 'type', 'value'];
 
 interface JsonSchema {
+  readonly $ref?: string;
+  readonly definitions?: Readonly<Record<string, JsonSchema>>;
+  readonly $defs?: Readonly<Record<string, JsonSchema>>;
   readonly type?: string | readonly string[];
+  readonly const?: unknown;
+  readonly enum?: readonly unknown[];
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly items?: JsonSchema;
   readonly anyOf?: readonly JsonSchema[];
@@ -13,33 +18,59 @@ interface JsonSchema {
   readonly allOf?: readonly JsonSchema[];
 }
 
+/** The public members of a schema of valibot. The options of a union are schemas, and those of a list of choices are values. */
+interface ValibotSchema {
+  readonly type?: string;
+  readonly literal?: unknown;
+  readonly entries?: Readonly<Record<string, ValibotSchema>>;
+  readonly wrapped?: ValibotSchema;
+  readonly item?: ValibotSchema;
+  readonly options?: readonly unknown[];
+}
+
 const wrong = ({ name }: DeclaredTopic, problem: string): TidelineError =>
   new TidelineError('bad-option', `topic ${name}: ${problem}`);
 
-/** Returns the schema and all its alternatives and parts. */
-const branchesOf = (schema: JsonSchema): JsonSchema[] => [
-  schema,
-  ...[schema.anyOf, schema.oneOf, schema.allOf].flatMap((each = []) => each.flatMap(branchesOf)),
-];
+/** Returns the schema with all its alternatives, parts and references, and with `hasItems` also the elements of its lists. */
+const branchesOf = (schema: JsonSchema, root: JsonSchema, hasItems = false): JsonSchema[] => {
+  const found = new Set([schema]);
+  for (const { $ref, anyOf = [], oneOf = [], allOf = [], items } of found) {
+    const named = $ref === '#' ? root : $ref && (root.definitions ?? root.$defs)?.[$ref.replace(/^#\/[^/]+\//, '')];
+    for (const next of [named, ...anyOf, ...oneOf, ...allOf, hasItems && items].flat()) if (next) found.add(next);
+  }
+  return [...found];
+};
 
-const typesOf = (schema: JsonSchema): string[] =>
-  branchesOf(schema).flatMap(({ type = [], items }) => [type, items ? typesOf(items) : []].flat());
+const typesOf = (schema: JsonSchema, root: JsonSchema): string[] =>
+  branchesOf(schema, root, true).flatMap(({ type = [], const: only, enum: choices = [only] }) =>
+    [type, choices.map((choice) => typeof choice)].flat(),
+  );
 
 /** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
 const membersOf = (schema: Schema): Map<string, string[]> => {
   const members = new Map<string, string[]>();
-  let described: JsonSchema;
+  let root: JsonSchema;
   try {
     // The options keep zod and ArkType from refusing a schema with a date or a check that JSON Schema cannot state.
     const libraryOptions = { unrepresentable: 'any', fallback: ({ base }: { base: unknown }) => base };
-    described = schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions }) ?? {};
+    root = schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions }) ?? {};
   } catch {
     return members;
   }
-  for (const [name, member] of branchesOf(described).flatMap(({ properties = {} }) => Object.entries(properties)))
-    members.set(name, [...(members.get(name) ?? []), ...typesOf(member)]);
+  for (const [name, member] of branchesOf(root, root).flatMap(({ properties = {} }) => Object.entries(properties)))
+    members.set(name, [...(members.get(name) ?? []), ...typesOf(member, root)]);
   return members;
 };
+
+const valibotTypesOf = (schema: unknown): string[] => {
+  if (typeof schema !== 'object' || schema === null) return [typeof schema];
+  const { type = '', literal, wrapped, item, options = [] } = schema as ValibotSchema;
+  return [type, ...[literal, wrapped, item, ...options].flatMap(valibotTypesOf)];
+};
+
+/** Valibot gives no JSON Schema by itself. Without its types, a `bigint` or `numeric` would arrive as text, which `v.number()` refuses. */
+const undescribedTypesOf = (schema: Schema, name: string): string[] =>
+  schema['~standard'].vendor === 'valibot' ? valibotTypesOf((schema as ValibotSchema).entries?.[name]) : [];
 
 /** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */
 export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
@@ -55,7 +86,7 @@ export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
   if (!isDescribed && names.length === 0)
     throw wrong(declared, 'its schema tells no fields by JSON Schema, so postgres.columns must name each one');
   return names.map((name) => {
-    const types = members.get(name) ?? [];
+    const types = members.get(name) ?? (declared.kind === 'values' ? undescribedTypesOf(declared.value, name) : []);
     const isNumber = !types.includes('string') && (types.includes('number') || types.includes('integer'));
     return { name, column: Object.hasOwn(columns, name) ? columns[name] : null, isNumber };
   });

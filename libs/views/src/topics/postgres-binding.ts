@@ -52,7 +52,7 @@ export const postgresProblem = (postgres: unknown, hasEvents: boolean): string |
   const kinds = hasEvents ? ['outbox', 'messages'] : ['table', 'into'];
   if (given.length !== 1 || !kinds.includes(given[0][0]) || !isName(given[0][1]))
     return `postgres of a topic of ${hasEvents ? 'events' : 'values'} has either ${kinds.join(' or ')}, as { ${kinds[0]}: 'name' }`;
-  return typeof columns === 'object' && Object.values(columns ?? [null]).every(isName)
+  return typeof columns === 'object' && !Array.isArray(columns) && Object.values(columns ?? [null]).every(isName)
     ? null
     : "postgres.columns has the name of a column for each field, as { total: 'total_cents' }";
 };

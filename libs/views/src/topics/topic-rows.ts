@@ -2,6 +2,7 @@ import { isTidelineError } from '#kernel';
 import { ITEM_BYTES_MAX, ROW_ITEMS_MAX, itemsOfRow } from '../queries/field-index.js';
 import { readJsonRow, type RowReader } from '../queries/fields.js';
 import { incomparableIn } from './constraints.js';
+import { followsPostgres } from './followed-topics.js';
 import { withinSchemas } from './schema-boundary.js';
 import { checkedValue, invalidValue, type RecordName } from './topic-values.js';
 import { indexesOfTopic, type DeclaredTopic } from './topic.js';
@@ -37,7 +38,11 @@ export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
 
 /** Refuses a value that every query of an index would have to parse, or that a constraint cannot compare. @throws TidelineError `invalid-value` */
 export const checkIndexable = (declared: DeclaredTopic, record: RecordName, row: unknown): void => {
-  const field = declared.kind === 'values' && (declared.unique ?? declared.belongsTo) && incomparableIn(declared, row);
+  const field =
+    declared.kind === 'values' &&
+    (declared.unique ?? declared.belongsTo) &&
+    !followsPostgres(declared) &&
+    incomparableIn(declared, row);
   if (field)
     throw invalidValue(declared, record, {
       field,

@@ -195,6 +195,15 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  *   is the target of a stream, `publishTo` or `expiredTo`.
  * - The status has `constraints-pending` until all processes declare them, and `constraint-broken` while stored entries break one.
  *
+ * With `postgres: { table }`, `{ outbox }` or `{ messages }` the topic is *followed*. A cluster with `--postgres` binds it to that source,
+ * and elsewhere it is an ordinary topic, so that tests write to it.
+ *
+ * - A bound topic refuses every write with `method-not-allowed`, for Kafka `POLICY_VIOLATION`. It gains no partitions and no TTL.
+ * - Its dead letters can be replayed and discarded. `tideline erase` takes the keys of its events, and those of rows that are deleted.
+ * - A transaction can read it, and conflicts with the commits in PostgreSQL that change what it has read.
+ * - Bound or not, it is not the target of a stream, `publishTo` or `expiredTo`. Its `unique` and `belongsTo` only give indexes, and are left
+ *   to the database. `belongsTo` between a followed topic and another one is refused.
+ *
  * @throws TidelineError `bad-option` with the topic's name and the cause
  */
 export function topic<Value extends Schema>(

@@ -35,6 +35,7 @@ import {
   topicChanges,
   topicConfigs,
 } from './cluster-description-v1.js';
+import { intakeStatus } from './intake-service-v1.js';
 
 /**
  * The service of the leader of group 0, version 1, on the port of the log service. Other nodes answer `not-leader`.
@@ -158,13 +159,16 @@ const viewTotals = joined(
 /** Present once the node has begun to stop. */
 const isStopping = optionalField(LEVEL_OF.stoppingNodes, 'isStopping', bool);
 
+/** The intakes that the node runs. */
+const intakes = optionalField(LEVEL_OF.intakes, 'intakes', list(intakeStatus));
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
     joined(
       optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
-      joined(viewTotals, joined(isStopping, constraints)),
+      joined(viewTotals, joined(isStopping, joined(constraints, intakes))),
     ),
   ),
 );
@@ -266,12 +270,19 @@ const clusterFigures = message({
   regions: since(LEVEL_OF.regions, list(regionStatus), []),
 });
 
+/** One report for each kind of source, with the node that runs its intake. */
+const runningIntakes = optionalField(
+  LEVEL_OF.intakes,
+  'intakes',
+  list(message({ node: nodeId, status: intakeStatus })),
+);
+
 /** `lastBackupAt` is the log time of the last complete backup: 0 if there is none, and absent if that is not known. */
 const clusterStatus = joined(
   joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus))),
   joined(
     optionalField(LEVEL_OF.lastBackup, 'lastBackupAt', u64),
-    optionalField(LEVEL_OF.streamReports, 'handovers', list(streamHandover)),
+    joined(optionalField(LEVEL_OF.streamReports, 'handovers', list(streamHandover)), runningIntakes),
   ),
 );
 export type ClusterStatus = Decoded<typeof clusterStatus>;

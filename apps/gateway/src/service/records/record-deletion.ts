@@ -16,6 +16,7 @@ import { SYSTEM_USER, type User } from '../../access/user.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { TopicDirectory } from '../topic-directory.js';
+import { checkUnbound } from '../writes/record-rules.js';
 import { askMap } from './map-calls.js';
 import type { RecordReader } from './record-reader.js';
 import type { RecordsEnd } from './records-end.js';
@@ -80,7 +81,8 @@ export class RecordDeletion {
   async deleteWithEntries(user: User, target: Target, offset: number | null): Promise<Offset> {
     const { topics, level, limits } = this.parts;
     user.allowAll('admin', target.topic);
-    const { compaction } = await topics.topic(target.topic);
+    const { compaction, intake } = await topics.topic(target.topic);
+    checkUnbound(target.topic, intake);
     if (compaction?.isImplied === false && topics.isParent(target.topic)) {
       const message = `topic ${target.topic} would lose entries with its records, and other entries belong to those: delete its keys`;
       throw new TidelineError('bad-request', message);

@@ -16,7 +16,17 @@ export type Allowed = RecordInput & { readonly [passed]: 'allowed' };
 /** A signed record or batch that has passed all rules. The gateway's producers accept nothing else. */
 export type Admitted<Written = RecordInput> = Written & { readonly [passed]: 'admitted' };
 
-type Rule = 'rights' | 'reserved' | 'guards' | 'schema' | 'constraints' | 'view' | 'keys' | 'external' | 'memory';
+type Rule =
+  | 'rights'
+  | 'intake'
+  | 'reserved'
+  | 'guards'
+  | 'schema'
+  | 'constraints'
+  | 'view'
+  | 'keys'
+  | 'external'
+  | 'memory';
 /** False waives a rule. `readRight` asks for that right to every key, and `keys: true` for keys in any topic. */
 export type Exception = Readonly<Partial<Record<Rule | 'readRight', boolean>>>;
 
@@ -35,15 +45,15 @@ export const EXCEPTIONS = {
   /** Scripts have had each command judged as a planned one, write receipts, and judge their own growth. */
   script: { rights: false, reserved: false, schema: false, memory: false },
   /** Replays and discards need the right `admin` instead, and store no entry. */
-  deadLetters: { rights: false, reserved: false, schema: false, keys: false, memory: false },
-  /** An erasure needs the right `admin` instead, and only frees memory. */
-  erasure: { rights: false, reserved: false, schema: false, memory: false },
+  deadLetters: { rights: false, intake: false, reserved: false, schema: false, keys: false, memory: false },
+  /** An erasure needs the right `admin` instead, and only frees memory. The caller makes sure that a followed table lacks the row. */
+  erasure: { rights: false, intake: false, reserved: false, schema: false, memory: false },
   /** Consumer groups go on committing, so that they can drain what fills the memory. */
   system: { memory: false },
   /** A clear only frees memory. */
   clear: { memory: false },
   /** The route that only checks records explains their misfits itself. */
-  trial: { schema: false },
+  trial: { intake: false, schema: false },
 } as const satisfies Record<string, Exception>;
 
 interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer' | 'constrained'> {
@@ -55,8 +65,9 @@ interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer' |
 /**
  * The rules of every write, in their order. The topic is looked up only after the rights, so a refusal does not reveal whether it exists.
  *
- *     allow: rights, reserved records, schema ─► look-up ─► into: level, view, keys, external topic, memory ─► signature
+ *     allow: rights, intake, reserved records, schema ─► look-up ─► into: intake, level, view, keys, external topic, memory ─► signature
  *
+ * `allow` refuses a topic that is known to be bound, so that no other refusal hides that reason. `into` covers one that was not known yet.
  * Both steps are synchronous, and so keep the order of writes. Where the client has chosen the partition, the placement is checked, too.
  */
 export class Admission {
@@ -68,10 +79,11 @@ export class Admission {
     this.places = new KeyPlaces(parts);
   }
 
-  /** @throws TidelineError `forbidden` · `bad-request` · `invalid-value` */
+  /** @throws TidelineError `forbidden` · `method-not-allowed` · `bad-request` · `invalid-value` */
   allow(user: User, topic: string, records: readonly RecordInput[], except = NONE): readonly Allowed[] {
     if (except.rights !== false && !user.mayWriteAnything(topic))
       for (const record of records) rules.checkRights(user, topic, record, except.readRight);
+    if (except.intake !== false) rules.checkUnbound(topic, this.parts.topics.intakeOf(topic));
     if (except.reserved !== false) rules.checkNotReserved(topic, records, except.guards !== false);
     if (except.schema !== false) this.schemas.check(topic, records, except.constraints === false);
     return records as readonly Allowed[];
@@ -89,6 +101,8 @@ export class Admission {
   /** Returns the check of one record, or null if no rule asks for the records. */
   private rulesOf(topic: LogTopic, partition: number, except: Exception): ((record: RecordInput) => void) | null {
     const { level, hostMemory } = this.parts;
+    if (topic.intake !== undefined && except.intake !== false)
+      return () => rules.checkUnbound(topic.name, topic.intake);
     const hasOlderNodes = !level.supportsAllFeatures;
     const lacksView = except.view ?? topic.view.kind === 'none';
     const needsKeys = except.keys ?? topic.compaction?.needsKeys;
@@ -125,6 +139,7 @@ export class Admission {
     const { topic: name, partition } = target;
     rules.checkEncoded(user, name, batch, limits);
     if (!user.mayWriteAnything(name)) this.allow(user, name, decodeRecords(batch), { reserved: false, schema: false });
+    rules.checkUnbound(name, topics.intakeOf(name));
     rules.checkNativeSender(batch);
     this.schemas.checkBatch(target, batch);
     const topic = await (needsView ? topics.view(name) : topics.topic(name));

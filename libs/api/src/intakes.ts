@@ -1,0 +1,35 @@
+/** The state of a topic in its intake. */
+export interface Followed {
+  readonly kind: 'table' | 'outbox' | 'messages';
+  /** The table, or the prefix of the messages. */
+  readonly origin: string;
+  /** `waiting`: the topic is to be copied after another one. */
+  readonly state: 'following' | 'waiting' | 'copying' | 'stopped';
+  /** The rows that the present copy has read, and the source's estimate of all rows. */
+  readonly rowsCopied: number;
+  readonly rowsEstimate: number | null;
+  /** Whether events may have been lost, and nobody has accepted that yet. */
+  readonly hasGap: boolean;
+}
+
+/** The report of the node that runs an intake. Its figures are null until the source has answered. */
+export interface Intake {
+  readonly node: number;
+  /** The kind of source, as the `intake` of its topics names it. */
+  readonly source: string;
+  /** Where the source is, without a secret. */
+  readonly label: string;
+  readonly state: 'starting' | 'following' | 'stopped';
+  /** The time since the intake last had all changes of the source. */
+  readonly lagMs: number | null;
+  /** The bytes of the source's log that the intake has not appended. */
+  readonly lagBytes: number | null;
+  /** The bytes that the source keeps on its disk for the intake. */
+  readonly retainedBytes: number | null;
+  readonly topics: readonly (Followed & { readonly name: string })[];
+}
+
+export interface IntakeChange {
+  /** The topics that were changed. */
+  readonly topics: readonly string[];
+}
