@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import { openOrAwait, openCatalog, sqliteFileOf, type Catalog } from '#catalog';
 import type { LogPorts } from '#command-log';
-import { TidelineError } from '#kernel';
+import { TidelineError, type IntakeSource } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
 import { createPath } from '#storage';
@@ -16,6 +16,8 @@ import {
   topicsOf,
   type ViewQuery,
 } from '#views';
+import { Intake } from './intake/intake.js';
+import { TopicBindings } from './intake/topic-bindings.js';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
@@ -27,6 +29,7 @@ import { logEvent } from './view-reports.js';
 import { FOLLOWED_VIEWS, PEER_TRANSPORT, ViewService } from './view-service.js';
 
 const CATALOG = Symbol('Catalog');
+const INTAKE_SOURCE = Symbol('source of the intake');
 const COMMAND_LOG = Symbol('materializer command log');
 
 /** The source of the command log: a factory, or a provider of one of the imported modules. */
@@ -53,7 +56,7 @@ const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
   { platform: { options, machine }, transport }: MaterializerModuleOptions,
-  declared: DeclaredTopics,
+  { declared, source }: { readonly declared: DeclaredTopics; readonly source: IntakeSource | null },
 ): ViewHost => {
   const { clock, scheduler, rng } = machine;
   const logger = new Logger('Snapshots');
@@ -82,6 +85,15 @@ const makeViewHost = (
     localNode,
     transactions,
     declared,
+    intake: cluster &&
+      beats && {
+        source,
+        node: beats.node,
+        cluster,
+        declared,
+        recordBytesMax: options.recordBytesMax,
+        logger: new Logger('Intake'),
+      },
     archive: catalog.archive,
     snapshots: {
       store,
@@ -101,6 +113,7 @@ const makeViewHost = (
   if (beats) {
     beats.views = host;
     beats.declared = declared;
+    beats.problemSources.add(() => host.intake?.problems ?? []);
   }
   host.events.subscribe(
     logEvent(clock, (name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),
@@ -158,11 +171,13 @@ export class MaterializerModule {
             return supervisor;
           },
         },
+        { provide: INTAKE_SOURCE, useFactory: () => intakeSourceOf(parts.platform) },
+        { provide: Intake, inject: [ViewHost], useFactory: (host: ViewHost) => host.intake },
         {
           provide: ViewHost,
-          inject: [COMMAND_LOG, CATALOG, Supervisor],
-          useFactory: (ports: LogPorts, catalog: Catalog) => {
-            const host = makeViewHost(ports, catalog, parts, declared);
+          inject: [COMMAND_LOG, CATALOG, INTAKE_SOURCE, Supervisor],
+          useFactory: (ports: LogPorts, catalog: Catalog, source: IntakeSource | null) => {
+            const host = makeViewHost(ports, catalog, parts, { declared, source });
             host.changeProjections(definitions, planned);
             return host;
           },
@@ -176,11 +191,17 @@ export class MaterializerModule {
         { provide: DeclaredTopics, useValue: declared },
         {
           provide: TopicCreation,
-          inject: [COMMAND_LOG],
-          useFactory: ({ cluster, beats }: LogPorts) => {
+          inject: [COMMAND_LOG, INTAKE_SOURCE, Intake],
+          useFactory: (
+            { cluster, beats, log, bookmarks }: LogPorts,
+            source: IntakeSource | null,
+            intake: Intake | null,
+          ) => {
             if (!cluster) return null;
             const warn = (line: string): void => new Logger('Topics').warn(line);
-            const creation = new TopicCreation({ declared, cluster, options, scheduler, warn });
+            const bindings =
+              source && intake && new TopicBindings({ kind: source.kind, log, bookmarks: bookmarks!, cluster, intake });
+            const creation = new TopicCreation({ declared, cluster, options, scheduler, warn, bindings });
             beats?.problemSources.add(() => creation.problems);
             return creation;
           },
@@ -204,6 +225,14 @@ export class MaterializerModule {
     };
   }
 }
+
+/** Only a node with the option loads the driver. */
+const intakeSourceOf = async ({ options, machine }: Platform): Promise<IntakeSource | null> => {
+  const { postgres: url, postgresSlot: slot } = options;
+  if (url === null) return null;
+  const { clock, scheduler } = machine;
+  return machine.intakeSourceOf?.(url) ?? (await import('#postgres')).postgresSourceOf({ url, slot, clock, scheduler });
+};
 
 /** The driver would create the folder, which is often the data directory, without a sync. */
 const createCatalogFolder = ({ options, machine }: Platform): void => {

@@ -5,6 +5,7 @@ import {
   archiveServiceV1,
   changeServiceV1,
   feedServiceV1,
+  intakeServiceV1,
   memoryServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
@@ -23,7 +24,14 @@ const { lookup, range, find, ...ofProjections } = projectionServiceV1;
 type PlacedPage = { entries: readonly PlacedEntry[]; more: boolean; position: Position };
 
 /** Serves the materializer's calls (libs/wire/src/messages). */
-export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMax }: ViewHost): ConnectionHandler =>
+export const serveViewQuery = ({
+  reader: query,
+  derived,
+  streams,
+  held,
+  memoryMax,
+  intake,
+}: ViewHost): ConnectionHandler =>
   serveCalls('materializer', [
     ...servedCalls({ ...reads, ...ofProjections }, query),
     ...servedCalls(
@@ -66,6 +74,7 @@ export const serveViewQuery = ({ reader: query, derived, streams, held, memoryMa
       drain: (request) => streams.drain(request),
       time: (request) => streams.time(request),
     }),
+    ...(intake === null ? [] : servedCalls(intakeServiceV1, intake)),
     ...servedCalls(versionServiceV1, { heldVersions: (part) => held.here(part) }),
     ...servedCalls(memoryServiceV1, { fullness: async () => memoryMax.fullness(), use: async () => memoryMax.use() }),
   ]);

@@ -11,8 +11,9 @@ import {
   type TopicSettings,
 } from '#kernel';
 import type { TidelineOptions } from '#platform';
-import { inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
+import { followsPostgres, inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
 import type { NodeProblem } from '#wire';
+import type { TopicBindings } from './intake/topic-bindings.js';
 
 /** The pause between two looks at the topics. It is shorter at the start, since the node's readiness waits. */
 const ROUND_MS = 1_000;
@@ -28,10 +29,18 @@ export interface TopicCreationParts {
   readonly options: TopicOptions;
   readonly scheduler: Scheduler;
   readonly warn: (line: string) => void;
+  /** Null on a node without a source, to which topics with `postgres` are ordinary ones. */
+  readonly bindings: TopicBindings | null;
 }
 
-/** @throws TidelineError `bad-option` if `--topics` would create a declared topic with other settings than the stated ones */
-export const assertAgreement = (declared: ReadonlyMap<string, DeclaredTopic>, { topics }: TopicOptions): void => {
+/** @throws TidelineError `bad-option` if `--topics` would create a declared topic with other settings than the stated ones, or a topic has two sources */
+export const assertAgreement = (
+  declared: ReadonlyMap<string, DeclaredTopic>,
+  { topics, kafkaTopics }: TopicOptions,
+): void => {
+  const twice = kafkaTopics.find((name) => followsPostgres(declared.get(name)));
+  if (twice !== undefined)
+    throw new TidelineError('bad-option', `topic ${twice} follows PostgreSQL, so take it out of --kafka-topics`);
   // The topic `default` is in the option even if nobody has named it.
   for (const option of topics.filter(({ name }) => name !== 'default' && declared.has(name))) {
     const differences = statedDifferences(
@@ -70,7 +79,7 @@ export class TopicCreation {
 
   get problems(): NodeProblem[] {
     const { topics } = this.parts.cluster.describe();
-    return this.own.flatMap(({ name, settings }) => {
+    const own = this.own.flatMap(({ name, settings }): NodeProblem[] => {
       const topic = topics.find((each) => each.name === name);
       if (topic === undefined) {
         const obstacle = this.obstacles.get(name);
@@ -81,6 +90,7 @@ export class TopicCreation {
       const detail = `topic ${name} differs from its declaration: ${differences.join(', ')}. Change the declaration, or the topic with: tideline apply FILE`;
       return differences.length === 0 ? [] : [{ code: 'topic-differs', view: '', detail }];
     });
+    return [...own, ...(this.parts.bindings?.problemsOf(this.own) ?? [])];
   }
 
   /** The declared topics that are not external. */
@@ -101,8 +111,12 @@ export class TopicCreation {
     const { scheduler, warn } = this.parts;
     // A failure that passes by itself ends the round, and the next one tries again.
     await this.createMissing().catch(() => undefined);
+    const isBound = await this.parts.bindings?.bind(this.own).then(
+      () => true,
+      () => false,
+    );
     if (this.isClosed) return;
-    this.isStarting &&= this.missing.some(({ name }) => !this.obstacles.has(name));
+    this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
     const details = this.problems.map(({ detail }) => detail);
     for (const detail of details) if (!this.said.has(detail)) warn(detail);
     this.said = new Set(details);
@@ -118,8 +132,9 @@ export class TopicCreation {
     await cluster.refresh();
   }
 
-  private async create({ name, settings }: DeclaredTopic): Promise<void> {
-    const { cluster, options } = this.parts;
+  private async create(declared: DeclaredTopic): Promise<void> {
+    const { cluster, options, bindings } = this.parts;
+    const { name, settings } = declared;
     if (this.isClosed) return;
     // Where `--topics` names the topic too, it does not matter which of the two creates it.
     const option = options.topics.find((topic) => topic.name === name);
@@ -128,6 +143,7 @@ export class TopicCreation {
       const { exists } = await cluster.controller.ensureTopic({
         name,
         ...(topicSettingsOf(option ?? settings) as TopicSettings),
+        ...(await bindings?.settingsOf(declared)),
       });
       if (exists) this.obstacles.delete(name);
       else this.obstacles.set(name, DELETED);

@@ -11,6 +11,7 @@ import {
 } from '#command-log';
 import {
   ConcurrencyLimit,
+  NO_NODE,
   TidelineError,
   TurnBudget,
   asPartitionId,
@@ -21,9 +22,11 @@ import {
 } from '#kernel';
 import {
   BUILT_IN_TYPES,
+  FullHosts,
   PlannedViews,
   viewDefinitionOf,
   projectionMapOptions,
+  type IntakeCalls,
   type MapViewOptions,
   type ProjectionDefinition,
   type DeclaredTopics,
@@ -31,11 +34,12 @@ import {
   type ViewDefinition,
   type MapView,
 } from '#views';
-import type { SplitObstacle, ViewReport } from '#wire';
+import { memoryServiceV1, type SplitObstacle, type ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
 import { DerivedViews } from './derived/derived-views.js';
+import { Intake, type IntakeOptions } from './intake/intake.js';
 import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
@@ -107,6 +111,8 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
   readonly projections?: readonly ViewDeclaration[];
   /** The declarations that give the topics' own views their indexes. */
   readonly declared?: DeclaredTopics | undefined;
+  /** Present if the log is a Tideline cluster. */
+  readonly intake?: IntakeOptions | undefined;
 }
 
 /**
@@ -117,11 +123,15 @@ export class ViewHost implements VersionHost, ViewCopies {
   readonly events = new Subject<HostEvent>();
   readonly hosted: HostedViews;
   /** The ViewQuery of this host. */
-  readonly reader: ViewReader & Pick<ViewHost, 'upkeep' | 'memoryMax'> & { readonly backups: HostBackups };
+  readonly reader: ViewReader &
+    Pick<ViewHost, 'upkeep' | 'memoryMax'> &
+    IntakeCalls & { readonly backups: HostBackups };
   readonly placement: HostPlacement;
   readonly leftovers: Leftovers;
   readonly derived: DerivedViews;
   readonly streams: HostedStreams;
+  readonly intake: Intake | null;
+  readonly fullHosts: FullHosts;
   readonly upkeep: HostUpkeep;
   readonly memory: MemoryBudget;
   readonly memoryMax: ViewMemoryMax;
@@ -173,15 +183,28 @@ export class ViewHost implements VersionHost, ViewCopies {
     const pace = new AnswerPace(scheduler);
     const retentions = new WeakMap<MapView, RetentionUpkeep>();
     this.reading = { views, clock, scheduler, share, pace, retentions, archive: new ArchiveReader(archive) };
-    const maps = (this.reader = Object.assign(new ViewReader(this.reading), {
-      upkeep: this.upkeep,
-      backups,
-      memoryMax,
-    }));
+    const hosts = new SourceHosts(options, this);
+    const reader = new ViewReader(this.reading);
+    const fullHosts = (this.fullHosts = new FullHosts(
+      {
+        local: { node: placement.node ?? NO_NODE, fullness: () => memoryMax.fullness() },
+        others: () => hosts.others(),
+        fullnessOf: (id, timeoutMs) => hosts.ask(id, memoryServiceV1.fullness, undefined, timeoutMs),
+      },
+      options,
+    ));
+    const intake = (this.intake =
+      options.intake && bookmarks
+        ? new Intake({ ...options.intake, log, bookmarks, clock, scheduler, hosts, reader, fullHosts })
+        : null);
+    const intakeCalls: IntakeCalls = {
+      drainIntake: async (request) => intake?.drainIntake(request) ?? { before: 0 },
+      changeIntake: async (request) => intake?.changeIntake(request) ?? [],
+    };
+    const maps = (this.reader = Object.assign(reader, { upkeep: this.upkeep, backups, memoryMax }, intakeCalls));
     const served = new Subject<HostedPartition>();
     this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps, declared };
     const { parts } = this;
-    const hosts = new SourceHosts(options, this);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
     this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
     this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
@@ -418,7 +441,8 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.digestCheck?.close();
     this.options.snapshots?.peers?.close();
     this.subscription.unsubscribe();
-    this.streams.fullHosts.close();
+    this.intake?.close();
+    this.fullHosts.close();
     this.derived.close();
     this.projected.close();
     for (const view of this.hosted.values()) this.hosted.close(view);

@@ -34,6 +34,7 @@ export class ViewService implements OnModuleInit {
     stop.at('services', () => {
       viewHealth.close();
       creation?.close();
+      host.intake?.close();
       followed?.files.stop();
     });
     // A snapshot that begins in the second half of the time would hardly end.
@@ -47,6 +48,7 @@ export class ViewService implements OnModuleInit {
     this.viewHealth.start(this.health);
     stop.at('services', reportMetrics(metrics, host));
     this.followFiles();
+    host.intake?.start();
     this.createTopics();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
     const { bind, viewPort: port, connectionsMax } = options;

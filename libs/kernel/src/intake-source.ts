@@ -51,6 +51,8 @@ export interface SourceChange {
 /** A row of which the source has left out the large values that have not changed. */
 export interface PartialRow {
   readonly formerKey: string;
+  /** The characters of the values that it has. */
+  readonly length: number;
   /** Returns the whole row, given the text that the topic has under `formerKey`. */
   complete(former: string): string;
 }
@@ -69,14 +71,13 @@ export interface ChangeStream {
   /** A few changes may still arrive after the call. */
   pause(): void;
   resume(): void;
-  /** Lets the source forget the transactions up to this position. It must be called every second, also with the same position. */
+  /** Lets the source forget the transactions up to this position. It must be called every second. A lower position changes nothing. */
   confirm(position: number): void;
 }
 
 /** A table as it was at one position. */
 export interface TableSnapshot {
   readonly position: number;
-  readonly time: number;
   /** Resolves with the next rows, or with none at the end. */
   next(): Promise<readonly { readonly key: string; readonly value: string }[]>;
   close(): void;
@@ -93,7 +94,6 @@ export interface SourceClaim {
 export interface SourceEnd {
   /** The stream reaches this position without further writes. Every transaction that has committed is before it. */
   readonly position: number;
-  readonly time: number;
   /** False if an origin may differ from the last inspection. */
   readonly isInspected: boolean;
 }

@@ -43,6 +43,8 @@ export interface ConnectionOptions {
 
 /** The two directions of a replication stream. */
 export interface CopyBoth {
+  /** Resolves when the command has sent everything, as a `COPY` does. */
+  readonly completed: Promise<unknown>;
   send(message: Buffer): void;
   pause(): void;
   resume(): void;
@@ -149,7 +151,7 @@ export class PostgresConnection {
   }
 
   /**
-   * Runs a command that begins a replication stream. A message is valid only during its call. The stream's end closes the connection. The
+   * Runs a command that begins a replication stream or a `COPY` to the client. A message is valid only during its call. The stream's end closes the connection. The
    * caller must ask the server for a reply every second, because a silent stream is taken for a dead one.
    */
   copyBoth(sql: string, onMessage: (message: Buffer) => void): CopyBoth {
@@ -162,17 +164,20 @@ export class PostgresConnection {
       begun.stream[value ? 'pause' : 'resume']();
     };
     const listen = (connection: DriverConnection): void => {
-      connection.once('replicationStart', () => {
+      const begin = (): void => {
         begun = connection;
         setPaused(isPaused);
-      });
+      };
+      connection.once('replicationStart', begin).once('copyOutResponse', begin);
       connection.on('copyData', ({ chunk }: { chunk: Buffer }) => this.reason === null && onMessage(chunk));
     };
-    this.run({ text: sql }, listen).then(
+    const completed = this.run({ text: sql }, listen);
+    completed.then(
       () => this.close(new TidelineError('not-ready', 'the server has ended the replication stream')),
       (error: TidelineError) => this.close(error),
     );
     return {
+      completed,
       send: (message) => void (this.reason === null && begun?.sendCopyFromChunk(message)),
       pause: () => setPaused(true),
       resume: () => setPaused(false),

@@ -1,1 +1,4 @@
 export { PostgresConnection, labelOf } from './connection.js';
+export { postgresSourceOf } from './postgres-source.js';
+export { serverProblemsOf, type ServerProblem } from './server-checks.js';
+export { tableShapesOf, textOfProblem, type DatabaseProblem } from './table-shapes.js';

@@ -6,7 +6,7 @@ import type { ViewTopic } from './view-directory.js';
 
 export interface ReadPointsParts {
   readonly log: CommandLog;
-  readonly views: Pick<ViewQuery, 'nextExpiry' | 'keyPlaces'>;
+  readonly views: Pick<ViewQuery, 'nextExpiry' | 'keyPlaces' | 'drainIntake'>;
   readonly limits: { readonly readTimeoutMs: number };
   readonly time: { readonly clock: Clock };
 }
@@ -147,6 +147,10 @@ export class ReadPoints {
 
   private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
     const askedMs = this.parts.time.clock.monotonicMs();
+    if (topic.intake !== undefined) {
+      const timeoutMs = this.remainingMs(deadlineMs);
+      await this.parts.views.drainIntake!({ topic: topic.name, timeoutMs, wanted: null, isForwarded: false });
+    }
     const barrier = await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs));
     let ofTopic = this.barriers.get(topic.id);
     if (!ofTopic) this.barriers.set(topic.id, (ofTopic = []));

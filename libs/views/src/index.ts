@@ -125,6 +125,7 @@ export { conditionHolds } from './types/conditions.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/followed-topics.js';
+export { HashSet, hashOf } from './topics/hash-set.js';
 export type { PostgresBinding, PostgresEvents, PostgresRows } from './topics/postgres-binding.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';

@@ -3,6 +3,7 @@ import { ask, readChunks, type Connection, type ReconnectingPeer } from '#net';
 import type { PageRequest, Selection, ViewQuery, ViewUpkeep, WatchChunk } from '#views';
 import {
   changeServiceV1,
+  intakeServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
   viewBackupServiceV1,
@@ -27,7 +28,13 @@ export interface LocalViews extends ViewQuery {
 }
 
 /** The calls to remote hosts. Their names are those of the local host's methods, except that `page` has one for each kind of selection. */
-const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1, ...viewBackupServiceV1 };
+const CALLS = {
+  ...viewServiceV1,
+  ...projectionServiceV1,
+  ...snapshotServiceV1,
+  ...viewBackupServiceV1,
+  ...intakeServiceV1,
+};
 type Methods = Omit<Answers<typeof CALLS>, 'watch' | 'resumableWatch' | Selection['kind']> & Pick<ViewQuery, 'page'>;
 export type Name = keyof Methods;
 /** Reads of one partition, whose requests carry their own timeout. */

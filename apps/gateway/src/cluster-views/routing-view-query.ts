@@ -1,5 +1,6 @@
 import type { ClusterDescription } from '#command-log';
 import {
+  INTAKE_TOPIC,
   NO_NODE,
   NO_OFFSET,
   TidelineError,
@@ -62,6 +63,7 @@ export interface RoutingViewQueryOptions {
   readonly local: { readonly node: NodeId; readonly views: LocalViews } | null;
 }
 
+const INTAKE_CHANGE_TIMEOUT_MS = 15_000;
 const STATS_TIMEOUT_MS = 2_000;
 /** The catalog may be a remote database. */
 const ARCHIVE_TIMEOUT_MS = 10_000;
@@ -212,6 +214,19 @@ export class RoutingViewQuery implements ViewQuery {
     );
     const pages = (await Promise.all(asked)).flat();
     return pages.length === 1 ? pages[0] : mergeArchivePages(pages, { newestFirst, limit });
+  }
+
+  /** Any host sends these two on to the node that runs the intake. */
+  drainIntake(request: Request<'drainIntake'>): Promise<Response<'drainIntake'>> {
+    const part = { view: request.topic, partition: 0, timeoutMs: request.timeoutMs };
+    return this.options.local?.views.drainIntake!(request) ?? this.ask('drainIntake', request, part);
+  }
+
+  async changeIntake(request: Request<'changeIntake'>): Promise<Response<'changeIntake'>> {
+    const { local } = this.options;
+    if (local !== null) return local.views.changeIntake!(request);
+    const part = { view: INTAKE_TOPIC, partition: 0, timeoutMs: INTAKE_CHANGE_TIMEOUT_MS };
+    return this.hosts.knows(INTAKE_TOPIC) ? this.ask('changeIntake', request, part) : [];
   }
 
   readonly upkeep: ViewUpkeep = {

@@ -1,5 +1,5 @@
 import type { ClusterDescription, PartitionDescription } from '#command-log';
-import { THIS_PROGRAM, TidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
+import { THIS_PROGRAM, TidelineError, toTidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#net';
 import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace, type RequestCall } from '#wire';
 import { Observable, map, throwError } from 'rxjs';
@@ -126,6 +126,25 @@ export class SourceHosts {
     const peer = this.peer(host);
     if (peer === null) throw new TidelineError('not-ready', `node ${host} cannot be reached`);
     return ask(peer, call, request, timeoutMs);
+  }
+
+  /** Asks the partition's hosts, the nearest first, until one answers. Each has the request's timeout. */
+  async askNearest<Request, Response>(
+    place: PartitionPlace,
+    call: RequestCall<Request, Response, never>,
+    request: NoInfer<Request> & { readonly timeoutMs: number },
+    askHere: () => Promise<NoInfer<Response>>,
+  ): Promise<Response> {
+    let error = new TidelineError('not-ready', `partition ${place.partition} has no host`);
+    for (const host of this.of(place)) {
+      try {
+        return await (host === HERE ? askHere() : this.ask(host, call, request, request.timeoutMs));
+      } catch (thrown) {
+        error = toTidelineError(thrown);
+        if (error.code === 'repartitioned') break;
+      }
+    }
+    throw error;
   }
 
   private addressOf(id: NodeId): string | undefined {

@@ -1,6 +1,13 @@
 import { viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
-import { isLasting, topicOfSource, type DerivedPlan, type TopicWriter, type TopicWriters } from '#views';
+import {
+  isLasting,
+  topicOfSource,
+  type DerivedPlan,
+  type IntakeCalls,
+  type TopicWriter,
+  type TopicWriters,
+} from '#views';
 import { feedServiceV1, type DrainRequest } from '#wire';
 import type { ReadRequest } from '../partition/served-view.js';
 import { HERE, type SourceHosts } from './source-hosts.js';
@@ -11,7 +18,7 @@ const FIRST_ATTEMPT_MS = 500;
 const RETRY = { minMs: 5, maxMs: 200 };
 
 /** The writers of this host. */
-export interface LocalWriters {
+export interface LocalWriters extends Pick<IntakeCalls, 'drainIntake'> {
   readonly writers: TopicWriters;
   drain(request: DrainRequest): Promise<void>;
   /** Whether this host knows without waiting that a partition of a stream has sent everything up to the offset. */
@@ -21,11 +28,11 @@ export interface LocalWriters {
 /** One drain of all writers before a view. Each topic is drained once. */
 interface Run {
   deadlineMs: number;
-  readonly topics: Map<string, Promise<void>>;
+  readonly topics: Map<string, Promise<unknown>>;
 }
 
 /**
- * Lets a default read of a derived view wait for the streams and publishers that lead to its sources, upstream first. The read then takes
+ * Lets a default read of a derived view wait for the intakes, streams and publishers that lead to its sources, upstream first. The read then takes
  * its barriers, which include what those have appended. The reads of one turn of the event loop share a drain.
  */
 export class Upstream {
@@ -46,7 +53,7 @@ export class Upstream {
     if (at?.maxLagMs !== 0 || ignoresHalt) return read(timeoutMs);
     const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
     topics.push(...this.local.writers.topicsOfStatesIn(name));
-    if (topics.every((topic) => this.writersOf(topic).length === 0)) return read(timeoutMs);
+    if (topics.every((topic) => this.writersOf(topic).length === 0 && !this.isBound(topic))) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
     return this.drain(topics, timeoutMs).then(
       () => read(this.leftMs({ deadlineMs })),
@@ -76,14 +83,20 @@ export class Upstream {
     return this.hosts.level >= LEVEL_OF.streams || writers.isBehindStream(topic) ? writers.of(topic) : [];
   }
 
+  private isBound(topic: string): boolean {
+    return this.parts.log.topics.some(({ name, intake }) => intake !== undefined && name === topic);
+  }
+
   private leftMs({ deadlineMs }: Pick<Run, 'deadlineMs'>): number {
     return Math.max(1, Math.ceil(deadlineMs - this.parts.clock.monotonicMs()));
   }
 
-  private drainTopic(topic: string, run: Run): Promise<void> {
+  private drainTopic(topic: string, run: Run): Promise<unknown> {
     const drained =
       run.topics.get(topic) ??
-      Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))).then(() => undefined);
+      (this.isBound(topic)
+        ? this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), wanted: null, isForwarded: false })
+        : Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))));
     run.topics.set(topic, drained);
     return drained;
   }

@@ -1,7 +1,8 @@
 import type { Target } from '#command-log';
-import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, toTidelineError, type NodeId } from '#kernel';
+import { NO_OFFSET, TidelineError, repartitioned, toTidelineError } from '#kernel';
 import {
-  FullHosts,
+  type FullHosts,
+  type IntakeCalls,
   PlannedViews,
   StreamDefinition,
   lastingRefusal,
@@ -10,10 +11,10 @@ import {
   type ViewQuery,
 } from '#views';
 import {
-  memoryServiceV1,
   streamWriterOf,
   type DrainRequest,
-  type FullHost,
+  type IntakeDrainAnswer,
+  type IntakeDrainRequest,
   type TimeAnswer,
   type TimeRequest,
 } from '#wire';
@@ -25,7 +26,6 @@ import { REPLACED, type HostedPartition, type PartitionHost } from '../partition
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
-import type { ViewMemoryMax } from '../view-memory-max.js';
 import { FirstTopics } from './first-topics.js';
 import { Marks } from './marks.js';
 import { SenderLead } from './sender-lead.js';
@@ -47,8 +47,8 @@ const TABLES_TIMEOUT_MS = 5_000;
 /** The part of ViewHost that streams work with. */
 export interface StreamsHost {
   readonly hosted: HostedViews;
-  readonly reader: ViewQuery;
-  readonly memoryMax: ViewMemoryMax;
+  readonly reader: ViewQuery & IntakeCalls;
+  readonly fullHosts: FullHosts;
   readonly placement: HostPlacement;
   readonly derived: DerivedViews;
   readonly held: HeldVersions;
@@ -70,10 +70,7 @@ export class HostedStreams implements LocalWriters {
     hosts: SourceHosts,
   ) {
     this.rows = new TableRows(parts, host.reader, hosts);
-    const local = { node: host.placement.node ?? NO_NODE, fullness: () => host.memoryMax.fullness() };
-    const fullnessOf = (id: NodeId, timeoutMs: number): Promise<FullHost | null> =>
-      hosts.ask(id, memoryServiceV1.fullness, undefined, timeoutMs);
-    this.fullHosts = new FullHosts({ local, others: () => hosts.others(), fullnessOf }, parts);
+    this.fullHosts = host.fullHosts;
     this.upstream = new Upstream(parts, hosts, this);
     this.marks = new Marks(parts, hosts, this);
     this.firstTopics = new FirstTopics(parts);
@@ -142,6 +139,10 @@ export class HostedStreams implements LocalWriters {
       hosted.stream!.sentOffset >= request.offset &&
       hosted.view.partitions <= request.partitions
     );
+  }
+
+  drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
+    return this.host.reader.drainIntake(request);
   }
 
   /** See `feedServiceV1.drain`. */

@@ -2,8 +2,8 @@ import type { CommandLog } from '#command-log';
 import { TidelineError, partitionOf, toTidelineError, type Clock, type Scheduler } from '#kernel';
 import { KeyPlaces, LINEARIZABLE, ReadPoints, ViewDirectory, isScattered, type ReadableView } from '#view-reads';
 import { consumedValueOf, type ViewQuery, type WantedRows } from '#views';
-import { readAllFound, viewServiceV1, type PartitionPlace, type RequestCall } from '#wire';
-import { HERE, type SourceHosts } from '../derived/source-hosts.js';
+import { readAllFound, viewServiceV1, type IntakeDrainRequest } from '#wire';
+import type { SourceHosts } from '../derived/source-hosts.js';
 
 const TIMEOUT_MS = 5_000;
 /** The time after which another host is asked. */
@@ -30,8 +30,9 @@ export class TableRows {
     const views = {
       projections: () => here.projections(),
       keyPlaces: here.keyPlaces!.bind(here),
+      drainIntake: (request: IntakeDrainRequest) => here.drainIntake!(request),
       nextExpiry: (request: Parameters<ViewQuery['nextExpiry']>[0]) =>
-        this.ask({ topic: request.view, partition: request.partition }, viewServiceV1.nextExpiry, request, () =>
+        hosts.askNearest({ topic: request.view, partition: request.partition }, viewServiceV1.nextExpiry, request, () =>
           here.nextExpiry(request),
         ),
     };
@@ -77,30 +78,14 @@ export class TableRows {
     // A host answers for as many keys as fit into one answer.
     for (let { keys } = asked; keys.length > 0; keys = keys.filter((key) => !rows.has(key))) {
       const request = { view, partition, versionMin, at, keys, bytesMax: ANSWER_BYTES_MAX, timeoutMs: HOST_MS };
-      const { found } = await this.ask({ topic: topic.name, partition }, viewServiceV1.getMany, request, () =>
-        this.here.getMany(request),
+      const { found } = await this.hosts.askNearest(
+        { topic: topic.name, partition },
+        viewServiceV1.getMany,
+        request,
+        () => this.here.getMany(request),
       );
       for (const [i, entry] of readAllFound(found, keys.length).entries())
         if (entry !== undefined) rows.set(keys[i], entry && consumedValueOf(entry).value.toString());
     }
-  }
-
-  /** Asks the partition's hosts, the nearest first, until one answers. */
-  private async ask<Request, Response>(
-    place: PartitionPlace,
-    call: RequestCall<Request, Response, never>,
-    request: NoInfer<Request>,
-    askHere: () => Promise<NoInfer<Response>>,
-  ): Promise<Response> {
-    let error = new TidelineError('not-ready', `partition ${place.partition} has no host`);
-    for (const host of this.hosts.of(place)) {
-      try {
-        return await (host === HERE ? askHere() : this.hosts.ask(host, call, request, HOST_MS));
-      } catch (thrown) {
-        error = toTidelineError(thrown);
-        if (error.code === 'repartitioned') break;
-      }
-    }
-    throw error;
   }
 }

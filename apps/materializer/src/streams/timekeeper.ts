@@ -1,6 +1,6 @@
 import { viewOffsetOf, type Barrier } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, pause, retryDelayMs, toTidelineError, type Offset } from '#kernel';
-import type { StreamProjection, TopicWriters } from '#views';
+import type { IntakeCalls, StreamProjection, TopicWriters } from '#views';
 import type { TimeAnswer, TimeMode } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
@@ -20,6 +20,8 @@ const STUCK_READ = { minMs: 1, maxMs: 100 };
 const INPUT_KNOWN_MS = 5_000;
 /** A read has waited for the election already, so it waits only for the first of the appends that producers repeat afterwards. */
 const RETRIES_PASSED_BY_READS_MS = 2_500;
+/** The time that the intake's node gets to tell how far it is. */
+const INTAKE_TIMEOUT_MS = 500;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
 
@@ -28,7 +30,7 @@ export type Holdup = Pick<TimeAnswer, 'reason' | 'awaitsProducers'>;
 
 const NO_HOLDUP: Holdup = { reason: '', awaitsProducers: false };
 
-export interface TimekeeperParts {
+export interface TimekeeperParts extends Pick<IntakeCalls, 'drainIntake'> {
   readonly writers: TopicWriters;
   readonly marks: Marks;
   readonly firstTopics: FirstTopics;
@@ -67,6 +69,11 @@ export class Timekeeper implements StreamTime {
 
   private get isBehindStreams(): boolean {
     return this.stream.clock?.mode === 'marks' || this.parts.writers.graph.into(this.hosted.target.topic).length > 0;
+  }
+
+  /** The stream of a bound topic stays a history, since the intake's source goes on while the cluster is down. */
+  private get isBehindIntake(): boolean {
+    return this.host.log.topics.some(({ id, intake }) => intake !== undefined && id === this.hosted.target.id);
   }
 
   /**
@@ -162,7 +169,8 @@ export class Timekeeper implements StreamTime {
     const { hosted, stream } = this;
     const clock = stream.clock!;
     this.own = NO_HOLDUP;
-    if (clock.mode === 'history' && clock.time <= need.wanted) await this.advanceHistory(need);
+    if (clock.mode === 'history' && clock.time <= need.wanted)
+      await (this.isBehindIntake ? this.advanceWithIntake(need) : this.advanceHistory(need));
     if (clock.mode !== 'live') return false;
     // A barrier with a time appends a record to an idle log, which a long wait for another input must not repeat.
     const isUntimed = this.eventsFrom > need.wanted;
@@ -176,6 +184,16 @@ export class Timekeeper implements StreamTime {
       if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time)) await this.note('live');
     }
     return !isRetrying;
+  }
+
+  /** The note follows the records that the intake has answered for. */
+  private async advanceWithIntake({ wanted }: TimeNeed): Promise<void> {
+    const { hosted, stream, parts } = this;
+    const { topic } = hosted.target;
+    const { before } = await parts.drainIntake({ topic, wanted, timeoutMs: INTAKE_TIMEOUT_MS, isForwarded: false });
+    if (before <= wanted) this.own = { reason: `the intake of topic ${topic} is behind`, awaitsProducers: true };
+    if ((await this.untilEnd({ isUntimed: true })) !== null && before > stream.clock!.time)
+      await this.note('history', before);
   }
 
   private async advanceHistory({ wanted, isForRead }: TimeNeed): Promise<void> {
@@ -238,7 +256,7 @@ export class Timekeeper implements StreamTime {
     if (due === null || clock.mode === 'live') return null;
     const dueMs = due - Math.max(hosted.estimatedTime, host.clock.wallMs());
     // A history must end once its events are recent, however far off the first timer is.
-    if (clock.mode === 'history' || dueMs <= 0) return due;
+    if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0) return due;
     const atMs = host.clock.monotonicMs() + Math.min(dueMs, SLEEP_MS_MAX);
     if (atMs < (this.wake?.atMs ?? Infinity)) {
       this.wake?.cancel();

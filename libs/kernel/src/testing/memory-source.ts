@@ -47,7 +47,7 @@ const callsOf = (topic: FollowedTopic, logged: LoggedChange): SinkCall[] => {
     return textOf(topic, (column, field) => (leftOut.includes(column) ? fields[field] : row[column]));
   };
   const isPartial = topic.fields.some(({ name, column }) => leftOut.includes(column ?? name));
-  const put = give({ key, value: isPartial ? { formerKey, complete } : textOf(topic, (column) => row[column]) });
+  const put = give({ key, value: isPartial ? { formerKey, length: 0, complete } : textOf(topic, (column) => row[column]) });
   return formerKey === key ? [put] : [put, give({ key: formerKey, value: null })];
 };
 
@@ -201,7 +201,6 @@ class MemorySession implements SourceSession, Backend {
   end(): Promise<SourceEnd> {
     return this.ask(() => ({
       position: this.database.end,
-      time: this.database.time,
       isInspected: this.topics.every((topic) => this.isAsInspected(topic)),
     }));
   }
@@ -227,7 +226,6 @@ class MemorySession implements SourceSession, Backend {
       };
       return {
         position: database.end,
-        time: database.time,
         next: () => this.ask(next),
         close: () => (isClosed = true),
       };

@@ -8,6 +8,7 @@ import type {
   Position,
   ReadPoint,
   RowChange,
+  intakeServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
   viewBackupServiceV1,
@@ -138,6 +139,9 @@ export interface CopiedStates {
  */
 export type ViewUpkeep = Answers<Omit<typeof snapshotServiceV1, 'marks'>>;
 
+/** The calls about the intake. They are absent where no topic can be bound. */
+export type IntakeCalls = Answers<Pick<typeof intakeServiceV1, 'drainIntake' | 'changeIntake'>>;
+
 /** The calls by which a backup reads snapshots and archives. */
 export type ViewBackups = Answers<typeof viewBackupServiceV1>;
 
@@ -145,7 +149,7 @@ export type ViewBackups = Answers<typeof viewBackupServiceV1>;
  * The gateway's port to a materializer, remote or in process: the calls of view-service-v1.ts and projection-service-v1.ts in libs/wire.
  * They reject with the TidelineErrors `unknown-view`, `timeout` (the view did not reach the offset in time) and `not-ready`.
  */
-export interface ViewQuery extends Reads {
+export interface ViewQuery extends Reads, Partial<IntakeCalls> {
   /** The calls of operators; absent where they are not offered. */
   readonly upkeep?: ViewUpkeep;
   readonly backups?: ViewBackups;

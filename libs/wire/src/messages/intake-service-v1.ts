@@ -18,6 +18,10 @@ export type IntakeDrainAnswer = Decoded<typeof drainAnswer>;
 const changeRequest = message({ action: choice('accept-gap', 'remove'), topic: optional(text), isForwarded: bool });
 export type IntakeChangeRequest = Decoded<typeof changeRequest>;
 
+/** `follows` is the JSON of a FollowedTopic (libs/kernel). */
+const followRequest = message({ follows: text, timeoutMs: u32, isForwarded: bool });
+export type IntakeFollowRequest = Decoded<typeof followRequest>;
+
 const followedStatus = message({
   name: text,
   kind: choice('table', 'outbox', 'messages'),
@@ -52,4 +56,6 @@ export const intakeServiceV1 = {
   drainIntake: requestCall(0x0370, drainRequest, drainAnswer),
   /** Answers with the names of the topics that it has changed. */
   changeIntake: requestCall(0x0371, changeRequest, list(text)),
+  /** Tells the intake what a bound topic follows, in case its node lacks the declaration. Answers once it follows the source for that topic. */
+  followTopic: requestCall(0x0372, followRequest, nothing),
 } as const;

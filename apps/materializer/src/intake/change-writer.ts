@@ -1,0 +1,189 @@
+import type { ChangeSink, ChangeStream, Clock, Scheduler, SourceChange } from '#kernel';
+import { appendRound, type FedTopic, type GatheredChange } from './change-round.js';
+import type { Commit, Progress } from './intake-state.js';
+
+/** Changes are gathered for this long, unless a reader waits or they fill a round. */
+const GATHER_MS = 20;
+/** The stream is paused while this much is gathered. */
+export const ROUND_BYTES = 512 * 1024;
+/** The bytes that a gathered change counts beside its text. */
+const CHANGE_BYTES = 48;
+
+/** A topic as the writer numbers its changes. */
+export interface StreamedTopic extends FedTopic {
+  /** The topic takes the transactions from this position on. */
+  readonly from: number;
+  /** The least timestamp of its next record. */
+  readonly timeMin: number;
+}
+
+/** The run that a writer belongs to. */
+export interface WriterRun {
+  topicNamed(name: string): StreamedTopic | undefined;
+  /** The source has given other transactions than before, so it was restored to an earlier state. */
+  diverged(): void;
+  fail(error: unknown): void;
+}
+
+interface Waiter {
+  readonly position: number;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+/**
+ * Gathers the changes of a stream into rounds, and appends one round at a time.
+ *
+ * A record's timestamp is its transaction's commit time. Timestamps never go back, and never pass this node's clock, so streams can go by
+ * them. The transactions before the stored position are only compared with the stored last one.
+ */
+export class ChangeWriter implements ChangeSink {
+  /** All transactions before this position are appended. */
+  appended: Pick<Progress, 'position' | 'last'>;
+  private received: Pick<Progress, 'position' | 'last'>;
+  /** The stored last transaction, until the stream has given it again. */
+  private expected: Commit | null;
+  private open: Commit | null = null;
+  private readonly counts = new Map<StreamedTopic, number>();
+  private timestamp = 0;
+  private gathered: GatheredChange[] = [];
+  private gatheredBytes = 0;
+  /** The number of gathered changes whose transactions have ended. */
+  private complete = 0;
+  private round: { readonly timestamp: number; readonly ended: Promise<void> } | null = null;
+  private wake: { readonly isNow: boolean; readonly cancel: () => void } | null = null;
+  private waiters: Waiter[] = [];
+  private error: Error | null = null;
+  private readonly stream: ChangeStream;
+
+  constructor(
+    private readonly run: WriterRun,
+    private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
+    { position, last, keptFrom }: Pick<Progress, 'position' | 'last'> & { readonly keptFrom: number },
+    streamTo: (sink: ChangeSink) => ChangeStream,
+  ) {
+    this.appended = this.received = { position, last };
+    this.expected = last !== null && last.position >= keptFrom ? last : null;
+    this.stream = streamTo(this);
+  }
+
+  /** All records with a lower timestamp are appended. */
+  get appendedBefore(): number {
+    return this.round?.timestamp ?? this.gathered[0]?.timestamp ?? this.timestamp;
+  }
+
+  begin(position: number, time: number): void {
+    const { expected } = this;
+    this.open = { position, time };
+    this.counts.clear();
+    if (expected?.position === position && expected.time === time) this.expected = null;
+    else if (position >= (expected?.position ?? 0) && (expected !== null || position < this.received.position))
+      this.run.diverged();
+    this.passTime(Math.min(time, this.time.clock.wallMs()));
+  }
+
+  change(change: SourceChange): void {
+    const topic = this.topicOf(change.topic);
+    if (topic === null) return;
+    const count = (this.counts.get(topic) ?? 0) + 1;
+    this.counts.set(topic, count);
+    const timestamp = Math.max(this.timestamp, topic.timeMin);
+    this.gathered.push({ topic, change, position: this.open!.position, count, timestamp });
+    const { key, value } = change;
+    this.gatheredBytes += CHANGE_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
+    if (this.gatheredBytes < ROUND_BYTES) return;
+    this.stream.pause();
+    this.schedule();
+  }
+
+  miss(topic: string, reason: string): void {
+    this.topicOf(topic)?.miss(reason);
+  }
+
+  reach(position: number): void {
+    const { open, received, expected } = this;
+    this.open = null;
+    if (expected !== null && position > expected.position) return this.run.diverged();
+    if (position <= received.position || this.error !== null) return;
+    this.received = { position, last: open ?? received.last };
+    this.complete = this.gathered.length;
+    this.schedule();
+  }
+
+  confirm(position: number): void {
+    // A source that is told the position would no longer give the transaction that is yet to be compared.
+    this.stream.confirm(this.expected === null ? position : 0);
+  }
+
+  /** Gives no later record a timestamp below this one. */
+  passTime(time: number): void {
+    this.timestamp = Math.max(this.timestamp, time);
+  }
+
+  /** Resolves when all transactions before the position are appended. */
+  until(position: number): Promise<void> {
+    if (this.error !== null) return Promise.reject(this.error);
+    if (position <= this.appended.position) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      this.waiters.push({ position, resolve, reject });
+      this.schedule();
+    });
+  }
+
+  /** Resolves when the round that is under way has ended. */
+  async rested(): Promise<void> {
+    await this.round?.ended;
+  }
+
+  close(error: Error): void {
+    this.error = error;
+    this.wake?.cancel();
+    for (const { reject } of this.waiters.splice(0)) reject(error);
+  }
+
+  private topicOf(name: string): StreamedTopic | null {
+    const topic = this.run.topicNamed(name);
+    const { position } = this.open!;
+    const isNew = this.error === null && position >= this.received.position;
+    return isNew && topic?.isFed && position >= topic.from ? topic : null;
+  }
+
+  private schedule(): void {
+    const { received, waiters, wake } = this;
+    const isFull = this.gatheredBytes >= ROUND_BYTES;
+    if (this.round !== null || this.error !== null || wake?.isNow || (!isFull && received === this.appended)) return;
+    const isNow = isFull || waiters.some(({ position }) => position <= received.position);
+    const begin = (): void => {
+      this.wake = null;
+      if (this.error === null) this.beginRound();
+    };
+    if (isNow) {
+      wake?.cancel();
+      this.wake = { isNow, cancel: () => undefined };
+      // The rest of the stream's present chunk joins the round.
+      queueMicrotask(begin);
+    } else this.wake ??= { isNow, cancel: this.time.scheduler.after(GATHER_MS, begin) };
+  }
+
+  private beginRound(): void {
+    const { received, appendedBefore: timestamp } = this;
+    // A transaction is divided only if it fills a round.
+    const isFull = this.gatheredBytes >= ROUND_BYTES;
+    const changes = this.gathered.splice(0, isFull ? Infinity : this.complete);
+    this.complete = 0;
+    if (this.gathered.length === 0) this.gatheredBytes = 0;
+    this.stream.resume();
+    const ended = appendRound(changes, this.open?.position ?? null).then(
+      () => {
+        this.round = null;
+        this.appended = received;
+        const { waiters } = this;
+        this.waiters = waiters.filter(({ position }) => position > received.position);
+        for (const { position, resolve } of waiters) if (position <= received.position) resolve();
+        this.schedule();
+      },
+      (error: unknown) => this.run.fail(error),
+    );
+    this.round = { timestamp, ended };
+  }
+}

@@ -1,0 +1,279 @@
+import { logTopicOf, type ClusterAdmin } from '#command-log';
+import { TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
+import type { FollowedTopic, IntakeSource, SourceClaim, SourceSession } from '#kernel';
+import { ChangeWriter, type WriterRun } from './change-writer.js';
+import { CopyQueue, type CopyingRun } from './copy-queue.js';
+import { IntakeLag } from './intake-lag.js';
+import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
+import { IntakeTarget, placeBefore, type TargetParts } from './intake-target.js';
+import { RunTopic } from './run-topic.js';
+
+/** The position is stored and confirmed this often. */
+const TICK_MS = 1_000;
+const TICKS_PER_INSPECTION = 3;
+/** A stream that asks for the time gets an answer after this long, even if the intake is behind. */
+const TIME_PATIENCE_MS = 100;
+
+export interface RunParts extends TargetParts {
+  readonly source: IntakeSource;
+  readonly cluster: Pick<ClusterAdmin, 'controller'>;
+  readonly say: (line: string) => void;
+  /** Returns what a bound topic follows, given what the state record has. Null leaves the topic out. */
+  followsOf(name: string, stored: FollowedTopic | null): FollowedTopic | null;
+}
+
+/** Why a run has ended. With `isRefusal`, the source could not be reached or has refused. */
+export type RunEnd = { readonly error: TidelineError; readonly isRefusal: boolean } | 'restart' | 'idle';
+
+/** Returns why the source cannot go on from the stored progress, or null if it can. */
+const breakOf = (progress: Progress, clusterId: string, claim: SourceClaim, reached: number): string | null => {
+  if (progress.position === 0) return 'the intake was starting over';
+  if (progress.clusterId !== clusterId) return 'the cluster was restored from a backup';
+  if (progress.identity !== claim.identity) return 'the source has failed over, was restored, or is another one';
+  if (claim.keptFrom === null) return 'the source has stopped keeping its changes';
+  if (claim.keptFrom > progress.position) return 'the source has dropped changes that had not arrived';
+  return claim.end < Math.max(progress.position, reached) ? RESTORED : null;
+};
+const RESTORED = 'the source was restored to an earlier state';
+
+/**
+ * One attempt to follow a source. Any error ends it, and the next run begins at step 1.
+ *
+ *     1  fence     Read all bookmarks, save the state, and append a skip to each partition. No earlier run can append after that.
+ *     2  claim     If the source cannot go on from the stored position, save that, and only then have it keep changes anew.
+ *     3  inspect   A table whose fingerprint has changed is copied, and events have a gap.
+ *     4  follow    Append the stream's changes. Each second, store the position that is appended, and only then confirm it.
+ *
+ * A run reads all bookmarks before its save. If it is overtaken after that save, its skips fail against those of its successor.
+ */
+export class IntakeRun implements WriterRun, CopyingRun {
+  readonly ended: Promise<RunEnd>;
+  readonly lag: IntakeLag;
+  topics: readonly RunTopic[] = [];
+  isFenced = false;
+  isOver = false;
+  /** The seconds for which the run has followed the source. */
+  ticks = 0;
+  private resolveEnd!: (end: RunEnd) => void;
+  private opened: SourceSession | null = null;
+  private following: { readonly writer: ChangeWriter; readonly copies: CopyQueue } | null = null;
+  private byName = new Map<string, RunTopic>();
+  /** The question for the source's end that has not been asked yet, and the one before it. */
+  private nextEnd: Promise<void> | null = null;
+  private lastQuestion: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly parts: RunParts,
+    readonly state: IntakeState,
+  ) {
+    this.lag = new IntakeLag(parts.clock);
+    this.ended = new Promise((resolve) => (this.resolveEnd = resolve));
+    this.run().catch((error: unknown) => this.fail(error));
+  }
+
+  get session(): SourceSession {
+    return this.opened!;
+  }
+
+  get hasFollowed(): boolean {
+    return this.following !== null;
+  }
+
+  get isFollowing(): boolean {
+    return this.hasFollowed && !this.isOver;
+  }
+
+  /** What the run waits for, if that may take long. */
+  get holdup(): string | null {
+    if (this.isOver) return null;
+    return this.topics.find(({ target }) => target.holdup)?.target.holdup ?? this.opened?.holdup ?? null;
+  }
+
+  topicNamed(name: string): RunTopic | undefined {
+    return this.byName.get(name);
+  }
+
+  /**
+   * Resolves when the topic has every transaction that the source had committed before the call, with the time before which all its records
+   * are appended. A caller that only wants a time gets an answer after a moment.
+   * @throws (rejects) TidelineError `not-ready`
+   */
+  async drain(name: string, wanted: number | null): Promise<number> {
+    this.assertFed(name);
+    const { writer } = this.following!;
+    if (wanted === null) await this.untilEnd(writer);
+    else if (writer.appendedBefore <= wanted)
+      await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
+    this.assertFed(name);
+    return writer.appendedBefore;
+  }
+
+  copySoon(): void {
+    this.parts.scheduler.defer(() => this.following?.copies.wake());
+  }
+
+  diverged(): void {
+    if (this.isOver) return;
+    this.state.startOver(RESTORED);
+    this.end(
+      this.state.save().then(
+        () => 'restart',
+        (error: unknown) => ({ error: toTidelineError(error), isRefusal: false }),
+      ),
+    );
+  }
+
+  restart(): void {
+    this.end('restart');
+  }
+
+  fail(error: unknown): void {
+    this.end({ error: toTidelineError(error), isRefusal: false });
+  }
+
+  private end(end: RunEnd | Promise<RunEnd>): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.following?.writer.close(new TidelineError('not-ready', 'the intake is starting again'));
+    this.opened?.close();
+    for (const { target } of this.topics) target.close();
+    void Promise.resolve(end).then(this.resolveEnd);
+  }
+
+  /** @throws TidelineError `not-ready` until the run has the topic, and the source gives its changes or has told why not */
+  assertFollows(name: string): void {
+    if (!this.isFollowing) throw new TidelineError('not-ready', 'the intake is starting');
+    if (!this.byName.has(name))
+      throw new TidelineError('not-ready', `the node that runs the intake has no declaration of topic ${name}`);
+  }
+
+  private assertFed(name: string): void {
+    this.assertFollows(name);
+    const { refusal } = this.byName.get(name)!;
+    if (refusal !== null) throw refusal;
+  }
+
+  /** Callers share the next question, and never one that is under way, whose answer may be older than their call. */
+  private untilEnd(writer: ChangeWriter): Promise<void> {
+    if (this.nextEnd !== null) return this.nextEnd;
+    const answered = this.lastQuestion.then(async () => {
+      this.nextEnd = null;
+      const askedAt = this.parts.clock.wallMs();
+      const { position, isInspected } = await this.session.end();
+      if (!isInspected) await this.inspectAgain();
+      return { position, askedAt };
+    });
+    this.lastQuestion = answered.catch((error: unknown) => this.fail(error));
+    return (this.nextEnd = answered.then(async ({ position, askedAt }) => {
+      await writer.until(position);
+      writer.passTime(askedAt);
+    }));
+  }
+
+  private async run(): Promise<void> {
+    const { state, parts } = this;
+    const clusterId = await this.fence();
+    if (this.isOver) return;
+    this.isFenced = true;
+    if (this.topics.length === 0 && state.progress.identity === null) return this.end('idle');
+    const session = (this.opened = parts.source.open(
+      this.topics.map(({ follows }) => follows),
+      clusterId,
+    ));
+    void session.ended.then((error) => this.end({ error: toTidelineError(error), isRefusal: !this.hasFollowed }));
+    const claim = await this.asked(session.claim(state.progress.identity));
+    if (this.topics.length === 0) return this.release();
+    const inspections = await this.asked(session.inspect());
+    const keptFrom = await this.keptFrom(claim, clusterId);
+    for (const topic of this.topics) topic.begin(inspections.get(topic.follows.name)!);
+    await state.save();
+    if (this.isOver) return;
+    // The stream begins where the source does, so that it gives the stored last transaction again if it still has that.
+    const writer = new ChangeWriter(this, parts, { ...state.progress, keptFrom }, (sink) =>
+      session.stream({ from: keptFrom, confirmed: keptFrom }, sink),
+    );
+    this.following = { writer, copies: new CopyQueue(this, writer, parts) };
+    await this.follow(this.following);
+  }
+
+  /** Ends the run as refused if the source's call fails. */
+  private asked<Answer>(call: Promise<Answer>): Promise<Answer> {
+    return call.catch((thrown: unknown) => {
+      this.end({ error: toTidelineError(thrown), isRefusal: true });
+      throw thrown;
+    });
+  }
+
+  /** Returns the cluster's id. */
+  private async fence(): Promise<string> {
+    const { state, parts } = this;
+    // This node's own description may lack a topic that the state has, whose events would then be passed over.
+    const { clusterId, topics } = await parts.cluster.controller.describe();
+    const bound = topics.flatMap((topic) => {
+      const [{ group }] = topic.partitions;
+      const known = state.topics.find((each) => each.group === group);
+      const follows = topic.intake === parts.source.kind ? parts.followsOf(topic.name, known?.follows ?? null) : null;
+      const stored: TopicState | null = follows && { group, fingerprint: null, from: 0, gap: null, ...known, follows };
+      return stored === null ? [] : { stored, topic: logTopicOf(clusterId, topic) };
+    });
+    this.topics = await Promise.all(
+      bound.map(async ({ stored, topic }) => new RunTopic(this, stored, await IntakeTarget.read(parts, topic))),
+    );
+    this.byName = new Map(this.topics.map((topic) => [topic.follows.name, topic]));
+    state.topics = bound.map(({ stored }) => stored);
+    if (this.isOver) return clusterId;
+    await state.save();
+    await Promise.all(this.topics.map(({ target }) => target.skip()));
+    return clusterId;
+  }
+
+  private async release(): Promise<void> {
+    await this.asked(this.session.release());
+    this.state.progress = NO_PROGRESS;
+    await this.state.save();
+    this.parts.say('no topic follows the source any more, and it keeps nothing for this cluster');
+    this.end('idle');
+  }
+
+  /** Returns the position from which the source has all transactions. It is at most the stored one. */
+  private async keptFrom(claim: SourceClaim, clusterId: string): Promise<number> {
+    const { state, parts, topics } = this;
+    const reached = Math.max(...topics.map(({ target }) => target.reached.position));
+    const reason = breakOf(state.progress, clusterId, claim, reached);
+    if (reason === null) return claim.keptFrom!;
+    if (state.progress.position > 0) parts.say(`${reason}, so all tables are copied again`);
+    state.startOver(reason);
+    state.progress = { ...state.progress, clusterId, identity: claim.identity };
+    await state.save();
+    const position = await this.asked(this.session.renew());
+    await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, parts.clock.wallMs()))));
+    state.progress = { ...state.progress, position };
+    return position;
+  }
+
+  private async follow({ writer, copies }: NonNullable<IntakeRun['following']>): Promise<void> {
+    const { state, session, parts } = this;
+    while (!this.isOver) {
+      copies.wake();
+      this.lag.note(await session.figures(), writer);
+      await pause(parts.scheduler, TICK_MS);
+      if (this.isOver) return;
+      const moves = writer.appended.position > state.progress.position && !copies.holdsPosition;
+      if (moves) {
+        state.progress = { ...state.progress, ...writer.appended };
+        await state.save();
+      }
+      writer.confirm(state.storedPosition);
+      if (++this.ticks % TICKS_PER_INSPECTION === 0) await this.inspectAgain();
+    }
+  }
+
+  private async inspectAgain(): Promise<void> {
+    const inspections = await this.session.inspect();
+    const hasChanged = ({ follows, inspection }: RunTopic): boolean => {
+      const { fingerprint, problem } = inspections.get(follows.name)!;
+      return fingerprint !== inspection.fingerprint || problem !== inspection.problem;
+    };
+    if (this.topics.some(hasChanged)) this.restart();
+  }
+}

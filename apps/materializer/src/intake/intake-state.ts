@@ -1,0 +1,100 @@
+import type { FollowedTopic } from '#kernel';
+import { INTAKE_TOPIC } from '#kernel';
+import { IntakeTarget, type TargetParts } from './intake-target.js';
+
+/**
+ * The state of an intake, as two JSON entries of INTAKE_TOPIC. One batch changes both, and its bookmark fences earlier runs.
+ *
+ *     KIND/progress   Progress, written once a second while it moves
+ *     KIND/topics     TopicState[], written when it changes
+ */
+
+/** A transaction of the source. */
+export interface Commit {
+  readonly position: number;
+  readonly time: number;
+}
+
+export interface Progress {
+  /** The cluster that has written it. A restored cluster has another id. */
+  readonly clusterId: string;
+  /** The source that keeps changes for this intake, or is about to; null if none does. */
+  readonly identity: string | null;
+  /** All transactions before it are appended. It is 0 until the source keeps them. */
+  readonly position: number;
+  /** The last transaction before `position`. */
+  readonly last: Commit | null;
+}
+
+export interface TopicState {
+  /** The group of the topic's first partition. It outlasts a restore, and no later topic of the name has it. */
+  readonly group: number;
+  follows: FollowedTopic;
+  /** The origin that the topic agrees with. Null for a table that needs a copy, and for events that do not arrive. */
+  fingerprint: string | null;
+  /** The position of the last copy, which has all earlier transactions. */
+  from: number;
+  /** Why events may be missing, until an operator accepts that. */
+  gap: string | null;
+}
+
+export const NO_PROGRESS: Progress = { clusterId: '', identity: null, position: 0, last: null };
+
+export class IntakeState {
+  /** The position in the last record that was appended. Only this one may be confirmed to the source. */
+  storedPosition: number;
+  private storedTopics: string;
+  private lastSave: Promise<unknown> = Promise.resolve();
+
+  private constructor(
+    private readonly target: IntakeTarget,
+    private readonly kind: string,
+    public progress: Progress,
+    public topics: TopicState[],
+  ) {
+    this.storedPosition = progress.position;
+    this.storedTopics = JSON.stringify(topics);
+  }
+
+  /** The bookmark is read before the entries, so a save succeeds only if they were the latest. */
+  static async read(parts: TargetParts, kind: string): Promise<IntakeState> {
+    const target = await IntakeTarget.read(parts, await parts.log.topic(INTAKE_TOPIC));
+    const keys = [`${kind}/progress`, `${kind}/topics`];
+    const texts = await target.entries.all(keys);
+    const [progress, topics] = keys.map((key) => JSON.parse(texts.get(key) ?? 'null') as unknown);
+    return new IntakeState(target, kind, (progress ?? NO_PROGRESS) as Progress, (topics ?? []) as TopicState[]);
+  }
+
+  /** Notes that a topic has missed changes: a table is then copied, and events have a gap. */
+  miss(topic: TopicState, reason: string): void {
+    if (topic.follows.kind === 'table') topic.fingerprint = null;
+    else if (topic.fingerprint !== null) topic.gap ??= reason;
+  }
+
+  /** Notes that the source cannot go on from the position. */
+  startOver(reason: string): void {
+    for (const topic of this.topics) {
+      this.miss(topic, reason);
+      Object.assign(topic, { fingerprint: null, from: 0 });
+    }
+    this.progress = { ...this.progress, position: 0, last: null };
+  }
+
+  /** Appends the state as it is when the earlier saves have ended. After a failure, every later save fails. */
+  save(): Promise<void> {
+    const saved = this.lastSave.then(async () => {
+      const { progress, kind } = this;
+      const topics = JSON.stringify(this.topics);
+      const texts = [
+        ['progress', JSON.stringify(progress)],
+        ...(topics === this.storedTopics ? [] : [['topics', topics]]),
+      ];
+      const records = texts.map(([name, text]) => ({ key: Buffer.from(`${kind}/${name}`), value: Buffer.from(text) }));
+      await this.target.append(0, records);
+      this.storedPosition = progress.position;
+      this.storedTopics = topics;
+    });
+    this.lastSave = saved;
+    return saved;
+  }
+}

@@ -1,0 +1,159 @@
+import type { BookmarkedLog, LogTopic } from '#command-log';
+import { KEY_BYTES_MAX, TidelineError, confidential, partitionOf, pause } from '#kernel';
+import type { Clock, Scheduler } from '#kernel';
+import type { FullHosts } from '#views';
+import type { Bookmark, RecordInput } from '#wire';
+import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
+import { TopicEntries, type EntriesParts } from './topic-entries.js';
+
+/** A bound topic has no other writer with a low number, and no partition has this group. */
+export const INTAKE_WRITER = 0;
+/** A batch takes no further record beyond this size. */
+export const BATCH_BYTES = 2 * 1024 * 1024;
+const FULL_POLL_MS = 100;
+const SHOWN_KEY_CHARS = 100;
+const JSON_HEADERS = [{ name: 'content-type', value: Buffer.from('application/json') }];
+/** Gateways read records of these types as commands, and anybody may send an event to the source. */
+const RESERVED_TYPE = /^tideline\./;
+
+export interface TargetParts extends EntriesParts {
+  readonly bookmarks: BookmarkedLog;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly fullHosts: Pick<FullHosts, 'refusalOf'>;
+  readonly recordBytesMax: number;
+}
+
+/** A row or an event, as text. */
+export interface TextRecord {
+  readonly key: string | null;
+  readonly value: string | null;
+  readonly type?: string | undefined;
+}
+
+/** The place of a change: its transaction, and its number among that transaction's changes of the topic, from 1. */
+export interface ChangePlace {
+  readonly position: number;
+  readonly count: number;
+}
+
+type Place = Omit<Bookmark, 'sequence'>;
+
+export const placeBefore = (position: number, time: number): Place => ({ rank: 2 * position, time });
+export const placeWithin = ({ position, count }: ChangePlace): Place => ({ rank: 2 * position + 1, time: count });
+
+export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): RecordInput => ({
+  key: key === null ? null : Buffer.from(key),
+  value: value === null ? null : Buffer.from(value),
+  headers: value === null ? undefined : JSON_HEADERS,
+  type,
+  timestamp,
+});
+
+export const bytesOf = ({ key, value, type }: RecordInput): number =>
+  (key?.length ?? 0) + (value?.length ?? 0) + (type?.length ?? 0);
+
+/**
+ * The partitions of one topic, as one run of an intake appends to them. Each partition's bookmark tells which changes it has:
+ *
+ *     rank 2P       all transactions before position P       time: the timestamp of its last record
+ *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
+ */
+export class IntakeTarget {
+  readonly entries: TopicEntries;
+  /** Why an append waits; null while none does. */
+  holdup: string | null = null;
+  private isClosed = false;
+
+  private constructor(
+    private readonly parts: TargetParts,
+    readonly topic: LogTopic,
+    private readonly writers: readonly BookmarkedWriter[],
+  ) {
+    this.entries = new TopicEntries(parts, topic);
+  }
+
+  static async read(parts: TargetParts, topic: LogTopic): Promise<IntakeTarget> {
+    const { name, id, partitions } = topic;
+    const identity = { writer: INTAKE_WRITER, hostsBefore: () => 0 };
+    const writers = Array.from(
+      { length: partitions },
+      (_, partition) => new BookmarkedWriter(parts, { topic: name, id, partition, partitions }, identity),
+    );
+    await Promise.all(writers.map((writer) => writer.read()));
+    return new IntakeTarget(parts, topic, writers);
+  }
+
+  /** False while an append is under way, and for good after one has failed. */
+  get isKnown(): boolean {
+    return this.writers.every(({ bookmark }) => bookmark !== null);
+  }
+
+  /** The greatest position and timestamp that a partition has reached. */
+  get reached(): { readonly position: number; readonly time: number } {
+    const bookmarks = this.writers.map(({ bookmark }) => bookmark!);
+    return {
+      position: Math.max(...bookmarks.map(({ rank }) => Math.floor(rank / 2))),
+      time: Math.max(...bookmarks.map(({ rank, time }) => (rank % 2 === 0 ? time : 0))),
+    };
+  }
+
+  /** Events without a key keep their order in the first partition. */
+  partitionOf(key: Uint8Array | null | undefined): number {
+    return key && this.writers.length > 1 ? partitionOf(key, this.writers.length) : 0;
+  }
+
+  has(partition: number, { position, count }: ChangePlace): boolean {
+    const { rank, time } = this.writers[partition].bookmark!;
+    return rank > 2 * position + 1 || (rank === 2 * position + 1 && count <= time);
+  }
+
+  /** Returns why no client could have written this record, or null. */
+  problemOf(record: RecordInput): string | null {
+    const { key, type } = record;
+    const { recordBytesMax } = this.parts;
+    const problem =
+      key?.length === 0
+        ? 'is empty'
+        : key && key[0] === 0
+          ? 'begins with a zero byte'
+          : key && key.length > KEY_BYTES_MAX
+            ? `has more than ${KEY_BYTES_MAX} bytes`
+            : bytesOf(record) > recordBytesMax
+              ? `has a record of ${bytesOf(record)} bytes, and the limit is ${recordBytesMax} (--record-bytes-max)`
+              : type !== undefined && RESERVED_TYPE.test(type)
+                ? 'has an event whose type begins with "tideline."'
+                : null;
+    if (problem === null) return null;
+    const shown = JSON.stringify(key && Buffer.from(key).toString().slice(0, SHOWN_KEY_CHARS));
+    return `the key ${confidential([this.topic.name], shown)} ${problem}`;
+  }
+
+  /** Moves the bookmark to `to`, or keeps its place. @throws (rejects) TidelineError `condition-failed` if a later run has moved it */
+  async append(partition: number, records: readonly RecordInput[], to?: Place): Promise<void> {
+    const writer = this.writers[partition];
+    if (this.topic.intake !== undefined && records.some(({ value }) => value)) await this.untilRoom(partition);
+    if (!(await writer.append(records, to ?? writer.bookmark!)))
+      throw new TidelineError('condition-failed', 'another run of the intake has begun');
+  }
+
+  /** Appends a skip to each partition. */
+  async skip(to?: Place): Promise<void> {
+    await Promise.all(this.writers.map((_, partition) => this.append(partition, [], to)));
+  }
+
+  close(): void {
+    this.isClosed = true;
+  }
+
+  private async untilRoom(partition: number): Promise<void> {
+    const { fullHosts, scheduler } = this.parts;
+    const place = { topic: this.topic.name, partition };
+    for (let full = fullHosts.refusalOf(place); full !== null; full = fullHosts.refusalOf(place)) {
+      if (this.isClosed) throw full;
+      this.holdup = `topic ${place.topic} is full: ${full.message}`;
+      await pause(scheduler, FULL_POLL_MS);
+      this.holdup = null;
+    }
+  }
+}

@@ -1,0 +1,66 @@
+import { parse as parseArray } from 'postgres-array';
+
+/** A column's type without its domains. */
+export interface BaseType {
+  readonly oid: number;
+  /** The type of the elements of an array; null for any other type. */
+  readonly element: BaseType | null;
+}
+
+/** Makes JSON of PostgreSQL's text of a value, under the settings of connection.ts. */
+export type ToJson = (text: string) => string;
+
+/** The built-in types that are not stored as their text. Their oids are the same in every version. */
+export const OID = {
+  bool: 16,
+  bytea: 17,
+  int8: 20,
+  int2: 21,
+  int4: 23,
+  oid: 26,
+  json: 114,
+  float4: 700,
+  float8: 701,
+  timestamp: 1114,
+  timestamptz: 1184,
+  numeric: 1700,
+  jsonb: 3802,
+} as const;
+
+const TIMESTAMP = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d+))?(?:\+00)?$/;
+const MICROSECOND_DIGITS = 6;
+
+const asIs: ToJson = (text) => text;
+const asText: ToJson = (text) => JSON.stringify(text);
+const asFinite: ToJson = (text) => (Number.isFinite(Number(text)) ? text : `"${text}"`);
+const asSafe: ToJson = (text) => (Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER ? text : `"${text}"`);
+
+/** All six digits are given, so that the order of the texts is that of the times. Infinity and years beyond 1 to 9999 stay as they are. */
+const asTime: ToJson = (text) => {
+  const [, date, time, fraction = ''] = TIMESTAMP.exec(text) ?? [];
+  return date === undefined ? asText(text) : `"${date}T${time}.${fraction.padEnd(MICROSECOND_DIGITS, '0')}Z"`;
+};
+
+const BY_OID = new Map<number, ToJson>([
+  [OID.bool, (text) => String(text === 't')],
+  [OID.bytea, (text) => `"${Buffer.from(text.slice('\\x'.length), 'hex').toString('base64')}"`],
+  [OID.int2, asIs],
+  [OID.int4, asIs],
+  [OID.oid, asIs],
+  [OID.json, asIs],
+  [OID.jsonb, asIs],
+  [OID.float4, asFinite],
+  [OID.float8, asFinite],
+  [OID.timestamp, asTime],
+  [OID.timestamptz, asTime],
+]);
+
+/** `isNumber` says that the field is declared as a number, which decides about `bigint` and `numeric`. */
+export const toJsonOf = ({ oid, element }: BaseType, isNumber: boolean): ToJson => {
+  if (element === null)
+    return BY_OID.get(oid) ?? (isNumber && (oid === OID.int8 || oid === OID.numeric) ? asSafe : asText);
+  const ofElement = toJsonOf(element, isNumber);
+  const ofAny = (value: unknown): string =>
+    Array.isArray(value) ? `[${value.map(ofAny).join(',')}]` : value === null ? 'null' : ofElement(value as string);
+  return (text) => ofAny(parseArray(text));
+};

@@ -1,0 +1,98 @@
+import { TidelineError, roughByteSize, type SourceFigures } from '#kernel';
+import type { PostgresConnection } from './connection.js';
+import { lsnOf } from './pgoutput.js';
+import { APPLICATION_PREFIX, UNBOUNDED_SLOT } from './server-checks.js';
+import { textOfProblem } from './table-shapes.js';
+
+/** Without a limit, a slot is reported from this size on. */
+const LARGE_BYTES = 1024 ** 3;
+const TERMINATION_MS = 5_000;
+
+const HOLDERS = `
+  select slot_name, active_pid, application_name, confirmed_flush_lsn, wal_status
+  from pg_replication_slots left join pg_stat_activity on pid = active_pid
+  where slot_name = $1 or starts_with(slot_name, $1 || '_copy_') and temporary`;
+
+const FIGURES = `
+  select pg_current_wal_flush_lsn() as end, pg_current_wal_lsn() - restart_lsn retained, safe_wal_size,
+    current_setting('max_slot_wal_keep_size') keep_size
+  from (values (0)) one left join pg_replication_slots on slot_name = $1`;
+
+const foreign = (slot: string, whose: string): TidelineError =>
+  new TidelineError(
+    'not-ready',
+    `the slot ${slot} ${whose}. Give this cluster its own with --postgres-slot, or drop an abandoned one with: SELECT pg_drop_replication_slot('${slot}');`,
+  );
+
+/** The slot in which PostgreSQL keeps the changes for one cluster. Its name has only letters, digits and underscores. */
+export class ReplicationSlot {
+  constructor(
+    private readonly connection: PostgresConnection,
+    readonly name: string,
+    /** The `application_name` of this cluster's intake. */
+    private readonly application: string,
+  ) {}
+
+  /**
+   * Ends the connections of this cluster's earlier runs, which may be those of a paused node. Returns the position from which the slot has
+   * all transactions, or null if it is missing or lost. @throws (rejects) TidelineError if it exists without being known, or is in use
+   */
+  async claim(isKnown: boolean): Promise<number | null> {
+    const { connection, name, application } = this;
+    const holders = await connection.rows(HOLDERS, [name]);
+    const own = holders.find(({ slot_name }) => slot_name === name);
+    if (own !== undefined && !isKnown) throw foreign(name, 'exists, and is not of this cluster');
+    // A backend that is just ending has no name any more.
+    const user = own?.['application_name'] ?? application;
+    if (user !== application)
+      throw foreign(
+        name,
+        `is in use by ${user.startsWith(APPLICATION_PREFIX) ? 'another cluster' : `process ${own!['active_pid']}`}`,
+      );
+    const earlier = holders
+      .filter(({ application_name }) => application_name === application)
+      .map(({ active_pid }) => Number(active_pid));
+    await this.terminate(earlier);
+    // An earlier run may have confirmed more in the meantime.
+    const slot =
+      earlier.length === 0 ? own : (await connection.rows(HOLDERS, [name])).find(({ slot_name }) => slot_name === name);
+    const confirmed = slot?.['wal_status'] === 'lost' ? null : slot?.['confirmed_flush_lsn'];
+    return confirmed ? lsnOf(confirmed) : null;
+  }
+
+  async drop(): Promise<void> {
+    await this.connection.rows(
+      'select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = $1',
+      [this.name],
+    );
+  }
+
+  async figures(): Promise<SourceFigures> {
+    const [{ end, retained, safe_wal_size: safe, keep_size: limit }] = await this.connection.rows(FIGURES, [this.name]);
+    const retainedBytes = retained === null ? null : Math.max(0, Number(retained));
+    const isLarge = (retainedBytes ?? 0) > (safe === null ? LARGE_BYTES : Math.max(Number(safe), 64 * 1024 ** 2));
+    const large = `the slot ${this.name} keeps ${roughByteSize(retainedBytes ?? 0)} of PostgreSQL's log${safe === null ? '' : `, and is lost above ${limit}`}`;
+    const warnings = [
+      limit === '-1' && { code: 'slot-unbounded', detail: textOfProblem(UNBOUNDED_SLOT) },
+      isLarge && {
+        code: 'slot-large',
+        detail: `${large}: the intake is behind or copies a table, or a transaction has been open for long`,
+      },
+    ].filter((warning) => warning !== false);
+    return { end: lsnOf(end!), retainedBytes, warnings };
+  }
+
+  /** `pg_terminate_backend` with a timeout looks only ten times a second, and the backends of a run that has just ended are gone sooner. */
+  private async terminate(pids: readonly number[]): Promise<void> {
+    const { connection } = this;
+    if (pids.length === 0) return;
+    await connection.rows(
+      'select pg_terminate_backend(active_pid) from pg_replication_slots where active_pid = any($1)',
+      [pids],
+    );
+    const left = 'select from pg_replication_slots, pg_sleep(0.005) where active_pid = any($1)';
+    for (let waitedMs = 0; (await connection.rows(left, [pids])).length > 0; waitedMs += 5)
+      if (waitedMs > TERMINATION_MS)
+        throw new TidelineError('not-ready', `process ${pids.join(', ')} does not give up the slot`);
+  }
+}

@@ -1,0 +1,161 @@
+import { createHash } from 'node:crypto';
+import type { FollowedField, FollowedTopic } from '#kernel';
+import { toJsonOf } from './column-json.js';
+import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
+import { catalogTablesOf, type CatalogTable, type Column } from './table-catalog.js';
+import type { RowField } from './table-rows.js';
+
+/** Something that is wrong in the database. `sql` mends it, if a statement can; the owner or a superuser runs that. */
+export interface DatabaseProblem {
+  readonly detail: string;
+  readonly sql: string | null;
+}
+
+/** A table that a topic follows, with the columns of its fields and of its key. */
+export interface TableShape {
+  readonly topic: FollowedTopic;
+  /** Null if it does not exist. */
+  readonly table: CatalogTable | null;
+  /** These two are complete only without problems. */
+  readonly fields: readonly (RowField & { readonly column: Column })[];
+  readonly keys: readonly Column[];
+  /** A table that is not published yet is no problem if this role can publish it. */
+  readonly problems: readonly DatabaseProblem[];
+  /** Whether the team's updates and deletions go on while the table is published. */
+  readonly mayBePublished: boolean;
+  /** Null while the table is not published, and for the rows of a table that has a problem. */
+  readonly fingerprint: string | null;
+}
+
+export const textOfProblem = ({ detail, sql }: DatabaseProblem): string =>
+  sql === null ? detail : `${detail}. Run: ${sql}`;
+
+/** Returns the column of a field: the one that is declared, or has the field's name, or has that name in snake case. */
+export const columnOf = <Named extends { readonly name: string }>(
+  { name, column }: Pick<FollowedField, 'name' | 'column'>,
+  columns: readonly Named[],
+): Named | undefined => {
+  const snake = name.replace(/([a-z\d])([A-Z])|([A-Z])([A-Z][a-z])/g, '$1$3_$2$4').toLowerCase();
+  const wanted = column === null ? [name, snake] : [column];
+  return wanted.map((each) => columns.find((other) => other.name === each)).find((found) => found !== undefined);
+};
+
+export const additionOf = (publication: string, table: string): string =>
+  `ALTER PUBLICATION ${quotedName(publication)} ADD TABLE ONLY ${quotedTable(table)};`;
+
+/** Returns why the table must not be in a publication, or null. */
+const publishingProblemOf = (table: CatalogTable, quoted: string): DatabaseProblem | null => {
+  const problem = (detail: string, sql: string | null = null): DatabaseProblem => ({ detail, sql });
+  if (table.kind !== 'r' && table.kind !== 'p') return problem('is a view or a foreign table, which log no changes');
+  if (!table.isLogged) return problem('is unlogged', `ALTER TABLE ${quoted} SET LOGGED;`);
+  if (table.isPartition) return problem('is a partition: follow the table that it is a partition of');
+  if (table.keys === null) return problem('needs a primary key that is not deferrable');
+  if (table.logsKeys) return null;
+  return problem(
+    'and its partitions need the default or the full replica identity',
+    `ALTER TABLE ${quoted} REPLICA IDENTITY DEFAULT;`,
+  );
+};
+
+interface Role {
+  readonly name: string;
+  /** Whether it owns the publication, or may create it. */
+  readonly mayPublish: boolean;
+}
+
+/** An outbox is never read, so it needs no right. */
+const readingProblemsOf = (
+  topic: FollowedTopic,
+  table: CatalogTable,
+  used: readonly Column[],
+  role: Role,
+): DatabaseProblem[] => {
+  if (topic.kind !== 'table') return [];
+  const quoted = quotedTable(topic.origin);
+  const [grantee, schema] = [quotedName(role.name), quotedName(tableNameOf(topic.origin).schema)];
+  return [
+    !table.hasUsableSchema && {
+      detail: 'is in a schema that the role may not use',
+      sql: `GRANT USAGE ON SCHEMA ${schema} TO ${grantee};`,
+    },
+    used.some(({ isReadable }) => !isReadable) && {
+      detail: 'cannot be read by the role',
+      sql: `GRANT SELECT ON ${quoted} TO ${grantee};`,
+    },
+    table.hidesRows && {
+      detail: 'has row-level security, which would hide rows from a copy',
+      sql: `ALTER ROLE ${grantee} BYPASSRLS;`,
+    },
+  ].filter((problem) => problem !== false);
+};
+
+const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: string, role: Role): TableShape => {
+  const named = ({ detail, sql }: DatabaseProblem): DatabaseProblem => ({
+    detail: `table ${topic.origin} ${detail}`,
+    sql,
+  });
+  if (table === null) {
+    const problems = [named({ detail: 'does not exist', sql: null })];
+    return { topic, table, fields: [], keys: [], problems, mayBePublished: false, fingerprint: null };
+  }
+  const problems: DatabaseProblem[] = [];
+  const add = (detail: string, sql: string | null = null): void => void problems.push({ detail, sql });
+  const unpublishable = publishingProblemOf(table, quotedTable(topic.origin));
+  if (unpublishable !== null) problems.push(unpublishable);
+  if (table.hasHeirs) add('has tables that inherit from it, whose rows would be missing');
+  if (table.isFiltered) add(`has a row filter or a column list in the publication ${publication}: add it without them`);
+  const fields = topic.fields.flatMap((field) => {
+    const column = columnOf(field, table.columns);
+    if (column === undefined)
+      add(
+        `has no column ${field.column ?? field.name}; postgres.columns names another one for the field ${field.name}`,
+      );
+    return column === undefined ? [] : { name: field.name, column, toJson: toJsonOf(column.base, field.isNumber) };
+  });
+  const keys =
+    topic.kind === 'table' ? (table.keys ?? []).map((key) => table.columns.find(({ number }) => number === key)!) : [];
+  const used = [...fields.map(({ column }) => column), ...keys];
+  for (const { name } of new Set(used.filter(({ isGenerated }) => isGenerated)))
+    add(`generates its column ${name}, and PostgreSQL streams no such column: compute it in a view`);
+  problems.push(...readingProblemsOf(topic, table, used, role));
+  if (table.membership === null && unpublishable === null && !(role.mayPublish && table.isOwn))
+    add(`is not in the publication ${publication}`, additionOf(publication, topic.origin));
+  const ofRows = [
+    table.files,
+    topic.fields,
+    used.map(({ number, name, type, labels }) => [number, name, type, labels]),
+  ];
+  const parts = [table.oid, table.membership, table.isFiltered, topic.kind === 'table' ? ofRows : null];
+  const isGiven = table.membership !== null && (topic.kind !== 'table' || problems.length === 0);
+  const fingerprint = isGiven ? createHash('sha256').update(JSON.stringify(parts)).digest('base64url') : null;
+  return {
+    topic,
+    table,
+    fields,
+    keys,
+    problems: problems.map(named),
+    mayBePublished: unpublishable === null,
+    fingerprint,
+  };
+};
+
+/** Returns the shape of each topic's table, and changes nothing. Topics of messages are left out. */
+export const tableShapesOf = async (
+  connection: PostgresConnection,
+  publication: string,
+  topics: readonly FollowedTopic[],
+): Promise<TableShape[]> => {
+  const ofTables = topics.filter(({ kind }) => kind !== 'messages');
+  const [{ name, may_publish }] = await connection.rows(
+    `select current_user as name, coalesce((select pg_has_role(pubowner, 'usage') from pg_publication where pubname = $1),
+      has_database_privilege(current_database(), 'create')) may_publish`,
+    [publication],
+  );
+  const role = { name: name!, mayPublish: may_publish === 't' };
+  const tables = await catalogTablesOf(
+    connection,
+    publication,
+    ofTables.map(({ origin }) => origin),
+  );
+  return ofTables.map((topic, i) => shapeOf(topic, tables[i], publication, role));
+};
