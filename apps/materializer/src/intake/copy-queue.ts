@@ -5,7 +5,7 @@ import type { RunTopic } from './run-topic.js';
 import { TableCopy } from './table-copy.js';
 
 /** The pause before a failed copy is tried again. It is at least as long as the attempt was, to spare the source. */
-const RETRY = { minMs: 500, maxMs: 30_000 };
+const RETRY = { minMs: 250, maxMs: 2_000 };
 /** A copied topic waits for the copies of further tables only if they are this small. */
 const SMALL_ROWS = 20_000;
 

@@ -11,6 +11,7 @@ import { RunTopic } from './run-topic.js';
 /** The position is stored and confirmed this often. */
 const TICK_MS = 1_000;
 const TICKS_PER_INSPECTION = 3;
+const INSPECTION_PAUSE_MS = 100;
 /** A stream that asks for the time gets an answer after this long, even if the intake is behind. */
 const TIME_PATIENCE_MS = 100;
 
@@ -60,6 +61,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
   private byName = new Map<string, RunTopic>();
   /** The question for the source's end that has not been asked yet, and the one before it. */
   private nextEnd: Promise<void> | null = null;
+  private nextInspection: Promise<void> | null = null;
   private lastQuestion: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -99,8 +101,11 @@ export class IntakeRun implements WriterRun, CopyingRun {
    * @throws (rejects) TidelineError `not-ready`
    */
   async drain(name: string, wanted: number | null): Promise<number> {
-    this.assertFed(name);
+    this.assertFollows(name);
     const { writer } = this.following!;
+    // The cause of a problem may be gone.
+    if (wanted === null && this.byName.get(name)!.stage.name === 'stopped') await this.inspectSoon();
+    this.assertFed(name);
     if (wanted === null) await this.untilEnd(writer);
     else if (writer.appendedBefore <= wanted)
       await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
@@ -266,6 +271,14 @@ export class IntakeRun implements WriterRun, CopyingRun {
       writer.confirm(state.storedPosition);
       if (++this.ticks % TICKS_PER_INSPECTION === 0) await this.inspectAgain();
     }
+  }
+
+  /** Callers share the next inspection, and there are at most ten a second. */
+  private inspectSoon(): Promise<void> {
+    return (this.nextInspection ??= pause(this.parts.scheduler, INSPECTION_PAUSE_MS).then(() => {
+      this.nextInspection = null;
+      return this.inspectAgain();
+    }));
   }
 
   private async inspectAgain(): Promise<void> {

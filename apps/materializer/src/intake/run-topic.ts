@@ -77,7 +77,9 @@ export class RunTopic implements StreamedTopic {
   get refusal(): TidelineError | null {
     const { stage, problem } = this;
     if (stage.name === 'fed') return null;
-    if (problem !== null && stage.name !== 'copying') return lastingRefusal(problem);
+    if (stage.name === 'stopped') return lastingRefusal(problem!);
+    // The next attempt of a failed copy may come in time for the reader.
+    if (problem !== null) return new TidelineError('not-ready', problem);
     const waits = `topic ${this.follows.name} waits for its ${stage.name === 'starting' ? 'source' : 'copy'}`;
     return new TidelineError('not-ready', stage.name === 'copying' ? copyingText(this.status) : waits);
   }
