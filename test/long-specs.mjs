@@ -12,7 +12,7 @@ export const LONG_SPECS = [
   'test/e2e/kafka/leader-failures.',
   'test/e2e/kafka/transactional-clients.',
   'test/e2e/kafka-topics/real-broker.',
-  'test/e2e/postgres/connection.',
+  'test/e2e/postgres/',
   'test/e2e/redis/other-languages.',
   'test/e2e/redis/python.',
   'test/nexmark/live.',

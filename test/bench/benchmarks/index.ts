@@ -24,6 +24,7 @@ import { putGrpc } from './put-grpc.js';
 import { putDeclared } from './put-declared.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
+import { postgres } from './postgres.js';
 import { queries } from './queries.js';
 import { quota } from './quota.js';
 import { redis } from './redis.js';
@@ -59,6 +60,7 @@ export const benchmarks: readonly Benchmark[] = [
   quota,
   transfers,
   queries,
+  postgres,
   derived,
   derivedReads,
   derivedRebuild,
