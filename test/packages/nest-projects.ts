@@ -70,15 +70,15 @@ export const installNest11 = async (installations: Installations): Promise<strin
 };
 
 /** This project has the repository's own packages, and so needs no registry. It lacks the optional peer dependencies. */
-export const installNest12 = async (installations: Installations): Promise<string> => {
-  const project = await installations.projectWith('nest-12', 'tideline', '@tideline/client');
+export const installNest12 = async (installations: Installations, name = 'nest-12'): Promise<string> => {
+  const project = await installations.projectWith(name, 'tideline', '@tideline/client');
   installFromHere(project, [...NEST_NEW, '@types/node', 'zod']);
   mkdirSync(join(project, 'node_modules/.bin'));
   symlinkSync('../tideline/apps/cli/bin/tideline.cjs', join(project, 'node_modules/.bin/tideline'));
-  for (const name of ['vitest', 'supertest', '.bin/vitest', '.bin/tsc'])
-    symlinkSync(resolve('node_modules', name), join(project, 'node_modules', name));
+  for (const tool of ['vitest', 'supertest', '.bin/vitest', '.bin/tsc'])
+    symlinkSync(resolve('node_modules', tool), join(project, 'node_modules', tool));
   addNestCli(project);
-  for (const name of NEST_SETTINGS) cpSync(join('examples/shop', name), join(project, name));
+  for (const file of NEST_SETTINGS) cpSync(join('examples/shop', file), join(project, file));
   const { scripts } = JSON.parse(readFileSync('examples/shop/package.json', 'utf8')) as { scripts: object };
   writeFileSync(
     join(project, 'package.json'),

@@ -10,6 +10,7 @@ import { startNodeProcess } from '../support/test-process.js';
 import { Installations, NODE_FOLDERS, compile, envWithNode, installFromHere, run } from './installation.js';
 import { describeNestVersions } from './nest-versions.js';
 import { snippetsOf } from './page-steps.js';
+import { testPostgresPage } from './postgres-page.js';
 
 // All tests of the packages are in one spec, so that they are packed once.
 describe('the npm packages, installed outside the repository,', () => {
@@ -123,6 +124,8 @@ await served.stop();
   }, 300_000);
 
   describeNestVersions(installations);
+
+  testPostgresPage(installations);
 
   test("trace with the application's own OpenTelemetry, and work without it", async () => {
     const project = await installations.projectWith('traced', 'tideline', '@tideline/client');

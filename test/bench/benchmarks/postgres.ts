@@ -67,7 +67,7 @@ const startFollower = async ({ directory }: BenchmarkSettings, bank: Bank) => {
         .view(balances)
         .find({ limit: 1000 })
         .catch((error: unknown) => {
-          if (!isTidelineError(error, 'not-ready') && !isTidelineError(error, 'timeout')) throw error;
+          if (!isTidelineError(error) || !error.retriable) throw error;
         });
       if (found) return found.entries.reduce((all, { value }) => all + value.accounts, 0);
       await sleep(50);

@@ -1,0 +1,49 @@
+import { expect, test } from '@jest/globals';
+import { reservePorts } from '../support/free-ports.js';
+import { hasPostgres, startPostgres } from '../support/postgres-server.js';
+import { envWithNode, installFromHere, type Installations } from './installation.js';
+import { installNest12 } from './nest-projects.js';
+import { PageReader, blocksOf } from './page-steps.js';
+
+/** The table that the page begins with. */
+const SHOP = `CREATE TABLE orders (id serial PRIMARY KEY, customer varchar NOT NULL, cents int NOT NULL, address varchar NOT NULL DEFAULT '');
+  INSERT INTO orders VALUES (DEFAULT, 'ann', 500, 'not declared')`;
+
+/** Declares the test that follows docs/postgres.md as it is printed. */
+export const testPostgresPage = (installations: Installations): void =>
+  (hasPostgres('docs/postgres.md') ? test : test.skip)(
+    'take a Nest application with TypeORM from its entity to a live total, as docs/postgres.md does',
+    async () => {
+      const [server, ports] = await Promise.all([startPostgres(), reservePorts(1)]);
+      const project = await installNest12(installations, 'typeorm');
+      installFromHere(project, ['@nestjs/typeorm', 'pg']);
+      await server.sql(`CREATE ROLE shop LOGIN REPLICATION PASSWORD 'secret'`);
+      await server.sql('CREATE DATABASE shop OWNER shop');
+      const url = `postgres://shop:secret@127.0.0.1:${server.port}/shop`;
+      await server.sql(SHOP, undefined, url);
+      const reader = new PageReader(project, ports.basePort, { ...envWithNode(server.programs), DATABASE_URL: url });
+      try {
+        reader.save(blocksOf('docs/tutorial.md').find(({ file }) => file === 'src/main.ts')!);
+        for (const block of blocksOf('docs/postgres.md')) {
+          if (block.file !== undefined) reader.save(block);
+          else if (block.language === 'console') await reader.type(block);
+          else if (block.code.includes('tideline start')) await reader.startNode(block.code);
+          else if (block.code === 'npm start\n') await reader.startApp(block.code);
+          else await reader.run(block.code);
+        }
+        const totals: string[] = [];
+        for await (const chunk of (await fetch(`http://${reader.appUrl}/revenue/ann`)).body!) {
+          totals.push(...(Buffer.from(chunk).toString().match(/(?<="cents":)\d+/g) ?? []));
+          if (totals.length === 1) await server.sql('DELETE FROM orders WHERE id = 1', undefined, url);
+          if (totals.length === 2) break;
+        }
+        expect(totals).toEqual(['1400', '400']);
+        expect(await reader.run('curl -s localhost:7400/v1/views/orders/entries/2')).toBe('{"customer":"ann","cents":400}');
+      } finally {
+        await reader.stop();
+        await server.stop();
+        ports.release();
+      }
+    },
+    180_000,
+  );
