@@ -33,12 +33,18 @@ export const testPostgresPage = (installations: Installations): void =>
         }
         const totals: string[] = [];
         for await (const chunk of (await fetch(`http://${reader.appUrl}/revenue/ann`)).body!) {
-          totals.push(...(Buffer.from(chunk).toString().match(/(?<="cents":)\d+/g) ?? []));
+          totals.push(
+            ...(Buffer.from(chunk)
+              .toString()
+              .match(/(?<="cents":)\d+/g) ?? []),
+          );
           if (totals.length === 1) await server.sql('DELETE FROM orders WHERE id = 1', undefined, url);
           if (totals.length === 2) break;
         }
         expect(totals).toEqual(['1400', '400']);
-        expect(await reader.run('curl -s localhost:7400/v1/views/orders/entries/2')).toBe('{"customer":"ann","cents":400}');
+        expect(await reader.run('curl -s localhost:7400/v1/views/orders/entries/2')).toBe(
+          '{"customer":"ann","cents":400}',
+        );
       } finally {
         await reader.stop();
         await server.stop();

@@ -60,7 +60,7 @@ export const VIEWS_PAGE: PageOutline = {
   title: 'Reference of topics and views',
   lead: 'The exports of `tideline/views` and `tideline/server`. The [client](client.md) reads and writes what they declare.',
   sections: [
-    { title: 'Declared topics', first: names('topic TopicOptions') },
+    { title: 'Declared topics', first: names('topic TopicOptions PostgresRows PostgresEvents') },
     { title: 'Indexes and conditions', first: names('By Where FieldOf') },
     {
       title: 'Projections',

@@ -204,19 +204,20 @@ const ours = async (settings: BenchmarkSettings, which: string): Promise<Contend
   assert(POSTGRES_PROGRAMS !== null, "this benchmark needs PostgreSQL's server");
   const { unit, isFresh, run } = CASES[which];
   const bank = await startBank(rowsOf(settings, which));
-  const kept = isFresh ? null : await startFollower(settings, bank);
-  await kept?.copy();
+  let node = await startFollower(settings, bank);
+  let runs = 0;
+  if (!isFresh) await node.copy();
   return {
     description: `${describeTideline(1)}, following ${bank.server.version}`,
     unit,
     // A first copy is made once, by code that is not optimized yet.
     ...((isFresh || which.startsWith('memory')) && { warmUp: async () => undefined }),
     run: async (seconds) => {
-      const node = kept ?? (await startFollower(settings, bank));
-      return run(node, bank, seconds).finally(() => kept ?? node.stop());
+      if (isFresh && runs++ > 0) node = await node.stop().then(() => startFollower(settings, bank));
+      return run(node, bank, seconds);
     },
     stop: async () => {
-      await kept?.stop();
+      await node.stop();
       await bank.stop();
     },
   };

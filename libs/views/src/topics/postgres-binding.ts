@@ -1,8 +1,5 @@
 import type { GivenTopicSettings } from '#kernel';
 
-/** The columns of those fields whose column has neither their name nor that name in snake case. */
-type Columns<Field extends string> = { readonly [Name in Field]?: string };
-
 /**
  * The option `postgres` of a topic of values. A table's name keeps its case, and is in the schema `public` unless it is `schema.table`.
  *
@@ -18,11 +15,11 @@ type Columns<Field extends string> = { readonly [Name in Field]?: string };
  * | `bytea` | Base64 |
  * | the rest | PostgreSQL's text, with ISO dates and intervals |
  *
- * A validator without JSON Schema needs every field in `columns`.
+ * `columns` names the column of a field, unless that has the field's name or that name in snake case. A validator without JSON Schema needs every field in `columns`.
  */
 export type PostgresRows<Field extends string = string> =
-  | { readonly table: string; readonly into?: undefined; readonly columns?: Columns<Field> }
-  | { readonly into: string; readonly table?: undefined; readonly columns?: Columns<Field> };
+  | { readonly table: string; readonly into?: undefined; readonly columns?: Readonly<Partial<Record<Field, string>>> }
+  | { readonly into: string; readonly table?: undefined; readonly columns?: Readonly<Partial<Record<Field, string>>> };
 
 /**
  * The option `postgres` of a topic of events.
@@ -31,7 +28,11 @@ export type PostgresRows<Field extends string = string> =
  * - `messages`: each `pg_logical_emit_message(true, PREFIX, '{"key":…,"type":…,"value":…}')` is an event. Any role can send one.
  */
 export type PostgresEvents =
-  | { readonly outbox: string; readonly messages?: undefined; readonly columns?: Columns<'key' | 'type' | 'value'> }
+  | {
+      readonly outbox: string;
+      readonly messages?: undefined;
+      readonly columns?: Readonly<Partial<Record<'key' | 'type' | 'value', string>>>;
+    }
   | { readonly messages: string; readonly outbox?: undefined; readonly columns?: undefined };
 
 /** Either option, as a declaration has it. Exactly one of the four names is present. */
