@@ -1,4 +1,11 @@
-import type { ChangeSink, ChangeStream, Clock, Scheduler, SourceChange } from '#kernel';
+import {
+  TidelineError,
+  type ChangeSink,
+  type ChangeStream,
+  type Clock,
+  type Scheduler,
+  type SourceChange,
+} from '#kernel';
 import { appendRound, type FedTopic, type GatheredChange } from './change-round.js';
 import type { Commit, Progress } from './intake-state.js';
 
@@ -8,6 +15,8 @@ const GATHER_MS = 20;
 export const ROUND_BYTES = 512 * 1024;
 /** The bytes that a gathered change counts beside its text. */
 const CHANGE_BYTES = 48;
+/** Beyond this the oldest waiter is refused. Its readers have mostly given up, and the others ask again. */
+const WAITERS_MAX = 256;
 
 /** A topic as the writer numbers its changes. */
 export interface StreamedTopic extends FedTopic {
@@ -125,7 +134,8 @@ export class ChangeWriter implements ChangeSink {
     if (this.error !== null) return Promise.reject(this.error);
     if (position <= this.appended.position) return Promise.resolve();
     return new Promise((resolve, reject) => {
-      this.waiters.push({ position, resolve, reject });
+      if (this.waiters.push({ position, resolve, reject }) > WAITERS_MAX)
+        this.waiters.shift()!.reject(new TidelineError('not-ready', 'the intake is behind its source'));
       this.schedule();
     });
   }
