@@ -51,6 +51,7 @@ const layers = {
   ],
   'apps/materializer': [
     'streams',
+    'outlet',
     'intake',
     'derived',
     'projections',

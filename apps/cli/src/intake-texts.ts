@@ -1,4 +1,4 @@
-import type { Followed, Intake } from '#api';
+import type { Followed, Intake, Outlet } from '#api';
 import { sizeText } from './output.js';
 import { terminalText } from './terminal-text.js';
 
@@ -31,3 +31,6 @@ export const intakeLines = (intake: Intake): string[] => [
     .filter(({ state, hasGap }) => hasGap || (state !== 'following' && intake.state !== 'stopped'))
     .map((topic) => `  topic ${topic.name}: ${followedText(topic)}`),
 ];
+
+export const outletText = ({ topic, sink, target, state, lagMs }: Outlet): string =>
+  `outlet of topic ${topic} into ${sink} ${terminalText(target)}: ${state} · lag ${lagMs / 1000} s`;

@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import { openOrAwait, openCatalog, sqliteFileOf, type Catalog } from '#catalog';
 import type { LogPorts } from '#command-log';
-import { TidelineError, type IntakeSource } from '#kernel';
+import { TidelineError, type IntakeSource, type OutletSink } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
 import { createPath } from '#storage';
@@ -30,6 +30,7 @@ import { FOLLOWED_VIEWS, PEER_TRANSPORT, ViewService } from './view-service.js';
 
 const CATALOG = Symbol('Catalog');
 const INTAKE_SOURCE = Symbol('source of the intake');
+const OUTLET_SINK = Symbol('sink of the outlets');
 const COMMAND_LOG = Symbol('materializer command log');
 
 /** The source of the command log: a factory, or a provider of one of the imported modules. */
@@ -52,11 +53,18 @@ export interface MaterializerModuleOptions {
 /** Injection token of the ViewQuery for code in this process. */
 export const VIEW_QUERY = Symbol('views of the cluster');
 
+/** The declared topics, and the systems that they follow or fill. */
+interface HostedTopics {
+  readonly declared: DeclaredTopics;
+  readonly source: IntakeSource | null;
+  readonly sink: OutletSink | null;
+}
+
 const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
   { platform: { options, machine }, transport }: MaterializerModuleOptions,
-  { declared, source }: { readonly declared: DeclaredTopics; readonly source: IntakeSource | null },
+  { declared, source, sink }: HostedTopics,
 ): ViewHost => {
   const { clock, scheduler, rng } = machine;
   const logger = new Logger('Snapshots');
@@ -77,6 +85,7 @@ const makeViewHost = (
   beats?.onAnswer(({ moveRateBytes }) => {
     peers.fetching.bytesPerSecond = moveRateBytes;
   });
+  const warn = (line: string): void => new Logger('Outlet').warn(line);
   const host = new ViewHost({
     log,
     ...(cluster && { cluster }),
@@ -94,6 +103,7 @@ const makeViewHost = (
         recordBytesMax: options.recordBytesMax,
         logger: new Logger('Intake'),
       },
+    outlets: sink && cluster && beats ? { sink, node: beats.node, cluster, declared, warn } : undefined,
     archive: catalog.archive,
     snapshots: {
       store,
@@ -113,6 +123,8 @@ const makeViewHost = (
   if (beats) {
     beats.views = host;
     beats.declared = declared;
+    beats.outlets = host.outlets;
+    beats.problemSources.add(() => host.outlets?.problems ?? []);
     beats.problemSources.add(() => host.intake?.problems ?? []);
   }
   host.events.subscribe(
@@ -172,12 +184,13 @@ export class MaterializerModule {
           },
         },
         { provide: INTAKE_SOURCE, useFactory: () => intakeSourceOf(parts.platform) },
+        { provide: OUTLET_SINK, useFactory: () => outletSinkOf(parts.platform) },
         { provide: Intake, inject: [ViewHost], useFactory: (host: ViewHost) => host.intake },
         {
           provide: ViewHost,
-          inject: [COMMAND_LOG, CATALOG, INTAKE_SOURCE, Supervisor],
-          useFactory: (ports: LogPorts, catalog: Catalog, source: IntakeSource | null) => {
-            const host = makeViewHost(ports, catalog, parts, { declared, source });
+          inject: [COMMAND_LOG, CATALOG, INTAKE_SOURCE, OUTLET_SINK, Supervisor],
+          useFactory: (ports: LogPorts, catalog: Catalog, source: IntakeSource | null, sink: OutletSink | null) => {
+            const host = makeViewHost(ports, catalog, parts, { declared, source, sink });
             host.changeProjections(definitions, planned);
             return host;
           },
@@ -233,6 +246,9 @@ const intakeSourceOf = async ({ options, machine }: Platform): Promise<IntakeSou
   const { clock, scheduler } = machine;
   return machine.intakeSourceOf?.(url) ?? (await import('#postgres')).postgresSourceOf({ url, slot, clock, scheduler });
 };
+
+const outletSinkOf = async ({ options: { postgres: url }, machine }: Platform): Promise<OutletSink | null> =>
+  url === null ? null : (machine.outletSinkOf?.(url) ?? (await import('#postgres')).postgresSinkOf(url));
 
 /** The driver would create the folder, which is often the data directory, without a sync. */
 const createCatalogFolder = ({ options, machine }: Platform): void => {

@@ -40,6 +40,7 @@ import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
 import { DerivedViews } from './derived/derived-views.js';
 import { Intake, type IntakeOptions } from './intake/intake.js';
+import { Outlets, type OutletOptions } from './outlet/outlets.js';
 import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
@@ -113,6 +114,8 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
   readonly declared?: DeclaredTopics | undefined;
   /** Present if the log is a Tideline cluster. */
   readonly intake?: IntakeOptions | undefined;
+  /** Present if the node has a sink for the topics with `into`. */
+  readonly outlets?: OutletOptions | undefined;
 }
 
 /**
@@ -131,6 +134,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   readonly derived: DerivedViews;
   readonly streams: HostedStreams;
   readonly intake: Intake | null;
+  readonly outlets: Outlets | null;
   readonly fullHosts: FullHosts;
   readonly upkeep: HostUpkeep;
   readonly memory: MemoryBudget;
@@ -205,6 +209,8 @@ export class ViewHost implements VersionHost, ViewCopies {
     const served = new Subject<HostedPartition>();
     this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps, declared };
     const { parts } = this;
+    this.outlets = options.outlets ? new Outlets({ ...parts, ...options.outlets, views, placement }) : null;
+    if (this.outlets !== null) memory.holders.add(this.outlets);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
     this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
     this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
@@ -381,6 +387,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     followStartRecords(start, parts, this.rounds);
     crossFences(start, hosted, parts);
     start.opened.subscribe((opened) => this.streams.follow(opened, this.rounds));
+    start.opened.subscribe((opened) => this.outlets?.follow(opened));
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.placement.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);
@@ -442,6 +449,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.options.snapshots?.peers?.close();
     this.subscription.unsubscribe();
     this.intake?.close();
+    this.outlets?.close();
     this.fullHosts.close();
     this.derived.close();
     this.projected.close();

@@ -168,6 +168,12 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
         if (waitsFor !== null) gauge.set({ ...labelsOf(stats), input: waitsFor.stream! }, waitsFor.seconds);
       }
     }),
+    metrics.collect('tideline_outlet_up', (gauge) => {
+      for (const { topic, state } of host.outlets?.statuses ?? []) gauge.set({ topic }, Number(state !== 'stopped'));
+    }),
+    metrics.collect('tideline_outlet_lag_seconds', (gauge) => {
+      for (const { topic, lagMs } of host.outlets?.statuses ?? []) gauge.set({ topic }, lagMs / 1000);
+    }),
     metrics.collect('tideline_view_problems', (gauge) => {
       for (const { view, code } of host.hosted.problems) gauge.set({ view, code }, 1);
     }),

@@ -49,6 +49,7 @@ export class ViewService implements OnModuleInit {
     stop.at('services', reportMetrics(metrics, host));
     this.followFiles();
     host.intake?.start();
+    host.outlets?.start();
     this.createTopics();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
     const { bind, viewPort: port, connectionsMax } = options;

@@ -1,4 +1,4 @@
-import type { Intake } from './intakes.js';
+import type { Intake, Outlet } from './intakes.js';
 
 /** Bytes of a disk, or of the memory that views may fill. */
 export interface Room {
@@ -68,6 +68,8 @@ export interface Cluster {
   }[];
   /** Absent if no node runs an intake. */
   readonly intakes?: readonly Intake[];
+  /** Absent unless a topic fills a table. */
+  readonly outlets?: readonly Outlet[];
   readonly moves: readonly {
     readonly topic: string;
     readonly partition: number;

@@ -33,3 +33,16 @@ export interface IntakeChange {
   /** The topics that were changed. */
   readonly topics: readonly string[];
 }
+
+/** The state of a topic's `into`. */
+export interface Outlet {
+  readonly topic: string;
+  /** The kind of system that is written, such as `postgres`. */
+  readonly sink: string;
+  /** The table. */
+  readonly target: string;
+  /** `filling`: all entries are being compared with the table. */
+  readonly state: 'following' | 'filling' | 'stopped';
+  /** The age of the oldest change that the table lacks, in whole seconds. */
+  readonly lagMs: number;
+}

@@ -11,7 +11,7 @@ import {
   type GroupId,
   type NodeId,
 } from '#kernel';
-import type { Beat, ClusterStatus, ViewCopy } from '#wire';
+import type { Beat, ClusterStatus, OutletStatus, ViewCopy } from '#wire';
 import { clockProblems } from './clock-difference.js';
 import type { LogNeed } from './log-needs.js';
 import { lostNodes } from './membership.js';
@@ -91,6 +91,7 @@ export const clusterStatus = ({
   const nodes = [...members.nodes.values()].filter(({ state }) => state !== 'gone').sort((a, b) => a.id - b.id);
   const partitions = topics.flatMap((topic) => topic.partitions.map((each) => ({ topic: topic.name, ...each })));
   const intakes = runningIntakes(beats, partitions.find(({ topic }) => topic === INTAKE_TOPIC)?.leader);
+  const outlets = outletsOf(beats);
   return {
     id: clusterId,
     node,
@@ -117,6 +118,7 @@ export const clusterStatus = ({
     ...(splits.length > 0 && { splits }),
     ...(handovers.length > 0 && { handovers }),
     ...(intakes.length > 0 && { intakes }),
+    ...(outlets.length > 0 && { outlets }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
       ...[...refused].map(outdatedProblem),
@@ -150,6 +152,19 @@ const runningIntakes = (
   const all = [...beats].flatMap(([node, { intakes = [] }]) => intakes.map((status) => ({ node, status })));
   const leaderLast = all.toSorted((a, b) => Number(a.node === leader) - Number(b.node === leader));
   return [...new Map(leaderLast.map((report) => [report.status.source, report])).values()];
+};
+
+const OUTLET_STATES_WORST_FIRST = ['stopped', 'filling', 'following'] as const;
+
+/** Each host reports an outlet for its own partitions, so the worst state and the longest lag count. */
+const outletsOf = (beats: ReadonlyMap<NodeId, Beat>): OutletStatus[] => {
+  const byTopic = new Map<string, OutletStatus>();
+  for (const report of [...beats.values()].flatMap(({ outlets = [] }) => outlets)) {
+    const known = byTopic.get(report.topic) ?? report;
+    const state = OUTLET_STATES_WORST_FIRST.find((each) => each === known.state || each === report.state)!;
+    byTopic.set(report.topic, { ...report, state, lagMs: Math.max(known.lagMs, report.lagMs) });
+  }
+  return [...byTopic.values()];
 };
 
 const movesOf = ({ partitions }: ClusterMetadata, beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['moves'] =>

@@ -1,5 +1,14 @@
 import { NO_OFFSET, toTidelineError, type NodeId, type Offset, type Scheduler, type TidelineError } from '#kernel';
-import type { Beat, BeatAnswer, IntakeStatus, LogCopy, NodeProblem, SplitObstacle, ViewReport } from '#wire';
+import type {
+  Beat,
+  BeatAnswer,
+  IntakeStatus,
+  LogCopy,
+  NodeProblem,
+  OutletStatus,
+  SplitObstacle,
+  ViewReport,
+} from '#wire';
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
@@ -55,6 +64,8 @@ export class Beats {
   declared: { readonly checkedNames: readonly string[]; readonly constraintNames: readonly string[] } | null = null;
   /** The intakes of this process. One has a status while it runs here. */
   readonly intakes = new Set<{ readonly status: IntakeStatus | null }>();
+  /** Set where the process runs outlets. */
+  outlets: { readonly statuses: readonly OutletStatus[] } | null = null;
   /** The parts of the process that know of problems. */
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
@@ -137,6 +148,7 @@ export class Beats {
       ...(viewNames !== undefined && { viewNames }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
       ...(intakes.length > 0 && { intakes }),
+      ...(this.outlets && { outlets: this.outlets.statuses }),
       ...(this.isStopping && { isStopping: true }),
       viewBytes,
       ...room(viewBytes),

@@ -16,6 +16,7 @@ export * from './file-text.js';
 export * from './glob.js';
 export * from './hidden-keys.js';
 export * from './intake-source.js';
+export type * from './outlet-sink.js';
 export * from './json-value.js';
 export * from './key-hash.js';
 export * from './level.js';

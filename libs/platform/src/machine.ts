@@ -8,6 +8,7 @@ import {
   systemScheduler,
   type Clock,
   type IntakeSource,
+  type OutletSink,
   type Rng,
   type Scheduler,
 } from '#kernel';
@@ -41,6 +42,7 @@ export interface Machine {
   readonly openCatalog?: (url: string) => Promise<Catalog>;
   /** Default: the PostgreSQL of the URL, which the materializer supplies. */
   readonly intakeSourceOf?: (url: string) => IntakeSource;
+  readonly outletSinkOf?: (url: string) => OutletSink;
   readonly joinKeyOf: typeof joinKeyOf;
   readonly joinSecretOf: typeof joinSecretOf;
   /** Hashes passwords in another thread. */

@@ -142,6 +142,8 @@ export const METRICS = {
   tideline_gateway_read_seconds: histogram('duration of entry reads, across all protocols', [], REQUEST_SECONDS),
   tideline_gateway_records_written_total: counter('records that clients of this gateway have appended', ['topic']),
   tideline_gateway_records_read_total: counter('log records that clients have read through this gateway', ['topic']),
+  tideline_outlet_up: gauge("1 unless the topic's outlet has stopped on this node", ['topic']),
+  tideline_outlet_lag_seconds: gauge("age of the oldest change that the table of a topic's outlet lacks", ['topic']),
   tideline_node_memory_bytes: gauge('resident memory (RSS) of the process', []),
   tideline_node_disk_free_bytes: gauge('free space on the volume that holds the data directory', []),
   tideline_node_disk_bytes: gauge('size of the volume that holds the data directory', []),

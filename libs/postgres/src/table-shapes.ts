@@ -30,13 +30,15 @@ export interface TableShape {
 export const textOfProblem = ({ detail, sql }: DatabaseProblem): string =>
   sql === null ? detail : `${detail}. Run: ${sql}`;
 
+export const snakeCaseOf = (name: string): string =>
+  name.replace(/([a-z\d])([A-Z])|([A-Z])([A-Z][a-z])/g, '$1$3_$2$4').toLowerCase();
+
 /** Returns the column of a field: the one that is declared, or has the field's name, or has that name in snake case. */
 export const columnOf = <Named extends { readonly name: string }>(
   { name, column }: Pick<FollowedField, 'name' | 'column'>,
   columns: readonly Named[],
 ): Named | undefined => {
-  const snake = name.replace(/([a-z\d])([A-Z])|([A-Z])([A-Z][a-z])/g, '$1$3_$2$4').toLowerCase();
-  const wanted = column === null ? [name, snake] : [column];
+  const wanted = column === null ? [name, snakeCaseOf(name)] : [column];
   return wanted.map((each) => columns.find((other) => other.name === each)).find((found) => found !== undefined);
 };
 

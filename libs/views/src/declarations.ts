@@ -23,6 +23,7 @@ import {
   type ConstrainedTopics,
 } from './topics/constraints.js';
 import { followedTopicOf, followsPostgres } from './topics/followed-topics.js';
+import { outletTopicsOf } from './topics/outlet-topics.js';
 import { isAsynchronous, type Schema } from './topics/schema.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
@@ -177,6 +178,7 @@ export const topicsOf = ({ definitions: given, topics }: Declarations): Readonly
   assertTargetsFit(definitions, found);
   found.forEach(assertWritable);
   found.forEach(followedTopicOf);
+  outletTopicsOf(found.values());
   assertWritersFit(definitions, found);
   return found;
 };

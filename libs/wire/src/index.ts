@@ -68,6 +68,7 @@ export {
 } from './messages/projection-service-v1.js';
 export * from './messages/feed-service-v1.js';
 export * from './messages/intake-service-v1.js';
+export type { OutletStatus } from './messages/outlet-status-v1.js';
 export * from './messages/meeting-service-v1.js';
 export * from './messages/memory-service-v1.js';
 export {

@@ -57,7 +57,9 @@ export class FollowedDatabase {
 
   async problems(): Promise<string[]> {
     const { problems } = (await (await fetch(`${this.node.url}/v1/cluster`)).json()) as ClusterStatus;
-    return problems.filter(({ code }) => /^(intake|slot)-/.test(code)).map(({ code, detail }) => `${code}: ${detail}`);
+    return problems
+      .filter(({ code }) => /^(intake|outlet|slot)-/.test(code))
+      .map(({ code, detail }) => `${code}: ${detail}`);
   }
 
   async untilProblem(pattern: RegExp): Promise<void> {

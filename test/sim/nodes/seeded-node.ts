@@ -20,7 +20,7 @@ import {
   type ProcessPort,
 } from '#platform';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
-import { MemorySource } from '../../../libs/kernel/src/testing/index.js';
+import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
 import type { SimulatedProcess } from './simulated-process.js';
@@ -157,6 +157,7 @@ export class SeededNode {
       lookUp: async () => [],
       openCatalog: async () => this.catalog,
       intakeSourceOf: () => (this.source = new MemorySource(this.simulation.database, io)),
+      outletSinkOf: () => new MemorySink(this.simulation.tables, { server: this.simulation.test.io, client: io }),
       joinKeyOf: () => null,
       joinSecretOf: () => null,
       pbkdf2: (password, salt, _iterations, bytes, digest, done) =>

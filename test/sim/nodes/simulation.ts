@@ -1,5 +1,5 @@
 import { SeededRng, randomBelow, type Clock } from '#kernel';
-import { MemoryDatabase } from '../../../libs/kernel/src/testing/index.js';
+import { MemoryDatabase, MemoryTables } from '../../../libs/kernel/src/testing/index.js';
 import { MemoryNetwork } from '../../../libs/net/src/testing/index.js';
 import { EventQueue } from '../event-queue.js';
 import { Trace } from '../trace.js';
@@ -32,6 +32,8 @@ export class Simulation {
   private readonly processes: SimulatedProcess[] = [];
   private readonly byName = new Map<string, SimulatedProcess>();
   private failure: Error | null = null;
+  /** The tables that the outlets of every `--postgres` write. */
+  readonly tables = new MemoryTables();
   private postgres: MemoryDatabase | null = null;
 
   constructor(

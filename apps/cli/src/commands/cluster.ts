@@ -3,7 +3,7 @@ import type { Cluster, ClusterNode } from '#api';
 import { UsageError } from '../exit-code.js';
 import { registerMemberCommands } from './cluster-members.js';
 import { registerMayStopCommand } from './may-stop.js';
-import { intakeLines } from '../intake-texts.js';
+import { intakeLines, outletText } from '../intake-texts.js';
 import { countText, printObject, printRows, sizeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
@@ -123,6 +123,7 @@ lists under problems.`,
       for (const split of status.splits ?? []) console.log(splitText(split));
       for (const handover of status.handovers ?? []) console.log(handoverText(handover));
       for (const line of status.intakes?.flatMap(intakeLines) ?? []) console.log(line);
+      for (const outlet of status.outlets ?? []) console.log(outletText(outlet));
       for (const { detail, isWarning } of status.problems)
         console.log(`${isWarning ? 'warning: ' : ''}${terminalText(detail, '\n')}`);
     });

@@ -75,6 +75,7 @@ export const FlowChart = (): JSX.Element => {
       groups: groups.data ?? [],
       problems: cluster.value?.problems ?? [],
       intakes: cluster.value?.intakes,
+      outlets: cluster.value?.outlets,
     }),
     text,
   );

@@ -335,3 +335,14 @@ describe('a source', () => {
     });
   });
 });
+
+test('an outlet comes after its topic, with its lag and the reason of its stop', () => {
+  const drawn = graph({
+    topics: [topic('rows')],
+    outlets: [{ topic: 'rows', sink: 'postgres', target: 'reports.revenue', state: 'stopped', lagMs: 3000 }],
+    problems: [{ code: 'outlet-stopped', detail: 'node 1: topic rows: refused' }],
+  });
+  expect(arrowsOf(drawn)).toEqual(['topic rows > outlet rows']);
+  const troubles = [{ title: 'stopped', detail: 'node 1: topic rows: refused' }];
+  expect(drawn.boxes[0]).toMatchObject({ kind: 'outlet', name: 'reports.revenue', lagMs: 3000, troubles });
+});

@@ -1,9 +1,10 @@
-import type { Cluster, GroupSummary, Intake, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Intake, Outlet, Topic, View } from '#api';
 import { byTopic, groupLagOf, type Lag } from '../group-progress';
 import { sourceName } from '../intake-texts';
 import { STREAM_PREFIX } from '../stream-texts';
 import {
   troublesOfGroup,
+  troublesOfOutlet,
   troublesOfSource,
   troublesOfTopic,
   troublesOfView,
@@ -11,7 +12,7 @@ import {
   type Trouble,
 } from './troubles';
 
-export type BoxKind = 'source' | 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group';
+export type BoxKind = 'source' | 'topic' | 'stream' | 'projection' | 'derived view' | 'consumer group' | 'outlet';
 
 export interface Box {
   readonly id: string;
@@ -23,6 +24,8 @@ export interface Box {
   readonly lag: Lag | null;
   /** The report of a source, if the user may see it. */
   readonly intake?: Intake | undefined;
+  /** The lag of an outlet, which has no offsets either. */
+  readonly lagMs?: number;
   readonly troubles: readonly Trouble[];
 }
 
@@ -47,9 +50,11 @@ export interface Lists {
   readonly groups: readonly GroupSummary[];
   readonly problems: Cluster['problems'];
   readonly intakes?: Cluster['intakes'];
+  readonly outlets?: Cluster['outlets'];
 }
 
 const sourceId = (source: string): string => `source ${source}`;
+const outletId = (topic: string): string => `outlet ${topic}`;
 export const topicId = (name: string): string => `topic ${name}`;
 export const viewId = (name: string): string => `view ${name}`;
 export const groupId = (name: string): string => `group ${name}`;
@@ -105,6 +110,16 @@ const sourceBox = (source: string, { topics, problems, intakes }: Lists): Box =>
   };
 };
 
+const outletBox = (outlet: Outlet, { problems }: Lists): Box => ({
+  id: outletId(outlet.topic),
+  kind: 'outlet',
+  name: outlet.target,
+  path: ['topics', outlet.topic],
+  lag: null,
+  lagMs: outlet.lagMs,
+  troubles: troublesOfOutlet(outlet, problems),
+});
+
 const viewBox = (view: View, { topics, problems }: Surroundings): Box => ({
   id: viewId(view.view),
   kind: view.derived ? 'derived view' : view.stream ? 'stream' : 'projection',
@@ -144,7 +159,7 @@ const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
  * An arrow is left out if one of its ends does not exist, or the user may not see it.
  */
 export const graphOf = (lists: Lists): Graph => {
-  const { topics, views, groups, problems, intakes = [] } = lists;
+  const { topics, views, groups, problems, intakes = [], outlets = [] } = lists;
   const sources = new Set([...topics.flatMap(({ intake }) => intake ?? []), ...intakes.map(({ source }) => source)]);
   const maps = new Map(views.filter(({ kind }) => kind === 'map').map((view) => [view.view, view]));
   const computed = views.filter(({ kind }) => kind !== 'map');
@@ -154,6 +169,7 @@ export const graphOf = (lists: Lists): Graph => {
     ...topics.map((topic) => topicBox(topic, maps.get(topic.name), surroundings)),
     ...computed.map((view) => viewBox(view, surroundings)),
     ...groups.map(groupBox),
+    ...outlets.map((outlet) => outletBox(outlet, lists)),
   ];
   const ids = new Set(boxes.map(({ id }) => id));
   const tableId = (name: string): string => (ids.has(viewId(name)) ? viewId(name) : topicId(name));
@@ -164,6 +180,7 @@ export const graphOf = (lists: Lists): Graph => {
     ...topics.flatMap(({ name, expiredTo }): Arrow[] =>
       expiredTo ? [{ from: topicId(name), to: topicId(expiredTo), label: 'expiredTo' }] : [],
     ),
+    ...outlets.map(({ topic }): Arrow => ({ from: topicId(topic), to: outletId(topic), label: null })),
     ...computed.flatMap((view) => arrowsOfView(view, tableId)),
     ...groups.flatMap(({ group, partitions = [] }) =>
       [...byTopic(partitions).keys()].map((topic): Arrow => ({

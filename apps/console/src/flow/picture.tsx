@@ -51,7 +51,7 @@ const sourceFiguresText = (intake: Box['intake']): string => {
 };
 
 const BoxItem = ({
-  box: { id, kind, name, path, lag, intake, troubles },
+  box: { id, kind, name, path, lag, lagMs, intake, troubles },
   rate,
   neighbours,
   corner,
@@ -64,7 +64,8 @@ const BoxItem = ({
   width?: number;
 }): JSX.Element => {
   const worst = troubles.at(0);
-  const figures = kind === 'source' ? sourceFiguresText(intake) : figuresText(lag, rate);
+  const ofOthers = lagMs === undefined ? figuresText(lag, rate) : `lag ${lagText(lagMs)}`;
+  const figures = kind === 'source' ? sourceFiguresText(intake) : ofOthers;
   return (
     <li
       id={elementIdOf(id)}

@@ -1,4 +1,4 @@
-import type { Cluster, GroupSummary, Intake, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Intake, Outlet, Topic, View } from '#api';
 import { countOf } from '../counts';
 import { STUCK_HINT, groupLagOf, stuckAmong } from '../group-progress';
 import { copiedText, percentCopied } from '../intake-texts';
@@ -97,6 +97,11 @@ export const troublesOfSource = (
     if (code === 'slot-unbounded') troubles.push(busy('slot has no limit', detail));
   }
   return worstFirst(troubles);
+};
+
+export const troublesOfOutlet = ({ topic, state }: Outlet, ofCluster: Cluster['problems']): Trouble[] => {
+  if (state === 'stopped') return [bad('stopped', detailOf('outlet-stopped', topic, ofCluster))];
+  return state === 'filling' ? [busy('being filled')] : [];
 };
 
 const TITLES_OF_BINDINGS = { 'intake-unbound': 'differs from its declaration', 'outlet-stopped': 'outlet stopped' };

@@ -51,6 +51,11 @@ const followed = {
   rowsEstimate: orNull(integer),
   hasGap: { ...boolean, description: 'Events may have been lost, and nobody has accepted that yet' },
 };
+const outlet = object({
+  ...all(string, 'topic', 'sink', 'target'),
+  state: Type.Enum(['following', 'filling', 'stopped']),
+  lagMs: { ...integer, description: 'Age of the oldest change that the table lacks, in whole seconds' },
+});
 const intake = object({
   node: integer,
   ...all(string, 'source', 'label'),
@@ -404,6 +409,7 @@ export const components = {
       description: 'Time of the last complete backup; null if there is none, absent if it is not known',
     }),
     intakes: Type.Optional({ ...array(intake), description: 'The sources that topics follow' }),
+    outlets: Type.Optional({ ...array(outlet), description: 'The tables that topics fill' }),
     problems: array(
       object(all(string, 'code', 'detail'), {
         isWarning: { ...boolean, description: 'The problem names a danger, while everything works' },

@@ -11,3 +11,4 @@ export {
   type MemoryTransaction,
 } from './memory-database.js';
 export { MemorySource } from './memory-source.js';
+export { MemorySink, MemoryTables, type MemoryTable } from './memory-sink.js';

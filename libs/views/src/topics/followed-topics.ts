@@ -47,7 +47,7 @@ const typesOf = (schema: JsonSchema, root: JsonSchema): string[] =>
   );
 
 /** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
-const membersOf = (schema: Schema): Map<string, string[]> => {
+export const membersOf = (schema: Schema): Map<string, string[]> => {
   const members = new Map<string, string[]>();
   let root: JsonSchema;
   try {

@@ -5,7 +5,9 @@ import type { GivenTopicSettings } from '#kernel';
  *
  * - `table`: each row is an entry, with the declared fields alone. Its key is the text of the primary key; several columns are joined with
  *   `/`, in which `%` and `/` are escaped as `%25` and `%2F`. The topic is compacted unless it declares a retention.
- * - `into`: the table, which has `key text primary key` and a column for each field, gets the topic's entries.
+ * - `into`: the table, which has `key text primary key` and a column for each field, is kept equal to the topic's entries. Other rows are
+ *   deleted. A field that is absent has its default, or is null, and a number in a column of times counts milliseconds since 1970.
+ *   `TRUNCATE` has the table filled again; other writes to it go unnoticed until then.
  *
  * | column | JSON |
  * |---|---|

@@ -36,6 +36,7 @@ import {
   topicConfigs,
 } from './cluster-description-v1.js';
 import { intakeStatus } from './intake-service-v1.js';
+import { outletStatus } from './outlet-status-v1.js';
 
 /**
  * The service of the leader of group 0, version 1, on the port of the log service. Other nodes answer `not-leader`.
@@ -162,13 +163,15 @@ const isStopping = optionalField(LEVEL_OF.stoppingNodes, 'isStopping', bool);
 /** The intakes that the node runs. */
 const intakes = optionalField(LEVEL_OF.intakes, 'intakes', list(intakeStatus));
 
+const outlets = optionalField(LEVEL_OF.intakes, 'outlets', list(outletStatus));
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
     joined(
       optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
-      joined(viewTotals, joined(isStopping, joined(constraints, intakes))),
+      joined(viewTotals, joined(isStopping, joined(constraints, joined(intakes, outlets)))),
     ),
   ),
 );
@@ -282,7 +285,7 @@ const clusterStatus = joined(
   joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus))),
   joined(
     optionalField(LEVEL_OF.lastBackup, 'lastBackupAt', u64),
-    joined(optionalField(LEVEL_OF.streamReports, 'handovers', list(streamHandover)), runningIntakes),
+    joined(optionalField(LEVEL_OF.streamReports, 'handovers', list(streamHandover)), joined(runningIntakes, outlets)),
   ),
 );
 export type ClusterStatus = Decoded<typeof clusterStatus>;

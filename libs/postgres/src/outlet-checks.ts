@@ -1,0 +1,168 @@
+import type { OutletField, OutletTopic } from '#kernel';
+import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
+import { catalogTablesOf, type CatalogTable, type Column } from './table-catalog.js';
+import { columnOf, snakeCaseOf, type DatabaseProblem } from './table-shapes.js';
+
+/* Checks that outlets can write their tables and their positions. It changes nothing, and takes no lock on those tables. */
+
+const [TEXT, VARCHAR] = [25, 1043];
+const RIGHTS = 'SELECT, INSERT, UPDATE, DELETE';
+
+export interface OutletColumn extends Column {
+  /** The type as SQL, with its modifiers. */
+  readonly typeName: string;
+  /** Whether an insert must give the column a value. */
+  readonly isRequired: boolean;
+}
+
+/** The table of an outlet. It can be written only if there are no problems. */
+export interface OutletShape {
+  readonly problems: readonly DatabaseProblem[];
+  /** The column of each field. */
+  readonly columns: readonly OutletColumn[];
+  /** Changes when the table is created again, truncated or rewritten, or a field gets another column. */
+  readonly identity: unknown;
+}
+
+interface Access {
+  readonly role: string;
+  readonly mayUseSchema: boolean;
+  readonly mayWrite: boolean;
+  readonly columns: Readonly<Record<number, Pick<OutletColumn, 'typeName' | 'isRequired'>>>;
+}
+
+const TABLE_ACCESS = `
+  select json_build_object('role', current_user,
+    'mayUseSchema', exists (select from pg_namespace where nspname = $2 and has_schema_privilege(oid, 'usage')),
+    'mayWrite', (select bool_and(has_table_privilege($1::oid, wanted)) from unnest(string_to_array('${RIGHTS}', ', ')) wanted),
+    'columns', (
+      select json_object_agg(attnum, json_build_object('typeName', format_type(atttypid, atttypmod),
+        'isRequired', attnotnull and not atthasdef and attidentity = ''))
+      from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped)
+  ) described`;
+
+const POSITIONS_ACCESS = `
+  select current_user as role, s.oid is not null has_schema, c.oid is not null has_table,
+    has_schema_privilege(s.oid, 'usage') may_use,
+    coalesce(has_schema_privilege(s.oid, 'create') and has_schema_privilege(s.oid, 'usage'),
+      has_database_privilege(current_database(), 'create')) may_create,
+    (select bool_and(has_table_privilege(c.oid, wanted)) from unnest('{select,insert,update}'::text[]) wanted) may_write
+  from (select) one left join pg_namespace s on s.nspname = 'tideline'
+  left join pg_class c on c.relnamespace = s.oid and c.relname = 'positions'`;
+
+const CREATE_POSITIONS =
+  'CREATE TABLE tideline.positions (outlet text, partition integer, claim text NOT NULL, position text, PRIMARY KEY (outlet, partition));';
+
+const typeOf = ({ types }: OutletField): string => {
+  const isOnly = (...some: string[]): boolean => types.every((type) => type === 'null' || some.includes(type));
+  if (isOnly()) return 'jsonb';
+  if (isOnly('string')) return 'text';
+  if (isOnly('boolean')) return 'boolean';
+  if (isOnly('integer')) return 'bigint';
+  return isOnly('integer', 'number') ? 'double precision' : 'jsonb';
+};
+
+const definitionOf = (field: OutletField): string =>
+  `${quotedName(field.column ?? snakeCaseOf(field.name))} ${typeOf(field)}`;
+
+/** Returns the problem of `tideline.positions`, or else the SQL by which this role creates the table; null if nothing is missing. */
+export const positionsStateOf = async (connection: PostgresConnection): Promise<DatabaseProblem | string | null> => {
+  const [{ role, ...flags }] = await connection.rows(POSITIONS_ACCESS);
+  const is = (flag: string): boolean => flags[flag] === 't';
+  const grantee = quotedName(role!);
+  const grants = `GRANT USAGE ON SCHEMA tideline TO ${grantee}; GRANT SELECT, INSERT, UPDATE ON tideline.positions TO ${grantee};`;
+  if (is('has_table'))
+    return is('may_use') && is('may_write')
+      ? null
+      : { detail: 'the role may not write tideline.positions', sql: grants };
+  const creation = `${is('has_schema') ? '' : 'CREATE SCHEMA tideline; '}${CREATE_POSITIONS}`;
+  if (is('may_create')) return creation;
+  return { detail: 'the role may not create the table tideline.positions', sql: `${creation} ${grants}` };
+};
+
+const problemsOfColumns = (
+  { target, fields }: OutletTopic,
+  all: readonly OutletColumn[],
+  used: readonly (OutletColumn | undefined)[],
+): DatabaseProblem[] => {
+  const alter = `ALTER TABLE ${quotedTable(target)}`;
+  const ofFields = fields.flatMap((field, i): DatabaseProblem | [] => {
+    const column = used[i];
+    if (column === undefined)
+      return { detail: `has no column for the field ${field.name}`, sql: `${alter} ADD ${definitionOf(field)};` };
+    if (column.name !== 'key' && !column.isGenerated && used.indexOf(column) === i) return [];
+    const detail = `cannot take the field ${field.name} in its column ${column.name}: name another one in postgres.columns`;
+    return { detail, sql: null };
+  });
+  const unfilled = all.filter((column) => column.isRequired && column.name !== 'key' && !used.includes(column));
+  return [
+    ...ofFields,
+    ...unfilled.map(({ name }) => ({
+      detail: `requires its column ${name}, which no field fills`,
+      sql: `${alter} ALTER ${quotedName(name)} DROP NOT NULL;`,
+    })),
+  ];
+};
+
+const problemsOfTable = ({ target }: OutletTopic, table: CatalogTable, access: Access): DatabaseProblem[] => {
+  const [quoted, grantee] = [quotedTable(target), quotedName(access.role)];
+  const key = table.columns.find(({ name, base }) => name === 'key' && [TEXT, VARCHAR].includes(base.oid));
+  return [
+    (key === undefined || String(table.keys) !== String(key.number)) && {
+      detail: 'must be a table with the column: key text PRIMARY KEY',
+      sql: null,
+    },
+    !table.isLogged && { detail: 'is unlogged, so a crash would empty it', sql: `ALTER TABLE ${quoted} SET LOGGED;` },
+    !table.hasUsableSchema && {
+      detail: 'is in a schema that the role may not use',
+      sql: `GRANT USAGE ON SCHEMA ${quotedName(tableNameOf(target).schema)} TO ${grantee};`,
+    },
+    !access.mayWrite && { detail: 'cannot be written by the role', sql: `GRANT ${RIGHTS} ON ${quoted} TO ${grantee};` },
+    table.hidesRows && {
+      detail: 'has row-level security, which would hide rows from the outlet',
+      sql: `ALTER ROLE ${grantee} BYPASSRLS;`,
+    },
+  ].filter((problem) => problem !== false);
+};
+
+export const outletShapeOf = async (connection: PostgresConnection, outlet: OutletTopic): Promise<OutletShape> => {
+  const { target, fields } = outlet;
+  const { schema } = tableNameOf(target);
+  const [table] = await catalogTablesOf(connection, '', [target]);
+  const [{ described }] = await connection.rows(TABLE_ACCESS, [table?.oid ?? null, schema]);
+  const access = JSON.parse(described!) as Access;
+  const named = ({ detail, sql }: DatabaseProblem): DatabaseProblem => ({ detail: `table ${target} ${detail}`, sql });
+  if (table === null) {
+    const columns = ['key text PRIMARY KEY', ...fields.map(definitionOf)].join(', ');
+    const [quoted, grantee] = [quotedTable(target), quotedName(access.role)];
+    const sql = [
+      `CREATE SCHEMA IF NOT EXISTS ${quotedName(schema)};`,
+      `GRANT USAGE ON SCHEMA ${quotedName(schema)} TO ${grantee};`,
+      `CREATE TABLE ${quoted} (${columns});`,
+      `GRANT ${RIGHTS} ON ${quoted} TO ${grantee};`,
+    ]
+      .slice(access.mayUseSchema ? 2 : 0)
+      .join(' ');
+    return { problems: [named({ detail: 'does not exist', sql })], columns: [], identity: null };
+  }
+  const all = table.columns.map((column) => ({ ...column, ...access.columns?.[column.number] }));
+  const used = fields.map((field) => columnOf(field, all));
+  const columns = used.filter((column) => column !== undefined);
+  return {
+    problems: [...problemsOfTable(outlet, table, access), ...problemsOfColumns(outlet, all, used)].map(named),
+    columns,
+    identity: [table.oid, table.files, columns.map(({ number, typeName }) => [number, typeName])],
+  };
+};
+
+/** Returns why these outlets could not write, each with the SQL that is missing. */
+export const outletProblemsOf = async (
+  connection: PostgresConnection,
+  outlets: readonly OutletTopic[],
+): Promise<DatabaseProblem[]> => {
+  if (outlets.length === 0) return [];
+  const problems: DatabaseProblem[] = [];
+  for (const outlet of outlets) problems.push(...(await outletShapeOf(connection, outlet)).problems);
+  const positions = await positionsStateOf(connection);
+  return positions === null || typeof positions === 'string' ? problems : [...problems, positions];
+};
