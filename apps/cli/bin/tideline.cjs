@@ -54,7 +54,9 @@ const runInThread = () => {
   const { title } = process;
   Object.defineProperty(process, 'title', {
     get: () => title,
-    set: (text) => void parentPort.postMessage({ title: text }),
+    set: (text) => {
+      parentPort.postMessage({ title: text });
+    },
   });
   process.on('newListener', (event) => {
     if (event in constants.signals && process.listenerCount(event) === 0) parentPort.postMessage({ signal: event });
