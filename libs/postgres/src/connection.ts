@@ -101,7 +101,7 @@ const AT_WORK = `
  * One connection, on which every value is text. It connects at once, and its calls run in their order. They reject with `not-ready`.
  *
  * No statement has a time limit, since a new slot or a lock may take hours. Instead, while a statement or a stream gets no answer, a second
- * connection asks whether its backend is at work. After two denials in a row, which take about 20 s at most, the connection ends.
+ * connection asks whether its backend is at work. After two denials in a row, which take less than half a minute, the connection ends.
  */
 export class PostgresConnection {
   /** Resolves with the reason once the connection has failed or is closed. */
@@ -151,8 +151,8 @@ export class PostgresConnection {
   }
 
   /**
-   * Runs a command that begins a replication stream or a `COPY` to the client. A message is valid only during its call. The stream's end closes the connection. The
-   * caller must ask the server for a reply every second, because a silent stream is taken for a dead one.
+   * Runs a command that begins a replication stream or a `COPY` to the client. A message is valid only during its call. The stream's end
+   * closes the connection. A replication stream must be asked for a reply every second, because a silent one is taken for dead.
    */
   copyBoth(sql: string, onMessage: (message: Buffer) => void): CopyBoth {
     let begun: DriverConnection | null = null;
@@ -191,7 +191,7 @@ export class PostgresConnection {
     this.end(reason);
     clearTimeout(this.timer);
     // The server logs a socket that closes without the message Terminate.
-    if (this.pid !== null && this.steps % 2 === 0) this.client.connection.end();
+    if (this.pid !== null) this.client.connection.end();
     this.login.cancel();
     this.probe?.close();
   }

@@ -16,6 +16,8 @@ import { TopicChanges } from './topic-changes.js';
 const APPLICATION_CHARS_MAX = 63;
 /** A statement that waits for a lock may make the team's statements wait behind it. The commits need no standby. */
 const CATALOG_SETTINGS = { lock_timeout: '200ms', synchronous_commit: 'local', jit: 'off' };
+/** A shutdown of the server waits for each stream's confirmation, so the stream of a node that has stopped answering must end soon. */
+const STREAM_SETTINGS = { lock_timeout: '0', wal_sender_timeout: '10s' };
 /** The server ends the copy of a node that has stopped reading, which frees the table. */
 const COPY_SETTINGS = { lock_timeout: '0', idle_in_transaction_session_timeout: '30s', tcp_user_timeout: '30s' };
 /** A connection that holds a lock is looked at this often. */
@@ -80,7 +82,7 @@ class PostgresSession implements SourceSession {
     const problems =
       topics.length === 0 ? [] : (await serverProblemsOf(catalog, slot.name)).filter(({ stops }) => stops);
     if (problems.length > 0) throw new TidelineError('not-ready', problems.map(textOfProblem).join(' '));
-    this.replication = this.needed(this.connect({ isReplication: true, settings: { lock_timeout: '0' } }));
+    this.replication = this.needed(this.connect({ isReplication: true, settings: STREAM_SETTINGS }));
     const [{ systemid, dbname, timeline, xlogpos }] = await this.replication.rows('IDENTIFY_SYSTEM');
     const [system, database, knownSlot, , , user] = JSON.parse(knownIdentity ?? '[]') as Partial<Identity>;
     const isKnownServer = system === systemid && database === dbname;

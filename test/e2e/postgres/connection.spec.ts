@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { inspect, promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { PostgresConnection } from '#postgres';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
+import { Forwarder } from '../../support/forwarder.js';
 import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
 import { untilTrue } from '../../support/until-true.js';
 
@@ -199,29 +199,10 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     expect(await open(urlOf('postgres', `options=${options}`)).arrays(settings)).toEqual([['UTC', 'tideline', '7MB']]);
   });
 
-  /** Forwards to the server without TLS. `cut` drops all further bytes of the present connections, or also of later ones. */
-  const startProxy = async (change = (chunk: Buffer): Buffer => chunk) => {
-    const sockets: Socket[] = [];
-    let cutBelow = 0;
-    const proxy = createServer((near) => {
-      const index = sockets.length;
-      const far = connect(plain.port, '127.0.0.1');
-      sockets.push(near, far);
-      near.on('data', (chunk) => index >= cutBelow && far.write(change(chunk)));
-      far.on('data', (chunk) => index >= cutBelow && near.write(chunk));
-      for (const socket of [near, far]) socket.on('error', () => undefined);
-      near.on('close', () => far.destroy());
-    });
-    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-    cleanups.push(() => {
-      for (const socket of sockets) socket.destroy();
-      proxy.close();
-    });
-    return {
-      url: `postgres://postgres@127.0.0.1:${(proxy.address() as AddressInfo).port}/postgres?sslmode=disable`,
-      connections: () => sockets.length / 2,
-      cut: (which: 'present' | 'all') => (cutBelow = which === 'all' ? Infinity : sockets.length),
-    };
+  const startProxy = async (change?: (sent: Buffer) => Buffer) => {
+    const proxy = await Forwarder.start(plain.port, change);
+    cleanups.push(() => proxy.close());
+    return Object.assign(proxy, { url: `postgres://postgres@127.0.0.1:${proxy.port}/postgres?sslmode=disable` });
   };
 
   test('names a pooler, which drops its settings', async () => {
@@ -235,7 +216,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     const proxy = await startProxy();
     const connection = open(`${proxy.url}${which === 'all' ? '&connect_timeout=1' : ''}`, { silenceMs: 20 });
     await connection.rows('SELECT');
-    proxy.cut(which);
+    proxy.silence(which);
     await expect(connection.rows('SELECT')).rejects.toThrow('the server has stopped answering');
   });
 
@@ -245,7 +226,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     await connection.rows('CREATE_REPLICATION_SLOT cut TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT');
     const start = `START_REPLICATION SLOT cut LOGICAL 0/0 (proto_version '1', publication_names 'none')`;
     await new Promise((resolve) => connection.copyBoth(start, resolve));
-    proxy.cut('present');
+    proxy.silence('present');
     expect((await connection.ended).message).toBe('the server has stopped answering');
   });
 
@@ -255,7 +236,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     const proxy = await startProxy();
     const connection = open(proxy.url, { isReplication: true, silenceMs: 100 });
     const created = connection.rows('CREATE_REPLICATION_SLOT late TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT');
-    await untilTrue('four questions about the backend', async () => proxy.connections() > 4);
+    await untilTrue('four questions about the backend', async () => proxy.connections > 4);
     await writer.rows('COMMIT');
     expect(await created).toMatchObject([{ slot_name: 'late' }]);
   });
