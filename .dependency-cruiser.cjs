@@ -137,7 +137,7 @@ module.exports = {
         path: '^(apps|libs|test)/',
         pathNot: [
           '^apps/cli/',
-          '^libs/(api|backup|catalog|client|kernel|platform|storage|view-files)/',
+          '^libs/(api|backup|catalog|client|kernel|platform|postgres|storage|view-files)/',
           '^apps/(standalone|raft-log|materializer|gateway)/src/index\\.ts$',
         ],
       },

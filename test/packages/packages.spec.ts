@@ -4,9 +4,12 @@ import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { promisedLinesOf } from '../repository/page-program.js';
+import { hasPostgres, startPostgres } from '../support/postgres-server.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { startNodeProcess } from '../support/test-process.js';
+import { untilTrue } from '../support/until-true.js';
 import { Installations, NODE_FOLDERS, compile, envWithNode, installFromHere, run } from './installation.js';
 import { describeNestVersions } from './nest-versions.js';
 import { snippetsOf } from './page-steps.js';
@@ -94,6 +97,65 @@ console.log(JSON.stringify({ folded, served: Number(entry?.value.toString()) }))
     await tideline('salvage', '--data-dir', 'restored', '--yes');
     expect((await tideline('verify', 'restored')).stdout).toContain('no damage found');
   }, 300_000);
+
+  test("have PostgreSQL's driver once, as the image has", async () => {
+    const project = await installations.projectWith('driver', 'tideline');
+    for (const place of [join(project, 'node_modules/tideline/dist/package'), 'dist/image']) {
+      const files = (readdirSync(place, { recursive: true }) as string[]).filter((file) => /\.c?js$/.test(file));
+      const hasDriver = (file: string): boolean =>
+        readFileSync(join(place, file), 'utf8').replaceAll('\\\n', '').includes('SASL: SCRAM-SERVER-FIRST-MESSAGE');
+      expect(files.filter(hasDriver)).toHaveLength(1);
+    }
+  });
+
+  (hasPostgres('the package with PostgreSQL') ? test : test.skip)(
+    'follow PostgreSQL and keep their catalog there from within a Nest application, and check it by their command',
+    async () => {
+      const server = await startPostgres();
+      cleanups.push(() => server.stop());
+      await server.sql(
+        'CREATE TABLE orders (id int PRIMARY KEY, cents int[]); INSERT INTO orders VALUES (1, ARRAY[5])',
+      );
+      const project = await installations.projectWith('following', 'tideline');
+      const nest = ['common', 'core', 'microservices', 'platform-fastify'].map((name) => `@nestjs/${name}`);
+      installFromHere(project, [...nest, 'reflect-metadata', 'rxjs', 'zod']);
+      writeFileSync(
+        join(project, 'views.js'),
+        `import { topic } from 'tideline/views';
+import { z } from 'zod';
+export const orders = topic('orders', { value: z.object({ cents: z.int().array() }), postgres: { table: 'orders' } });`,
+      );
+      writeFileSync(
+        join(project, 'shop.js'),
+        `import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { StandaloneModule } from 'tideline/server';
+import { orders } from './views.js';
+const database = ['--postgres', '${server.url}', '--catalog-url', '${await server.createDatabase()}'];
+const node = StandaloneModule.forRoot([...database, ...process.argv.slice(2)], { views: [orders] });
+class Shop {}
+Module({ imports: [node.module] })(Shop);
+await node.listen(await NestFactory.create(Shop, node.adapter, { logger: node.logger }));`,
+      );
+      const node = await startNodeProcess(['shop.js'], { cwd: project });
+      cleanups.push(() => node.stop());
+      await untilTrue('the copy', async () => (await fetch(`${node.url}/v1/views/orders/entries/1`)).ok);
+      await server.sql('UPDATE orders SET cents = cents || 7');
+      expect(await (await fetch(`${node.url}/v1/views/orders/entries/1`)).json()).toEqual({ cents: [5, 7] });
+      expect(await (await fetch(`${node.url}/v1/cluster`)).text()).not.toContain('catalog-down');
+      const program = join(project, 'node_modules/tideline/apps/cli/bin/tideline.cjs');
+      const dryRun = [
+        '-a',
+        `127.0.0.1:${node.basePort + 1}`,
+        'apply',
+        'views.js',
+        '--dry-run',
+        '--postgres',
+        server.url,
+      ];
+      expect((await run('node', [program, ...dryRun], { cwd: project })).stdout).toContain('/postgres is ready');
+    },
+  );
 
   test('run all snippets of docs/client.md', async () => {
     const project = await installations.projectWith('page', 'tideline');

@@ -1,5 +1,5 @@
 export { bundleViews } from './bundling/bundling.js';
-export { releaseInFiles } from './release.js';
+export { releaseInFiles, type Release } from './release.js';
 export { tryOnStoredData, type DataFinding, type DataScope, type DataTrial } from './data-trial.js';
 export { ViewFiles } from './view-files.js';
 export type { ViewStep } from './view-forecast.js';

@@ -1,5 +1,5 @@
-import { VIEW_TIME_MAX_MS } from '#kernel';
-import { inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
+import { VIEW_TIME_MAX_MS, type FollowedTopic } from '#kernel';
+import { followedTopicOf, inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
 import type { StoringCluster } from './stored-values.js';
 import { watchCalls, type WatchdogUser } from './supervision/watchdog.js';
@@ -11,6 +11,8 @@ import { ViewTrial, type ViewFinding } from './view-trial.js';
 export interface Release {
   /** All declared topics, in an order in which they can be created. */
   readonly topics: readonly DeclaredTopic[];
+  /** @throws TidelineError `bad-option` */
+  followedTopics(): FollowedTopic[];
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
   tryOnData(
     cluster: StoringCluster,
@@ -32,6 +34,7 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
   const topics = inOrderOfCreation(topicsOf(files).values());
   return {
     topics,
+    followedTopics: () => topics.flatMap((each) => followedTopicOf(each) ?? []),
     tryOnData: async (cluster, scope) => {
       const views = new ViewTrial(files.definitions);
       const stopWatching = watchCalls(watchdogUser(warnings));

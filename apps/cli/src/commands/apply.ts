@@ -1,18 +1,19 @@
 import { resolve } from 'node:path';
 import { Option, type Command } from 'commander';
 import type { TidelineClient } from '#client';
-import { TidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
+import { TidelineError, isTidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
 import type { DataFinding, DataScope, DataTrial, ViewStep } from '#view-files';
 import { confirmByTyping } from '../confirmation.js';
-import { ExitCode } from '../exit-code.js';
+import { databaseTrialOf, failIfStopped, scriptOf, type DatabaseOptions } from '../database-trial.js';
+import { ExitCode, UsageError } from '../exit-code.js';
 import { printRows } from '../output.js';
-import { asWrite, withClient } from '../session.js';
+import { addressesOf, asWrite, formatOf, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 import { rowOfStep, stepsFor, type PlannedStep } from '../topic-plan.js';
 import { warnOfViews } from './bundle.js';
 import { withSplitProgress } from './split.js';
 
-interface ApplyOptions {
+interface ApplyOptions extends DatabaseOptions {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   readonly data: DataScope | 'none';
@@ -68,6 +69,11 @@ const carryOut = async (
   if (partitions !== undefined) await withSplitProgress(command, name, client.alterTopic(name, { partitions }));
 };
 
+/** Whether no address was given, and no node runs at the default one. */
+const lacksNode = async (command: Command): Promise<boolean> =>
+  command.getOptionValueSourceWithGlobals('address') === 'default' &&
+  withClient(command, async () => false).catch((error: unknown) => isTidelineError(error, 'connection-lost'));
+
 export const registerApplyCommand = (program: Command): void => {
   program
     .command('apply')
@@ -87,6 +93,11 @@ export const registerApplyCommand = (program: Command): void => {
         .choices(['all', 'entries', 'none'])
         .default('all'),
     )
+    .option(
+      '--postgres <url>',
+      "the database that --dry-run checks for topics with the option postgres; by default a node's: TIDELINE_POSTGRES, or postgres in tideline.yaml",
+    )
+    .option('--postgres-slot <name>', "the name of the slot and of the publication; by default a node's")
     .option('-y, --yes', 'skip the confirmation of changes that cannot be undone')
     .addHelpText(
       'after',
@@ -99,12 +110,31 @@ It runs no migration, and does not notice changed code under the same version.
 A dry run reads the entries and the retained records of each declared topic, page by page, and parses
 them with the topic's upgrade and schema. A key's earlier values count, since a new consumer group or
 view reads them. The entries are also checked against unique and belongsTo. What the user may not read
-is "not read", and leaves the exit code at 0.`,
+is "not read", and leaves the exit code at 0.
+
+With a database, a dry run also checks PostgreSQL's version and settings, the role's rights, the
+publication, and the tables' keys and columns. It changes nothing there. It prints what is missing as a
+script for psql, and the exit code is 1 if that stops a topic. This needs no node, unless --address
+names one.`,
     )
-    .action(async (path: string, { dryRun = false, yes = false, data }: ApplyOptions, command: Command) => {
+    .action(async (path: string, { dryRun = false, yes = false, data, ...given }: ApplyOptions, command: Command) => {
+      if (!dryRun && (given.postgres ?? given.postgresSlot) !== undefined)
+        throw new UsageError('--postgres and --postgres-slot need --dry-run: only nodes change the database');
       const { releaseInFiles } = await import('#view-files');
       const release = await releaseInFiles(resolve(path), { warn: warnOfViews });
       const declared = release.topics;
+      const tryDatabase = dryRun ? await databaseTrialOf(release, given) : null;
+      if (tryDatabase !== null && (await lacksNode(command))) {
+        process.stderr.write(`tideline: no node answers at ${addressesOf(command)}, so only PostgreSQL is checked\n`);
+        const report = await tryDatabase(null);
+        if (formatOf(command) === 'json')
+          printRows(
+            'json',
+            report.findings.map((finding) => ({ ...finding })),
+          );
+        else console.log(scriptOf(report).join('\n'));
+        return failIfStopped(report);
+      }
       await withClient(command, async ({ client, format }) => {
         const { topics } = await client.describe();
         const existing = new Map(topics.map((topic) => [topic.name, topic]));
@@ -119,14 +149,19 @@ is "not read", and leaves the exit code at 0.`,
         for (const line of trial === null ? [] : linesOfTrial(trial)) say(terminalText(line));
         const mistakes = trial?.ofViews ?? [];
         for (const { note } of mistakes) say(terminalText(note));
+        const database = await tryDatabase?.(client);
         if (format === 'json')
           printRows(
             format,
-            [...steps, ...views, ...findings, ...mistakes].map((step) => ({ ...step })),
+            [...steps, ...views, ...findings, ...mistakes, ...(database?.findings ?? [])].map((step) => ({ ...step })),
           );
         else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
         else if (!findings.some(isHarmful))
           say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
+        if (database !== undefined) {
+          say(scriptOf(database).join('\n'));
+          failIfStopped(database);
+        }
         const rejected = views.filter(isRejected).map(({ view }) => view);
         if (rejected.length > 0) {
           process.stderr.write(`tideline: correct these views before the nodes restart: ${rejected.join(', ')}\n`);

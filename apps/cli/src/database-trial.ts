@@ -1,0 +1,74 @@
+/** The part of `tideline apply --dry-run` that checks the PostgreSQL database of the declared topics. */
+import type { TidelineClient } from '#client';
+import type { DatabaseFinding, DatabaseReport } from '#postgres';
+import type { Release } from '#view-files';
+import { ExitCode } from './exit-code.js';
+import { terminalText } from './terminal-text.js';
+
+export interface DatabaseOptions {
+  readonly postgres?: string;
+  readonly postgresSlot?: string;
+}
+
+/** Without a client, the check leaves out what only a cluster knows. */
+export type DatabaseTrial = (client: TidelineClient | null) => Promise<DatabaseReport>;
+
+const hasRecords = async (client: TidelineClient, topic: string, partition: number): Promise<boolean> => {
+  const { firstOffset, lastOffset } = await client.extent(topic, partition);
+  if (firstOffset > 1) return true;
+  for (let from: number = firstOffset; from <= lastOffset;) {
+    const { records, nextOffset } = await client.fetch(topic, { partition, from });
+    if (records.length > 0 || nextOffset <= from) return records.length > 0;
+    from = nextOffset;
+  }
+  return false;
+};
+
+/** Returns null if no topic has the option `postgres`, or no database is named. @throws (rejects) TidelineError `bad-option` */
+export const databaseTrialOf = async (release: Release, given: DatabaseOptions): Promise<DatabaseTrial | null> => {
+  if (!release.topics.some(({ postgres }) => postgres !== undefined)) return null;
+  const { loadOptions } = await import('#platform');
+  const flags = Object.entries({ postgres: given.postgres, 'postgres-slot': given.postgresSlot });
+  const argv = flags.flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
+  const options = loadOptions({ app: 'standalone', argv, env: process.env, checksTogether: false });
+  const { postgres: url, postgresSlot: slot } = options;
+  if (url === null) {
+    process.stderr.write('tideline: PostgreSQL is not checked without --postgres\n');
+    return null;
+  }
+  return async (client) => {
+    const { checkDatabase } = await import('#postgres');
+    const topics = release.followedTopics();
+    const existing = (await client?.describe())?.topics ?? [];
+    const isFollowing = existing.some(({ intake }) => intake !== undefined);
+    const report = await checkDatabase({ url, slot, topics, isFollowing });
+    const taken: DatabaseFinding[] = [];
+    for (const { name, intake, partitions } of existing) {
+      if (intake !== undefined || !topics.some((each) => each.name === name)) continue;
+      // The trial of the stored data says which topics the user may not read.
+      const written = partitions.map(({ partition }) => hasRecords(client!, name, partition).catch(() => false));
+      const detail = 'it has records of other writers, so it will not follow PostgreSQL: declare a new topic';
+      if ((await Promise.all(written)).includes(true)) taken.push({ topic: name, detail, sql: null, stops: true });
+    }
+    return { ...report, findings: [...report.findings, ...taken] };
+  };
+};
+
+/** Returns a script for `psql`, whose comments are the findings. A statement that mends several of them appears once. */
+export const scriptOf = ({ label, findings }: DatabaseReport): string[] => {
+  const isReady = !findings.some(({ stops }) => stops);
+  const hasSql = findings.some(({ sql }) => sql !== null);
+  const lines = findings.flatMap(({ topic, detail, sql, stops }, i) => [
+    `-- ${stops ? '' : 'warning: '}${topic === null ? '' : `topic ${topic}: `}${detail}`,
+    ...(sql === null || findings.findIndex((each) => each.sql === sql) < i ? [] : [sql]),
+  ]);
+  const head = `-- PostgreSQL at ${label} is ${isReady ? '' : 'not '}ready${hasSql ? '. A superuser can run this in that database:' : ''}`;
+  return [head, ...lines].map((line) => terminalText(line));
+};
+
+/** Sets the exit code if a finding stops a topic. */
+export const failIfStopped = ({ findings }: DatabaseReport): void => {
+  if (!findings.some(({ stops }) => stops)) return;
+  process.stderr.write('tideline: topics cannot use PostgreSQL until these problems are mended\n');
+  process.exitCode = ExitCode.Failed;
+};

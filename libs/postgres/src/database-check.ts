@@ -1,0 +1,79 @@
+import type { FollowedTopic, TidelineError } from '#kernel';
+import { connectionParametersOf } from './connection-parameters.js';
+import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
+import { serverProblemsOf, type ServerProblem } from './server-checks.js';
+import { tableShapesOf } from './table-shapes.js';
+
+const CHECKING = { name: 'tideline check', settings: { default_transaction_read_only: 'on' } };
+const INSUFFICIENT_PRIVILEGE = '42501';
+const SLOT = 'select database = current_database() is_here from pg_replication_slots where slot_name = $1';
+
+export interface DatabaseCheck {
+  readonly url: string;
+  readonly slot: string;
+  readonly topics: readonly FollowedTopic[];
+  /** Whether the cluster follows PostgreSQL already, so that a slot of this name is probably its own. */
+  readonly isFollowing: boolean;
+}
+
+export interface DatabaseFinding extends ServerProblem {
+  /** Null for a problem of the server, the role or the publication. */
+  readonly topic: string | null;
+}
+
+export interface DatabaseReport {
+  /** Tells people where the database is. It has no secret. */
+  readonly label: string;
+  /** The findings, in an order in which their SQL can be run. */
+  readonly findings: readonly DatabaseFinding[];
+}
+
+const slotProblemsOf = async (
+  connection: PostgresConnection,
+  { slot, isFollowing }: DatabaseCheck,
+): Promise<ServerProblem[]> => {
+  const [found] = await connection.rows(SLOT, [slot]);
+  const stops = found?.['is_here'] !== 't';
+  if (found === undefined || (isFollowing && !stops)) return [];
+  const whose = stops ? 'is not of this database' : 'exists, and only the cluster that has created it can use it';
+  return [{ detail: `the slot ${slot} ${whose}. --postgres-slot names another one`, sql: null, stops }];
+};
+
+const followingFindingsOf = async (
+  connection: PostgresConnection,
+  check: DatabaseCheck,
+): Promise<DatabaseFinding[]> => {
+  const { url, slot, topics } = check;
+  if (topics.length === 0) return [];
+  const ofServer = await serverProblemsOf(connection, slot);
+  // Only an attempt shows whether the server has a sender left, and whether a proxy passes such a connection on.
+  if (!ofServer.some(({ stops }) => stops)) {
+    const replication = new PostgresConnection(url, { ...CHECKING, isReplication: true });
+    await replication.rows('IDENTIFY_SYSTEM').catch(({ message }: Error) => {
+      ofServer.push({ detail: `a replication connection fails: ${message}`, sql: null, stops: true });
+    });
+    replication.close();
+  }
+  const shapes = await tableShapesOf(connection, slot, topics);
+  return [
+    ...[...ofServer, ...(await slotProblemsOf(connection, check))].map((problem) => ({ ...problem, topic: null })),
+    ...shapes.flatMap(({ topic, problems }) => problems.map((each) => ({ ...each, stops: true, topic: topic.name }))),
+  ];
+};
+
+/** Finds what would keep a node from using the database, and changes nothing. @throws (rejects) TidelineError `bad-option` for the URL */
+export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseReport> => {
+  const label = labelOf(check.url);
+  const connection = new PostgresConnection(check.url, CHECKING);
+  try {
+    return { label, findings: await followingFindingsOf(connection, check) };
+  } catch (error) {
+    const { message } = error as TidelineError;
+    const { dbname, user } = connectionParametersOf(check.url);
+    const mayNotConnect = sqlStateOf(error) === INSUFFICIENT_PRIVILEGE && message.includes(`"${dbname}"`);
+    const sql = mayNotConnect ? `GRANT CONNECT ON DATABASE ${quotedName(dbname)} TO ${quotedName(user)};` : null;
+    return { label, findings: [{ topic: null, detail: `the database is not checked: ${message}`, sql, stops: true }] };
+  } finally {
+    connection.close();
+  }
+};

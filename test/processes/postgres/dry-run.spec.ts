@@ -1,0 +1,145 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { buildProgram } from '../../../apps/cli/src/main.js';
+import { cleanups } from '../../../libs/kernel/src/testing/index.js';
+import { runTideline } from '../../support/command-line.js';
+import { reservePorts } from '../../support/free-ports.js';
+import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
+import { startRealCluster } from '../../support/real-cluster.js';
+import { rest } from '../backup/shop.js';
+import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, moveIn, projectFolder } from './bank.js';
+
+const NOTES = `export const notes = topic('notes', { value: z.object({ text: z.string() }), postgres: { table: 'Back "Office".No:tes' } });`;
+const NOTES_SQL = `
+  CREATE SCHEMA "Back ""Office""";
+  CREATE TABLE "Back ""Office"""."No:tes" (id int PRIMARY KEY, text text);
+  INSERT INTO "Back ""Office"""."No:tes" VALUES (1, 'hello');
+  ALTER TABLE "Back ""Office"""."No:tes" ENABLE ROW LEVEL SECURITY`;
+const TRACES = `SELECT (SELECT count(*) FROM pg_publication) AS publications, (SELECT count(*) FROM pg_replication_slots) AS slots`;
+
+/** Runs a dry run in this process. Its default address is a reserved port, at which nothing listens. */
+const dryRunWithoutNode = async (...args: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> => {
+  const { basePort, release } = await reservePorts(1);
+  const printed = { stdout: '', stderr: '' };
+  jest.spyOn(console, 'log').mockImplementation((line: string) => (printed.stdout += `${line}\n`));
+  jest.spyOn(process.stderr, 'write').mockImplementation((text) => Boolean((printed.stderr += String(text))));
+  try {
+    const program = buildProgram().setOptionValueWithSource('address', `127.0.0.1:${basePort}`, 'default');
+    await program.parseAsync(['apply', '--dry-run', ...args], { from: 'user' });
+    return { code: process.exitCode ?? 0, ...printed };
+  } finally {
+    process.exitCode = undefined;
+    jest.restoreAllMocks();
+    release();
+  }
+};
+
+const viewsOf = (...bindings: string[]): string => {
+  const path = join(projectFolder(), 'views.ts');
+  const value = 'z.object({ cents: z.int() })';
+  const topics = bindings.map(
+    (each, i) => `export const t${i} = topic('t${i}', { value: ${value}, postgres: ${each} });`,
+  );
+  writeFileSync(path, ["import { topic } from 'tideline/views';", "import { z } from 'zod';", ...topics].join('\n'));
+  return path;
+};
+
+(hasPostgres('apply --dry-run with a database') ? describe : describe.skip)('apply --dry-run', () => {
+  let server: PostgresServer;
+
+  beforeAll(async () => {
+    server = await startPostgres({ settings: { wal_level: 'replica' } });
+    await server.sql(`${BANK_SQL}; ${NOTES_SQL}; CREATE ROLE "No Body" LOGIN; REVOKE ALL ON SCHEMA public FROM PUBLIC`);
+  });
+  afterAll(() => server.stop());
+
+  const paste = (script: string, url = server.url): Promise<string> => {
+    server.write('pasted.sql', script);
+    return server.run('psql', '-X', '-v', 'ON_ERROR_STOP=1', '-f', 'pasted.sql', url);
+  };
+
+  test('prints all the SQL that a role without rights needs before a node runs, and changes nothing', async () => {
+    const views = bankViewsFile(NOTES);
+    const given = { postgres: server.url.replace('postgres@', 'No%20Body@'), 'postgres-slot': 'bank' };
+    const args = [views, '--postgres', given.postgres, '--postgres-slot', 'bank'];
+    const first = await dryRunWithoutNode(...args);
+    expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining('no node answers') });
+    expect(first.stdout.split('\n').filter((line) => /^\w/.test(line))).toEqual([
+      "ALTER SYSTEM SET wal_level = 'logical';",
+      'ALTER ROLE "No Body" REPLICATION;',
+      'CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true);',
+      "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();",
+      'GRANT USAGE ON SCHEMA "public" TO "No Body";',
+      'GRANT SELECT ON "public"."accounts" TO "No Body";',
+      'ALTER PUBLICATION "bank" ADD TABLE ONLY "public"."accounts";',
+      'ALTER PUBLICATION "bank" ADD TABLE ONLY "public"."outbox";',
+      'GRANT USAGE ON SCHEMA "Back ""Office""" TO "No Body";',
+      'GRANT SELECT ON "Back ""Office"""."No:tes" TO "No Body";',
+      'ALTER ROLE "No Body" BYPASSRLS;',
+      'ALTER PUBLICATION "bank" ADD TABLE ONLY "Back ""Office"""."No:tes";',
+    ]);
+    await paste(first.stdout);
+    await server.restart();
+    const ready = `-- PostgreSQL at 127.0.0.1:${server.port}/postgres is ready\n`;
+    expect(await dryRunWithoutNode(...args)).toMatchObject({ code: 0, stdout: ready });
+    expect(await server.sql(TRACES)).toEqual([{ publications: '1', slots: '0' }]);
+
+    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], given: { ...given, views } });
+    cleanups.push(() => cluster.stop());
+    const { basePort } = cluster.launcher.processes[0];
+    await moveIn(server, 1, 10);
+    await expectRowsOf(server, basePort);
+    await expectEventsOf(server, basePort);
+    expect(await rest(basePort, 'GET', '/views/notes/entries/1')).toEqual({ text: 'hello' });
+    const env = { TIDELINE_POSTGRES: given.postgres, TIDELINE_POSTGRES_SLOT: 'bank' };
+    const later = await runTideline(['-a', cluster.addresses[0], 'apply', views, '--dry-run'], env);
+    expect(later).toMatchObject({ code: 0, stdout: expect.stringContaining(`all topics are as declared\n${ready}`) });
+    expect((await dryRunWithoutNode(...args)).stdout).toContain('-- warning: the slot bank exists');
+  });
+
+  test('names each table that cannot be followed, publishes none, and has the findings as JSON', async () => {
+    const url = await server.createDatabase();
+    await server.sql(
+      `CREATE TABLE good (id int PRIMARY KEY, cents int); CREATE TABLE keyless (cents int); CREATE TABLE narrow (id int PRIMARY KEY)`,
+      undefined,
+      url,
+    );
+    const views = viewsOf(...['good', 'keyless', 'narrow', 'absent'].map((table) => `{ table: '${table}' }`));
+    const { code, stdout } = await dryRunWithoutNode(views, '--postgres', url, '--json');
+    expect(code).toBe(1);
+    expect(JSON.parse(stdout).filter(({ topic }: { topic: unknown }) => topic !== null)).toEqual([
+      { topic: 't1', detail: expect.stringContaining('needs a primary key'), sql: null, stops: true },
+      { topic: 't2', detail: expect.stringContaining('has no column cents'), sql: null, stops: true },
+      { topic: 't3', detail: 'table absent does not exist', sql: null, stops: true },
+    ]);
+    expect(await server.sql(TRACES, undefined, url)).toMatchObject([{ publications: '0' }]);
+  });
+
+  test('says why it cannot connect, with the right that is missing', async () => {
+    const url = await server.createDatabase();
+    const name = new URL(url).pathname.slice(1);
+    await server.sql(`REVOKE CONNECT ON DATABASE ${name} FROM PUBLIC`);
+    const args = [viewsOf("{ table: 'a' }"), '--postgres', url.replace('postgres@', 'No%20Body@')];
+    expect(await dryRunWithoutNode(...args)).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining(`\nGRANT CONNECT ON DATABASE "${name}" TO "No Body";\n`),
+    });
+  });
+
+  test('fails for a topic that has other records, and for a node that is named and does not answer', async () => {
+    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 't0,t1' });
+    cleanups.push(() => cluster.stop());
+    await rest(cluster.launcher.processes[0].basePort, 'PUT', '/views/t0/entries/1', { cents: 1 });
+    const views = viewsOf("{ table: 'accounts' }", "{ table: 'accounts' }");
+    const args = ['-a', cluster.addresses[0], 'apply', views, '--postgres', server.url];
+    const { code, stdout } = await runTideline([...args, '--dry-run']);
+    expect([code, stdout.match(/^-- topic .*? writers/gm)]).toEqual([
+      1,
+      ['-- topic t0: it has records of other writers'],
+    ]);
+    expect(await runTideline(args)).toMatchObject({ code: 2, stderr: expect.stringContaining('need --dry-run') });
+    await cluster.launcher.stop();
+    expect(await runTideline([...args, '--dry-run'])).toMatchObject({ code: 1, stdout: '' });
+  });
+});
