@@ -226,6 +226,10 @@ export class IntakeRun implements WriterRun, CopyingRun {
     );
     this.byName = new Map(this.topics.map((topic) => [topic.follows.name, topic]));
     state.topics = bound.map(({ stored }) => stored);
+    for (const { stored, target } of this.topics)
+      if (target.isBehind(state.progress.sequences[stored.group])) state.miss(stored, 'its log has lost records');
+    const sequences = Object.fromEntries(this.topics.map(({ stored, target }) => [stored.group, target.sequences]));
+    state.progress = { ...state.progress, sequences };
     if (this.isOver) return clusterId;
     await state.save();
     await Promise.all(this.topics.map(({ target }) => target.skip()));

@@ -24,6 +24,8 @@ export interface Progress {
   readonly position: number;
   /** The last transaction before `position`. */
   readonly last: Commit | null;
+  /** The `sequences` of each topic's target, by the topic's `group`. */
+  readonly sequences: Readonly<Record<number, readonly number[]>>;
 }
 
 export interface TopicState {
@@ -38,7 +40,7 @@ export interface TopicState {
   gap: string | null;
 }
 
-export const NO_PROGRESS: Progress = { clusterId: '', identity: null, position: 0, last: null };
+export const NO_PROGRESS: Progress = { clusterId: '', identity: null, position: 0, last: null, sequences: {} };
 
 export class IntakeState {
   /** The position in the last record that was appended. Only this one may be confirmed to the source. */

@@ -61,6 +61,8 @@ export const bytesOf = ({ key, value, type }: RecordInput): number =>
  */
 export class IntakeTarget {
   readonly entries: TopicEntries;
+  /** The number of each partition's last acknowledged batch. Appends change this list in place. */
+  readonly sequences: number[];
   /** Why an append waits; null while none does. */
   holdup: string | null = null;
   private isClosed = false;
@@ -71,6 +73,7 @@ export class IntakeTarget {
     private readonly writers: readonly BookmarkedWriter[],
   ) {
     this.entries = new TopicEntries(parts, topic);
+    this.sequences = writers.map(({ bookmark }) => bookmark!.sequence);
   }
 
   static async read(parts: TargetParts, topic: LogTopic): Promise<IntakeTarget> {
@@ -80,7 +83,12 @@ export class IntakeTarget {
       { length: partitions },
       (_, partition) => new BookmarkedWriter(parts, { topic: name, id, partition, partitions }, identity),
     );
-    await Promise.all(writers.map((writer) => writer.read()));
+    const read = async (writer: BookmarkedWriter, partition: number): Promise<void> => {
+      // A new or deposed leader may have an outdated bookmark, which `isBehind` would take for a loss.
+      await parts.log.barrier({ topic: name, id, partition }, { isUntimed: true });
+      await writer.read();
+    };
+    await Promise.all(writers.map(read));
     return new IntakeTarget(parts, topic, writers);
   }
 
@@ -96,6 +104,11 @@ export class IntakeTarget {
       position: Math.max(...bookmarks.map(({ rank }) => Math.floor(rank / 2))),
       time: Math.max(...bookmarks.map(({ rank, time }) => (rank % 2 === 0 ? time : 0))),
     };
+  }
+
+  /** Whether a partition lacks batches that it once had, as after the loss of a region. The numbers have 32 bits, and wrap. */
+  isBehind(earlier: readonly number[] = []): boolean {
+    return earlier.some((sequence, partition) => ((this.sequences[partition] - sequence) | 0) < 0);
   }
 
   /** Events without a key keep their order in the first partition. */
@@ -135,6 +148,7 @@ export class IntakeTarget {
     if (this.topic.intake !== undefined && records.some(({ value }) => value)) await this.untilRoom(partition);
     if (!(await writer.append(records, to ?? writer.bookmark!)))
       throw new TidelineError('condition-failed', 'another run of the intake has begun');
+    this.sequences[partition] = writer.bookmark!.sequence;
   }
 
   /** Appends a skip to each partition. */
