@@ -21,6 +21,8 @@ export const LONG_SPECS = [
   'test/recipes/restore.',
   'test/sim/every-scenario.',
   'test/sim/nodes/every-chore.',
+  'test/sim/nodes/intake/crossings.',
+  'test/sim/nodes/intake/stream-time.',
   'test/sim/nodes/membership.',
   'test/sim/nodes/stream-status.',
 ];

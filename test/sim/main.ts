@@ -8,6 +8,7 @@
  *     npm run sim -- --seeds 300 --nodes 3                     clusters of that size only
  *     npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
  *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
+ *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -15,6 +16,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { differenceOfTraces } from './checkers/same-trace.js';
 import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
+import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
@@ -39,6 +41,7 @@ const { values: options } = parseArgs({
     scenario: { type: 'string' },
     nodes: { type: 'string' },
     'whole-nodes': { type: 'boolean', default: false },
+    intake: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -58,13 +61,19 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
   return /^\d{1,10}$/.test(text) ? Number(text) : reject(`--${name} is a whole number`);
 };
 
-const { mutant, scenario, 'whole-nodes': isWhole } = options;
-const mutants: Readonly<Record<string, readonly Replacement[]>> = isWhole ? NODE_MUTANTS : MUTANTS;
+const { mutant, scenario, intake: isIntake } = options;
+const isWhole = options['whole-nodes'] || isIntake;
+const mutants: Readonly<Record<string, readonly Replacement[]>> = isIntake
+  ? INTAKE_MUTANTS
+  : isWhole
+    ? NODE_MUTANTS
+    : MUTANTS;
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
-if (!isWhole && (options.only !== undefined || options.verbose)) reject('--only and --verbose need --nodes');
+if (!isWhole && (options.only !== undefined || options.verbose))
+  reject('--only and --verbose need --nodes or --intake');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -99,12 +108,16 @@ const runsOfCore = async (): Promise<Runs> => {
 
 const runsOfWholeNodes = async (): Promise<Runs> => {
   const { CHORE_NAMES, runLife } = (await import(join(program, 'nodes', 'run.js'))) as typeof import('./nodes/run.js');
+  const { FAULT_NAMES, runIntake } = (await import(
+    join(program, 'nodes', 'intake', 'run.js')
+  )) as typeof import('./nodes/intake/run.js');
+  const [names, runOne] = isIntake ? [FAULT_NAMES, runIntake] : [CHORE_NAMES, runLife];
   const { only, verbose } = options;
-  if (only !== undefined && !CHORE_NAMES.includes(only)) reject(`chores: ${CHORE_NAMES.join(', ')}`);
+  if (only !== undefined && !names.includes(only)) reject(`${isIntake ? 'faults' : 'chores'}: ${names.join(', ')}`);
   // The output is bound now, because it belongs to the simulated processes during a run.
   const write = process.stdout.write.bind(process.stdout);
   const onNote = verbose ? (line: string) => void write(`${line}\n`) : undefined;
-  return { scenarioNames: [undefined], run: (seed) => runLife(seed, { only, onNote }) };
+  return { scenarioNames: [undefined], run: (seed) => runOne(seed, { only, onNote }) };
 };
 
 const { scenarioNames, run } = await (isWhole ? runsOfWholeNodes() : runsOfCore());
@@ -129,7 +142,10 @@ const replay = (seed: number, scenarioName: string | undefined): string =>
   Object.entries({ seed, nodes: options.nodes, mutant, scenario: scenarioName, only: options.only })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `--${name} ${/^[\w-]+$/.test(String(value)) ? value : JSON.stringify(value)}`)
-    .reduce((command, option) => `${command} ${option}`, `npm run sim --${isWhole ? ' --nodes' : ''}`);
+    .reduce(
+      (command, option) => `${command} ${option}`,
+      `npm run sim --${isIntake ? ' --intake' : isWhole ? ' --nodes' : ''}`,
+    );
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -219,7 +235,7 @@ const main = (): void => {
     print(
       `${runs} seeds from ${from}: ${failures} failed · ${(simulatedMs / 1000).toFixed(0)} simulated s in ${seconds.toFixed(1)} s (${(simulatedMs / 1000 / seconds).toFixed(0)} × real time, ${(simulatedMs / 1000 / cpuSeconds()).toFixed(0)} × processor time) · ${twice} run twice · ${events} events (${(events / seconds / 1000).toFixed(0)} k/s) · ${operations} operations${isWhole ? '' : ` · ${commits} commits`}`,
     );
-    print(`${isWhole ? 'chores' : 'faults'}: ${list(faults)}`);
+    print(`${isWhole && !isIntake ? 'chores' : 'faults'}: ${list(faults)}`);
     print(`seen: ${list(coverage)}`);
     if (only !== null && last !== null) print(`trace hash ${last.hash}`);
     else print(`trace hash ${hashes.reduce(combine, '0')}`);

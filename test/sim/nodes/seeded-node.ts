@@ -19,6 +19,7 @@ import {
   type Machine,
   type ProcessPort,
 } from '#platform';
+import type { Bookmark } from '#wire';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
@@ -45,7 +46,7 @@ export class SeededNode {
   isStopping = false;
   /** The bytes in use of its heap of 2 GiB. */
   heapBytes = 0;
-  /** Its way to the simulation's database; null until a process with `--postgres` has asked for it. */
+  /** Its way to the simulation's database; null unless its present process has asked for one. */
   source: MemorySource | null = null;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
@@ -99,6 +100,7 @@ export class SeededNode {
     const process = simulation.spawn(this.name);
     const signals = new EventEmitter();
     [this.launch, this.process, this.signals, this.isStopping, this.log] = [launch, process, signals, false, null];
+    this.source = null;
     process.eventMsMax = simulation.pick([0, 0.02, 0.1, 0.3]);
     if (disk.isDown) disk.restart();
     process.onEnd((end) => {
@@ -178,6 +180,21 @@ export class SeededNode {
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.kill(signal);
     await this.process?.ended;
+  }
+
+  /** Has the process give the lead of its partitions to other nodes. */
+  handOver(): void {
+    const { process, log } = this;
+    process?.io.defer(() => log?.node.handOver(() => undefined));
+  }
+
+  /** Returns the bookmark that this node's replica of the partition has for a writer; null without a replica. */
+  bookmarkOf(topic: string, partition: number, writer: number): Bookmark | null {
+    const { commandLog, node } = this.log ?? {};
+    const described = commandLog?.ports.cluster?.describe().topics.find(({ name }) => name === topic);
+    return (
+      (described && node?.group(described.partitions[partition].group)?.state.sessions.bookmarks.of(writer)) ?? null
+    );
   }
 
   emptyDisk(): void {

@@ -46,7 +46,6 @@ export interface MemoryCommit {
 }
 
 export interface MemorySlot {
-  readonly clusterId: string;
   confirmed: number;
   /** The confirmed position that a crash leaves. */
   saved: number;

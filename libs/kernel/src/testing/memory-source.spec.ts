@@ -10,8 +10,8 @@ const setUp = () => {
   const database = new MemoryDatabase({ clock: time, scheduler: time, rng: new SeededRng(1) });
   database.createTable('rows', ['note']);
   const follow = async (from = 0) => {
-    const session = new MemorySource(database).open([ROWS], 'cluster');
-    const claim = await time.until(session.claim(null));
+    const session = new MemorySource(database).open([ROWS]);
+    const claim = await time.until(session.claim('known'));
     await time.until(session.inspect());
     const confirmed = claim.keptFrom ?? (await time.until(session.renew()));
     const changes: SourceChange[] = [];

@@ -47,7 +47,10 @@ const callsOf = (topic: FollowedTopic, logged: LoggedChange): SinkCall[] => {
     return textOf(topic, (column, field) => (leftOut.includes(column) ? fields[field] : row[column]));
   };
   const isPartial = topic.fields.some(({ name, column }) => leftOut.includes(column ?? name));
-  const put = give({ key, value: isPartial ? { formerKey, length: 0, complete } : textOf(topic, (column) => row[column]) });
+  const put = give({
+    key,
+    value: isPartial ? { formerKey, length: 0, complete } : textOf(topic, (column) => row[column]),
+  });
   return formerKey === key ? [put] : [put, give({ key: formerKey, value: null })];
 };
 
@@ -120,12 +123,11 @@ class MemorySession implements SourceSession, Backend {
   private readonly rejections = new Set<(reason: Error) => void>();
   private inspected = new Map<string, Inspection>();
   private isTerminated = false;
-  private hasClaimed = false;
+  private isStreaming = false;
 
   constructor(
     readonly source: MemorySource,
     private readonly topics: readonly FollowedTopic[],
-    private readonly clusterId: string,
   ) {
     this.database = source.database;
     this.up = new Channel(source, this.database.options.scheduler);
@@ -133,14 +135,12 @@ class MemorySession implements SourceSession, Backend {
     this.ended = new Promise((resolve) => this.rejections.add(resolve));
   }
 
-  claim(): Promise<SourceClaim> {
+  /** A claim ends only the session that streams, as in PostgreSQL. */
+  claim(knownIdentity: string | null): Promise<SourceClaim> {
     return this.ask(() => {
-      const { slot, identity, end, backends } = this.database;
-      if (slot !== null && slot.clusterId !== this.clusterId) throw failure('the slot belongs to another cluster');
-      for (const other of backends)
-        if (other !== this && other instanceof MemorySession && other.hasClaimed)
-          other.terminate('another session has claimed the slot');
-      this.hasClaimed = true;
+      const { slot, identity, end } = this.database;
+      if (slot !== null && knownIdentity === null) throw failure('the slot belongs to another cluster');
+      this.holder?.terminate('another session has claimed the slot');
       return { identity, keptFrom: slot?.confirmed ?? null, end };
     });
   }
@@ -148,9 +148,10 @@ class MemorySession implements SourceSession, Backend {
   async renew(): Promise<number> {
     await this.release();
     return this.askAfterOpenTransactions(() => {
+      if (this.database.slot !== null) throw failure('the slot exists');
       this.database.advance(1);
       const { end } = this.database;
-      this.database.slot = { clusterId: this.clusterId, confirmed: end, saved: end };
+      this.database.slot = { confirmed: end, saved: end };
       return end;
     });
   }
@@ -169,9 +170,11 @@ class MemorySession implements SourceSession, Backend {
   stream({ from, confirmed }: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream {
     const { database } = this;
     const receiver = new Receiver(this, sink);
-    const topics = this.topics.filter(({ name }) => typeof this.inspected.get(name)?.fingerprint === 'string');
+    const topics = this.topics.filter(({ name, kind }) => kind !== 'table' || this.inspected.get(name)?.fingerprint);
     this.tell(() => {
       if (database.slot === null) return this.terminate('the slot does not exist');
+      if (this.holder !== undefined) return this.terminate('the slot is in use');
+      this.isStreaming = true;
       // PostgreSQL silently begins at the confirmed position if it is asked for an earlier one.
       let sentUpTo = Math.max(from, database.slot.confirmed);
       this.wake = () => {
@@ -240,7 +243,10 @@ class MemorySession implements SourceSession, Backend {
   }
 
   release(): Promise<void> {
-    return this.ask(() => void (this.database.slot = null));
+    return this.ask(() => {
+      if (this.holder !== undefined) throw failure('the slot is in use');
+      this.database.slot = null;
+    });
   }
 
   close(): void {
@@ -254,6 +260,10 @@ class MemorySession implements SourceSession, Backend {
     this.down.send(() => this.fail(reason));
   }
 
+  private get holder(): Backend | undefined {
+    return [...this.database.backends].find((each) => each instanceof MemorySession && each.isStreaming);
+  }
+
   private fail(reason: string): void {
     this.reason ??= failure(reason);
     for (const reject of this.rejections) reject(this.reason);
@@ -262,7 +272,7 @@ class MemorySession implements SourceSession, Backend {
 
   private callsOf(topics: readonly FollowedTopic[], { position, end, time, changes }: MemoryCommit): SinkCall[] {
     const calls = changes.flatMap((change) => topics.flatMap((topic) => callsOf(topic, change)));
-    return calls.length === 0 ? [] : [(sink) => sink.begin(position, time), ...calls, (sink) => sink.reach(end)];
+    return changes.length === 0 ? [] : [(sink) => sink.begin(position, time), ...calls, (sink) => sink.reach(end)];
   }
 
   private inspectionOf({ kind, origin, fields }: FollowedTopic): Inspection {
@@ -271,7 +281,7 @@ class MemorySession implements SourceSession, Backend {
     if (table === undefined) return { fingerprint: null, problem: `${origin} does not exist`, rowsEstimate: null };
     const { problem, publication, file, rows } = table;
     const parts = kind === 'table' ? [origin, publication, file, fields] : [origin, publication];
-    const isGiven = publication !== null && problem === null;
+    const isGiven = publication !== null && (problem === null || kind === 'outbox');
     return { fingerprint: isGiven ? JSON.stringify(parts) : null, problem, rowsEstimate: rows.size };
   }
 
@@ -324,13 +334,18 @@ export class MemorySource implements IntakeSource {
   readonly label = 'memory';
   /** While it is true, nothing passes in either direction, and nothing is lost. */
   isCut = false;
+  /** The sessions that have not ended, as far as the node knows. */
+  openSessions = 0;
 
   constructor(
     readonly database: MemoryDatabase,
     readonly scheduler: Scheduler = database.options.scheduler,
   ) {}
 
-  open(topics: readonly FollowedTopic[], clusterId: string): SourceSession {
-    return new MemorySession(this, topics, clusterId);
+  open(topics: readonly FollowedTopic[]): SourceSession {
+    const session = new MemorySession(this, topics);
+    this.openSessions++;
+    void session.ended.then(() => this.openSessions--);
+    return session;
   }
 }

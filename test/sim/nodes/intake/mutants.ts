@@ -1,0 +1,80 @@
+import type { Replacement } from '../../mutants.js';
+
+const APP = 'apps/materializer/src';
+const COPY = `${APP}/intake/table-copy.js`;
+const ROUND = `${APP}/intake/change-round.js`;
+const RUN = `${APP}/intake/intake-run.js`;
+const TARGET = `${APP}/intake/intake-target.js`;
+const WRITER = `${APP}/intake/change-writer.js`;
+
+/** Defects of the intake that whole nodes must find. */
+export const INTAKE_MUTANTS = {
+  /** A run takes over whatever bookmark it finds, so an earlier one can still append. */
+  'runs-are-not-fenced': [
+    {
+      file: TARGET,
+      find: 'if (!await writer.append(',
+      replace: 'while (!await writer.read() || !await writer.append(',
+    },
+    {
+      file: TARGET,
+      find: "throw new TidelineError('condition-failed', 'another run of the intake has begun')",
+      replace: '',
+    },
+  ],
+  'changes-are-appended-again': [{ file: TARGET, find: 'return rank > 2 * position + 1 ||', replace: 'return ' }],
+  'piece-is-appended-again': [{ file: TARGET, find: 'count <= time', replace: 'false' }],
+  'piece-counts-as-whole': [{ file: ROUND, find: 'last.position === unfinished', replace: 'false' }],
+  'received-is-confirmed': [
+    { file: WRITER, find: 'this.expected === null ? position : 0', replace: 'this.received.position' },
+  ],
+  'received-is-stored': [
+    { file: RUN, find: 'const moves = writer.appended', replace: 'const moves = writer.received' },
+    { file: RUN, find: '...writer.appended', replace: '...writer.received' },
+  ],
+  'read-skips-the-intake': [
+    { file: 'libs/view-reads/src/read-points.js', find: 'topic.intake !== undefined', replace: 'false' },
+  ],
+  'derived-read-skips-the-intake': [
+    { file: `${APP}/derived/upstream.js`, find: '(this.isBound(topic) ?', replace: '(false ?' },
+  ],
+  'question-in-flight-is-shared': [
+    { file: RUN, find: 'this.nextEnd = null;', replace: '' },
+    { file: RUN, find: 'if (!isInspected)', replace: 'this.nextEnd = null; if (!isInspected)' },
+  ],
+  'read-misses-a-migration': [{ file: RUN, find: 'if (!isInspected)', replace: 'if (false)' }],
+  'copy-deletes-nothing': [{ file: COPY, find: 'await this.deleteOthers(partition, keys)', replace: '' }],
+  'copy-appends-every-row': [{ file: COPY, find: '!isSameRow(rows[i]', replace: 'true || !isSameRow(rows[i]' }],
+  'position-moves-during-a-copy': [{ file: RUN, find: '&& !copies.holdsPosition', replace: '' }],
+  'former-row-is-old': [{ file: ROUND, find: 'rows?.set(change.key, value);', replace: '' }],
+  'gap-is-not-reported': [{ file: `${APP}/intake/intake-state.js`, find: 'topic.gap ??= reason', replace: '' }],
+  'last-transaction-is-not-compared': [{ file: RUN, find: 'diverged() {', replace: 'diverged() { return;' }],
+  'streams-go-by-log-time': [
+    {
+      file: `${APP}/streams/timekeeper.js`,
+      find: 'get isBehindIntake() {',
+      replace: 'get isBehindIntake() { return false;',
+    },
+  ],
+} as const satisfies Record<string, readonly Replacement[]>;
+
+/** The fault that reveals each mutant. */
+export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
+  'runs-are-not-fenced': 'pause in a large transaction',
+  'changes-are-appended-again': 'broken sessions',
+  'piece-is-appended-again': 'broken sessions in a large transaction',
+  'piece-counts-as-whole': 'large transaction',
+  'received-is-confirmed': 'moved leaders',
+  'received-is-stored': 'partition',
+  'read-skips-the-intake': 'other writes',
+  'derived-read-skips-the-intake': 'other writes',
+  'question-in-flight-is-shared': 'other writes',
+  'read-misses-a-migration': 'migration',
+  'copy-deletes-nothing': 'truncate',
+  'copy-appends-every-row': 'migration',
+  'position-moves-during-a-copy': 'truncate',
+  'former-row-is-old': 'large transaction',
+  'gap-is-not-reported': 'lost slot',
+  'last-transaction-is-not-compared': 'restored disk',
+  'streams-go-by-log-time': 'crash',
+};
