@@ -81,7 +81,11 @@ export function dataSourceOptions(url: string): DataSourceOptions {
 
 /** Opens the database and brings its tables up to date. Safe to call from several processes at once. */
 export async function openDataSource(url: string): Promise<DataSource> {
-  const dataSource = new DataSource(dataSourceOptions(url));
+  const options = dataSourceOptions(url);
+  // TypeORM would look for the driver by a computed name, which finds nothing in a bundle.
+  const dataSource = new DataSource(
+    options.type === 'postgres' ? { ...options, driver: (await import('pg')).default } : options,
+  );
   try {
     await dataSource.initialize();
     await migrate(dataSource);
