@@ -301,3 +301,24 @@ tests:
             exp_annotations:
               summary: Group bills is stuck in topic orders
               description: '`tideline group describe` shows the record and the error.'
+
+  - name: each problem of an intake is one alert, and a slot without a limit is only a warning
+    interval: 1m
+    input_series:
+      - { series: 'tideline_cluster_problems{job="t", instance="a", code="intake-stopped"}', values: 1x20 }
+      - { series: 'tideline_cluster_problems{job="t", instance="a", code="intake-gap"}', values: 1x20 }
+      - { series: 'tideline_cluster_problems{job="t", instance="a", code="slot-large"}', values: 1x20 }
+      - { series: 'tideline_cluster_problems{job="t", instance="a", code="slot-unbounded"}', values: 1x20 }
+      - { series: 'tideline_intake_up{job="t", instance="a", source="postgres"}', values: 0x20 }
+      - { series: 'tideline_intake_lag_seconds{job="t", instance="a", source="postgres"}', values: 60x20 }
+      - { series: 'tideline_intake_up{job="slow", instance="a", source="postgres"}', values: 1x20 }
+      - { series: 'tideline_intake_lag_seconds{job="slow", instance="a", source="postgres"}', values: 60x20 }
+    promql_expr_test:
+      - expr: count by (job, alertname, severity, code) (ALERTS{alertstate="firing", job!=""})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{job="t", alertname="TidelineIntakeStopped", severity="critical"}', value: 1 }
+          - { labels: '{job="t", alertname="TidelineSlotLarge", severity="critical"}', value: 1 }
+          - { labels: '{job="t", alertname="TidelineChangesMissing", severity="warning", code="intake-gap"}', value: 1 }
+          - { labels: '{job="t", alertname="TidelineProblem", severity="warning", code="slot-unbounded"}', value: 1 }
+          - { labels: '{job="slow", alertname="TidelineIntakeLag", severity="warning"}', value: 1 }

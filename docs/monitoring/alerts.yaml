@@ -26,7 +26,7 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-stopped|slot-large"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -97,6 +97,37 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'View {{ $labels.view }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind its log'
+
+      - alert: TidelineIntakeStopped
+        expr: max by (job) (tideline_cluster_problems{code="intake-stopped"}) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Topics do not follow PostgreSQL, so their default reads fail
+          description: '`tideline intake list` says why.'
+
+      - alert: TidelineSlotLarge
+        expr: max by (job) (tideline_cluster_problems{code="slot-large"}) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: PostgreSQL retains much of its log for the cluster, and its disk may fill
+          description: '`tideline intake list` shows the retained bytes. Watch pg_replication_slots too, since a stopped cluster reports nothing.'
+
+      - alert: TidelineChangesMissing
+        expr: max by (job, code) (tideline_cluster_problems{code=~"intake-gap|outlet-stopped"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A topic or a table lacks changes of the other side ({{ $labels.code }})'
+          description: '`tideline cluster status` names it, and says what to do.'
+
+      - alert: TidelineIntakeLag
+        expr: max by (job, source) (tideline_intake_lag_seconds and tideline_intake_up == 1) > 30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The intake of {{ $labels.source }} is {{ $value | humanizeDuration }} behind, and default reads wait for it'
 
       # A group that catches up is well, however far behind it is.
       - alert: TidelineGroupLag

@@ -10,7 +10,7 @@ const copyText = ({ rowsCopied, rowsEstimate }: Followed): string =>
 
 export const followedText = (followed: Followed): string => {
   const { state, hasGap } = followed;
-  const text = state === 'copying' ? copyText(followed) : state === 'waiting' ? 'waiting for its copy' : state;
+  const text = state === 'copying' ? copyText(followed) : state;
   return hasGap ? `${text}, with a gap` : text;
 };
 

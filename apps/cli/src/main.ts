@@ -12,6 +12,7 @@ import { registerExportCommand } from './commands/export.js';
 import { registerGroupCommands } from './commands/group.js';
 import { registerHistoryCommands } from './commands/history.js';
 import { registerImportCommand } from './commands/import.js';
+import { registerIntakeCommands } from './commands/intake.js';
 import { registerRecordCommands } from './commands/records.js';
 import { registerSnapshotCommands } from './commands/snapshot.js';
 import { registerStartCommand, runStart } from './commands/start.js';
@@ -70,6 +71,7 @@ export const buildProgram = (): Command => {
   registerEraseCommand(program);
   registerGroupCommands(program);
   registerTransactionCommands(program);
+  registerIntakeCommands(program);
   registerHistoryCommands(program);
   registerArchiveCommand(program);
   registerSnapshotCommands(program);

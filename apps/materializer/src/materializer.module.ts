@@ -126,6 +126,7 @@ const makeViewHost = (
     beats.outlets = host.outlets;
     beats.problemSources.add(() => host.outlets?.problems ?? []);
     beats.problemSources.add(() => host.intake?.problems ?? []);
+    if (host.intake !== null) beats.intakes.add(host.intake);
   }
   host.events.subscribe(
     logEvent(clock, (name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),

@@ -3,6 +3,7 @@ import type { Hello, Transport } from '#net';
 import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
 import { Supervisor, type ViewFiles } from '#view-files';
 import { DeclaredTopics, PlannedViews, joinedDeclarations, topicsOf, type Declarations } from '#views';
+import { reportIntakeMetrics } from './intake/intake-metrics.js';
 import { serveViewQuery } from './serve-view-query.js';
 import { TopicCreation } from './topic-creation.js';
 import { ViewHealth } from './view-health.js';
@@ -47,6 +48,7 @@ export class ViewService implements OnModuleInit {
     const { options, metrics, stop } = this.platform;
     this.viewHealth.start(this.health);
     stop.at('services', reportMetrics(metrics, host));
+    if (host.intake !== null) stop.at('services', reportIntakeMetrics(metrics, host.intake));
     this.followFiles();
     host.intake?.start();
     host.outlets?.start();

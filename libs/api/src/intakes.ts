@@ -3,7 +3,7 @@ export interface Followed {
   readonly kind: 'table' | 'outbox' | 'messages';
   /** The table, or the prefix of the messages. */
   readonly origin: string;
-  /** `waiting`: the topic is to be copied after another one. */
+  /** `waiting`: the topic waits for its source, or is to be copied after another one. */
   readonly state: 'following' | 'waiting' | 'copying' | 'stopped';
   /** The rows that the present copy has read, and the source's estimate of all rows. */
   readonly rowsCopied: number;

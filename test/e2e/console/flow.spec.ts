@@ -178,6 +178,49 @@ withBrowser('the flow of the data', () => {
   });
 
   // This test runs last, since the node then asks for credentials.
+  test('begins at the source of a bound topic, whose pages offer no writes', async () => {
+    const page = await console.open('#/flow');
+    const followed = {
+      kind: 'table',
+      origin: 'shop.orders',
+      state: 'copying',
+      rowsCopied: 250,
+      rowsEstimate: 1000,
+      hasGap: false,
+    };
+    const figures = { lagMs: 1200, lagBytes: 0, retainedBytes: 16 * 1024 ** 2 };
+    const intake = { node: 1, source: 'postgres', label: 'db/shop', state: 'following', ...figures, topics: [] };
+    const problems = [{ code: 'slot-unbounded', detail: 'set a limit', isWarning: true }];
+    await page.route('**/v1/cluster', async (route) =>
+      route.fulfill({ json: { ...((await (await route.fetch()).json()) as object), intakes: [intake], problems } }),
+    );
+    await page.route('**/v1/topics', async (route) => {
+      const { topics } = (await (await route.fetch()).json()) as TopicList;
+      const bound = topics.map((topic) =>
+        topic.name === 'orders' ? { ...topic, intake: 'postgres', followed } : topic,
+      );
+      await route.fulfill({ json: { topics: bound } });
+    });
+    await lookAgain(page);
+    await expectSoon(
+      () => boxOf(page, 'source PostgreSQL').textContent(),
+      'source PostgreSQLlag 1.2 s · retains 16.0 MiB copying, 25 % +1 To topic orders.',
+    );
+    await page.getByRole('link', { name: '1 of 1 node up', exact: true }).click();
+    await page.getByText('Warning slot-unbounded').waitFor();
+    await page.getByRole('row', { name: 'PostgreSQL db/shop following 1 1.2 s 0 B 16.0 MiB' }).waitFor();
+
+    const writes = page.getByRole('button', { name: /^(New entry|Edit|Delete|Append|Append again)$/ });
+    await page.evaluate("location.hash = '#/views/orders'");
+    await page.getByText('This topic follows the table shop.orders of PostgreSQL').waitFor();
+    await page.getByRole('link', { name: 'o1', exact: true }).click();
+    await page.getByText('Written at offset').waitFor();
+    expect(await writes.count()).toBe(0);
+    await page.getByRole('link', { name: 'Log', exact: true }).click();
+    await page.getByRole('button', { name: 'Export JSON' }).waitFor();
+    expect(await writes.count()).toBe(0);
+  });
+
   test('has only what the user may see', async () => {
     const as = (name: string) => ({
       authorization: `Basic ${Buffer.from(`${name}:${name}'s secret`).toString('base64')}`,

@@ -104,13 +104,13 @@ export const troublesOfOutlet = ({ topic, state }: Outlet, ofCluster: Cluster['p
   return state === 'filling' ? [busy('being filled')] : [];
 };
 
-const TITLES_OF_BINDINGS = { 'intake-unbound': 'differs from its declaration', 'outlet-stopped': 'outlet stopped' };
+const TITLES_OF_BINDINGS = { 'intake-unbound': 'not as declared', 'outlet-stopped': 'outlet stopped' };
 
 const troublesOfBinding = ({ name, followed }: Topic, ofCluster: Cluster['problems']): Trouble[] => {
   const troubles: Trouble[] = [];
   if (followed?.state === 'stopped') troubles.push(bad('not followed', detailOf('intake-stopped', name, ofCluster)));
   if (followed?.state === 'copying') troubles.push(busy('being copied'));
-  if (followed?.state === 'waiting') troubles.push(busy('waits for its copy'));
+  if (followed?.state === 'waiting') troubles.push(busy('waiting', 'for its source or its copy'));
   if (followed?.hasGap) troubles.push(bad('gap', detailOf('intake-gap', name, ofCluster)));
   for (const [code, title] of Object.entries(TITLES_OF_BINDINGS)) {
     const detail = detailOf(code, name, ofCluster);

@@ -5,6 +5,7 @@ import { deadLetterOperations } from './dead-letters.js';
 import { entryOperations } from './entries.js';
 import { groupOperations } from './groups.js';
 import { historyOperations } from './history.js';
+import { intakeOperations } from './intakes.js';
 import { listOperations } from './lists.js';
 import { openTransactionOperations } from './open-transactions.js';
 import type { AnyOperation } from './operation.js';
@@ -23,6 +24,7 @@ export const operationsOf = (services: GatewayServices, users: UserAdministratio
   ...transactionOperations(services),
   ...topicOperations(services),
   ...clusterOperations(services),
+  ...intakeOperations(services),
   ...recordOperations(services),
   ...schemaOperations(services),
   ...viewOperations(services),

@@ -140,7 +140,7 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-export const topicOperations = ({ topics, records, deletion, writes, limits }: GatewayServices) => {
+export const topicOperations = ({ topics, records, deletion, intakes, limits }: GatewayServices) => {
   const describe = async (user: User, name: string) => {
     user.know(name);
     const [topic] = await topics.describeTopics(user, name);
@@ -248,6 +248,7 @@ export const topicOperations = ({ topics, records, deletion, writes, limits }: G
       description:
         'It needs the right `admin`, and appends a deletion of the type `tideline.erase`, which no handler of a projection gets. ' +
         'A projection that names its own keys loses the state under this key, too. Aggregates of events do not change. ' +
+        'In a topic that follows a table of PostgreSQL, the row must have been deleted. ' +
         "The key's history then begins at that record. Its earlier records stay in the log, and in snapshots, until the topic's retention ends.",
       body: parameters({ key: Type.String({ description: 'The key' }), keyEncoding }),
       answers: {
@@ -257,7 +258,7 @@ export const topicOperations = ({ topics, records, deletion, writes, limits }: G
         ),
       },
       run: async ({ topic, key, keyEncoding: encoding }, { user }) => {
-        const place = await writes.erase(user, topic, keyOf(key, encoding, limits));
+        const place = await intakes.erase(user, topic, keyOf(key, encoding, limits));
         const { retention } = (await topics.describe(user)).topics.find(({ name }) => name === topic)!;
         return { json: { topic, ...place, retentionMs: retention === 'state' ? 0 : retention.ms } satisfies ErasedKey };
       },

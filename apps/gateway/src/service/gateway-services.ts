@@ -22,6 +22,7 @@ import { ConstrainedAppends } from '../constraints/constrained-appends.js';
 import { ConstrainedCommits } from '../constraints/constrained-commits.js';
 import { DeadLetterReplays } from '../groups/dead-letter-replays.js';
 import { Groups } from '../groups/groups.js';
+import { Intakes } from './intakes.js';
 import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
@@ -121,6 +122,7 @@ export class GatewayServices {
   readonly records: RecordReader;
   readonly recordsEnd: RecordsEnd;
   readonly deletion: RecordDeletion;
+  readonly intakes: Intakes;
   readonly search: TopicSearch;
   readonly history: EntryHistory;
   readonly entrySearch: EntrySearch;
@@ -210,6 +212,7 @@ export class GatewayServices {
     const recordParts = { ...parts, streams: this.streams, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
+    this.intakes = new Intakes({ ...basics, cluster, declared, reads: this.reads, writes: this.writes });
     const systemParts = {
       ...parts,
       except: EXCEPTIONS.system,

@@ -16,6 +16,7 @@ import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { ConsumedRecords } from './consumed-records.js';
 import { planOf, topicNamesOf } from './round-plan.js';
+import { notRun } from './round-queue.js';
 import { checkTransaction, commandFailed, withFailedKey } from './transaction-checks.js';
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
 import { digestOf } from './request-names.js';
@@ -78,6 +79,7 @@ export class Transactor {
       }
     if (request.consumed !== null && request.consumed.letterLog === undefined)
       await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
+    await this.drainIntakes(request, topics, leftMs());
     return this.inRound(user, request, allowed, topics, { calls, leftMs });
   }
 
@@ -93,6 +95,22 @@ export class Transactor {
       found.set(name, await (needsView || isComputed ? topics.view(name) : topics.topic(name)));
     }
     return found;
+  }
+
+  /**
+   * An intake appends one transaction of its source to each partition by itself, so the caller may have read a part of one. After the drain,
+   * the rest has arrived too, and fails the conditions on what was read without it.
+   */
+  private async drainIntakes(
+    request: TransactionRequest,
+    topics: ReadonlyMap<string, LogTopic>,
+    timeoutMs: number,
+  ): Promise<void> {
+    const bound = readsOf(request).filter(({ topic }) => topics.get(topic)!.intake !== undefined);
+    const drains = [...new Set(bound.map(({ topic }) => topic))].map((topic) =>
+      this.parts.views.drainIntake!({ topic, timeoutMs, wanted: null, isForwarded: false }),
+    );
+    await Promise.all(drains).catch((thrown: unknown) => Promise.reject(notRun(toTidelineError(thrown))));
   }
 
   private async inOneBatch(user: User, request: TransactionRequest, timeoutMs: number): Promise<TransactionOutcome> {

@@ -1,5 +1,13 @@
 import type { ClusterDescription } from '#command-log';
-import { TidelineError, pause, retryDelayMs, toTidelineError, waitAtMost, type FollowedTopic } from '#kernel';
+import {
+  TidelineError,
+  isTidelineError,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+  waitAtMost,
+  type FollowedTopic,
+} from '#kernel';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
@@ -8,6 +16,7 @@ import { IntakeState } from './intake-state.js';
 const RETRY = { minMs: 20, maxMs: 2_000 };
 /** Readers have a refusing source asked again at most this often. */
 const HURRY_MS = 100;
+const REPEATS_MAX = 4;
 const DRAIN_RETRY = { minMs: 2, maxMs: 50 };
 /** Other failures than the source's refusal are reported once this many runs in a row have had one. */
 const FAILURES_REPORTED = 4;
@@ -93,17 +102,31 @@ export class IntakeRuns {
     }
   }
 
-  /** Ends the present run, and does the work before the next one begins. */
+  /**
+   * Ends the present run, and does the work before the next one begins. The work is repeated if its save fails the bookmark: the last save of
+   * that run may still be under way, and a bookmark that is read just after an append may be outdated.
+   */
   between<Result>(work: () => Promise<Result>): Promise<Result> {
-    const done = this.inTurn(work);
+    const done = this.inTurn(async () => {
+      for (let failures = 0; ; failures++) {
+        try {
+          return await work();
+        } catch (error) {
+          if (!isTidelineError(error, 'condition-failed') || failures === REPEATS_MAX) throw error;
+          await pause(this.parts.scheduler, retryDelayMs(failures, RETRY));
+        }
+      }
+    });
     this.run?.restart();
     return done;
   }
 
   /** Resolves when the source keeps nothing for the intake. No topic may be bound. */
-  async release(): Promise<void> {
-    const end = await this.between(() => this.attempt());
-    if (typeof end !== 'string') throw end.error;
+  release(): Promise<void> {
+    return this.between(async () => {
+      const end = await this.attempt();
+      if (typeof end !== 'string') throw end.error;
+    });
   }
 
   /** The last run that has known its topics. */

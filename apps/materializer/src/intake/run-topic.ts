@@ -1,4 +1,4 @@
-import { TidelineError, type FollowedTopic, type Inspection } from '#kernel';
+import { TidelineError, confidential, type FollowedTopic, type Inspection } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeStatus } from '#wire';
 import type { StreamedTopic } from './change-writer.js';
@@ -68,15 +68,20 @@ export class RunTopic implements StreamedTopic {
 
   /** Why the topic does not go on until somebody acts, or null. */
   get problem(): string | null {
+    return this.why === null ? null : `topic ${this.follows.name}: ${this.why}`;
+  }
+
+  private get why(): string | null {
     const { stage } = this;
-    const why = stage.name === 'stopped' ? stage.problem : 'failure' in stage ? stage.failure : null;
-    return why === null ? null : `topic ${this.follows.name}: ${why}`;
+    return stage.name === 'stopped' ? stage.problem : 'failure' in stage ? stage.failure : null;
   }
 
   /** Returns why the topic cannot have all changes now, or null if it is fed. */
   get refusal(): TidelineError | null {
-    const { stage, problem } = this;
+    const { stage, why } = this;
     if (stage.name === 'fed') return null;
+    // The reason names tables and columns, and the reader may have the right to a derived view alone.
+    const problem = why === null ? null : `topic ${this.follows.name}: ${confidential([this.follows.name], why)}`;
     if (stage.name === 'stopped') return lastingRefusal(problem!);
     // The next attempt of a failed copy may come in time for the reader.
     if (problem !== null) return new TidelineError('not-ready', problem);

@@ -276,6 +276,8 @@ const rejectionOf = (
     stream && topics.find(({ name, shared: origin }) => origin && [topic.name, stream.target].includes(name));
   if (shared)
     return `topic ${shared.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
+  if (topics.some(({ name, intake }) => name === stream?.target && intake !== undefined))
+    return `its target ${stream!.target} follows PostgreSQL and takes no writes`;
   const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
   if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;

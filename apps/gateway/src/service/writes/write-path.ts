@@ -18,6 +18,7 @@ import {
   PUT_IF,
   decodeRecords,
   encodeConditionalOp,
+  encodeGuard,
   partitionOfIdempotencyKey,
   type EntryCondition,
   type RecordInput,
@@ -376,8 +377,16 @@ export class WritePath {
     });
   }
 
-  /** Appends the record that erases a key from a topic's views. @throws (rejects) `forbidden` · `unknown-topic` · `unsupported-version` … */
-  async erase(user: User, name: string, key: Buffer): Promise<{ readonly partition: number; readonly offset: Offset }> {
+  /**
+   * Appends the record that erases a key from a topic's views. With `ifPresent`, a key that has an entry is refused with that error.
+   * @throws (rejects) `forbidden` · `unknown-topic` · `unsupported-version` …
+   */
+  async erase(
+    user: User,
+    name: string,
+    key: Buffer,
+    ifPresent?: TidelineError,
+  ): Promise<{ readonly partition: number; readonly offset: Offset }> {
     const { topics, level, limits, admission, producer, constrained } = this.parts;
     user.allowAll('admin', name);
     checkKey(key, limits);
@@ -385,8 +394,20 @@ export class WritePath {
     level.assert(LEVEL_OF.erasures, 'the erasing of keys');
     const topic = await topics.topic(name);
     const own = isScattered(topic) ? (await this.places.in(name, topic))(key) : partitionOf(key, topic.partitions);
-    const allowed = admission.allow(user, name, [encodeErasure(name, key)], EXCEPTIONS.erasure);
+    const guards = ifPresent ? [{ key, op: encodeGuard([{ key, condition: { kind: 'absent' } }], 1) }] : [];
+    const allowed = admission.allow(user, name, [...guards, encodeErasure(name, key)], EXCEPTIONS.erasure);
     const admitted = allowed.map(admission.into(user, topic, own, EXCEPTIONS.erasure));
+    if (ifPresent) {
+      const { partition, lastOffset, results } = await this.appendTo(
+        user,
+        { topic: name, partition: own },
+        admitted,
+        true,
+      );
+      if (results instanceof TidelineError) throw results;
+      if (!results[0].ok) throw ifPresent;
+      return { partition, offset: lastOffset };
+    }
     const plain = (): Promise<ProducedRecords> => producer.append({ topic: name, partition: own }, admitted, 'quorum');
     const append = { user, idempotencyKey: null, deadlineMs: this.deadlineMs(), plain };
     const { partition, lastOffset } = await (constrained.has(name)

@@ -1,0 +1,90 @@
+import type { Command } from 'commander';
+import type { Cluster, IntakeChange } from '#api';
+import { confirmByTyping, confirmClusterId } from '../confirmation.js';
+import { followedText, intakeText } from '../intake-texts.js';
+import { printObject, printRows } from '../output.js';
+import { restJson } from '../rest.js';
+import { asWrite, formatOf, withClient } from '../session.js';
+import { terminalText } from '../terminal-text.js';
+
+const GAP_NOTES = `
+Events cannot be copied again. So after a lost slot, a failover or a restore, a
+topic of an outbox or of messages may lack some, and the status has intake-gap.
+Send those events again if you need them. It needs the right admin on the topic.`;
+
+const REMOVE_NOTES = `
+The topics keep their entries and take writes, and are not bound again. Take
+postgres out of their declarations. With the last topic, the slot and the
+publication are dropped, so that PostgreSQL retains nothing more for the cluster.
+Run it while the nodes still have --postgres. It needs the right admin, and
+cannot be undone.`;
+
+const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}/intake`;
+
+const list = async (command: Command): Promise<void> => {
+  const format = formatOf(command);
+  const { intakes = [], problems } = await restJson<Cluster>(command, 'GET', '/v1/cluster');
+  const reported = intakes.flatMap(({ topics }) => topics);
+  const { topics } = await withClient(command, ({ client }) => client.describe());
+  const unreported = topics
+    .filter(({ name, intake }) => intake !== undefined && !reported.some((topic) => topic.name === name))
+    .map(({ name }) => name);
+  if (format === 'json') return printObject(format, { intakes, unreported });
+  for (const intake of intakes) console.log(intakeText(intake));
+  printRows(format, [
+    ...reported.map((each) => ({ topic: each.name, kind: each.kind, origin: each.origin, state: followedText(each) })),
+    ...unreported.map((topic) => ({ topic, kind: null, origin: null, state: 'bound, and no node reports it' })),
+  ]);
+  for (const { code, detail, isWarning } of problems)
+    if (/^(intake|slot)-/.test(code)) console.log(`${isWarning ? 'warning: ' : ''}${terminalText(detail, '\n')}`);
+};
+
+const confirmRemoval = async (command: Command, topic: string | undefined): Promise<void> => {
+  if (topic === undefined) {
+    console.error('No topic will follow PostgreSQL any more, and the slot and the publication will be dropped.');
+    return confirmClusterId('intake remove', (await restJson<Cluster>(command, 'GET', '/v1/cluster')).id);
+  }
+  return confirmByTyping({
+    command: 'intake remove',
+    question: `Type the name of the topic to unbind it for good, ${terminalText(topic)}: `,
+    expected: topic,
+    refusal: 'nothing is changed: the name was not typed',
+  });
+};
+
+/** `tideline intake list|accept-gap|remove`. */
+export const registerIntakeCommands = (program: Command): void => {
+  const intake = program.command('intake').description('the topics that follow PostgreSQL: list, accept-gap, remove');
+
+  intake
+    .command('list')
+    .description("show the source's lag and retained bytes, and each topic's state with the progress of its copy")
+    .action((_options: unknown, command: Command) => list(command));
+
+  intake
+    .command('accept-gap')
+    .description('accept that a topic may lack events, which ends its problem in the status')
+    .argument('<topic>')
+    .addHelpText('after', GAP_NOTES)
+    .action(async (topic: string, _options: unknown, command: Command) => {
+      const format = formatOf(command);
+      const { topics } = await asWrite(restJson<IntakeChange>(command, 'POST', `${pathOf(topic)}/accept-gap`));
+      if (format === 'json') printObject(format, { topics });
+      else console.log(topics.length > 0 ? `the gap of topic ${topic} is accepted` : `topic ${topic} has no gap`);
+    });
+
+  intake
+    .command('remove')
+    .description('make a followed topic, or all of them, ordinary topics')
+    .argument('[topic]')
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .addHelpText('after', REMOVE_NOTES)
+    .action(async (topic: string | undefined, { yes = false }: { yes?: boolean }, command: Command) => {
+      const format = formatOf(command);
+      if (!yes) await confirmRemoval(command, topic);
+      const path = topic === undefined ? '/v1/cluster/intake' : pathOf(topic);
+      const { topics } = await asWrite(restJson<IntakeChange>(command, 'DELETE', path));
+      if (format === 'json') printObject(format, { topics });
+      else console.log(topics.length > 0 ? `ordinary topics from now on: ${topics.join(', ')}` : 'no topic was bound');
+    });
+};

@@ -1,0 +1,42 @@
+import type { IntakeChange } from '#api';
+import { array, json, object, string } from '../json/answer-schemas.js';
+import type { GatewayServices } from '../service/gateway-services.js';
+import { operation } from './operation.js';
+
+const changed = (description: string) => ({ 200: json(description, object({ topics: array(string) })) });
+
+const REMOVAL =
+  'It needs the right `admin` on the whole cluster. A topic keeps its entries, takes writes, and is not bound again. ' +
+  'With the last topic, the slot and the publication are dropped in PostgreSQL.';
+
+/** Operations that change what an intake follows. `GET /v1/cluster` and the topics' descriptions show its state. */
+export const intakeOperations = ({ intakes }: GatewayServices) => [
+  operation({
+    id: 'acceptGap',
+    route: 'POST /v1/topics/:topic/intake/accept-gap',
+    summary: 'Accepts that a followed topic may lack events, which ends the problem `intake-gap`',
+    description: 'It needs the right `admin` on the topic.',
+    answers: changed('The topic, if it had a gap'),
+    run: async ({ topic }, { user }) => ({
+      json: { topics: await intakes.acceptGap(user, topic) } satisfies IntakeChange,
+    }),
+  }),
+  operation({
+    id: 'unbindTopic',
+    route: 'DELETE /v1/topics/:topic/intake',
+    summary: 'Makes a followed topic an ordinary one',
+    description: REMOVAL,
+    answers: changed('The topic'),
+    run: async ({ topic }, { user }) => ({
+      json: { topics: await intakes.remove(user, topic) } satisfies IntakeChange,
+    }),
+  }),
+  operation({
+    id: 'removeIntake',
+    route: 'DELETE /v1/cluster/intake',
+    summary: 'Makes all followed topics ordinary ones',
+    description: REMOVAL,
+    answers: changed('The topics that were bound'),
+    run: async (_asked, { user }) => ({ json: { topics: await intakes.remove(user, null) } satisfies IntakeChange }),
+  }),
+];
