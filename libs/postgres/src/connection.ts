@@ -91,7 +91,11 @@ const optionsOf = (ofUrl: string | undefined, settings: ConnectionOptions['setti
     ofUrl ?? '',
   );
 
-const IDENTITY = `SELECT pg_backend_pid() AS pid, current_setting('tideline.is_direct', true) AS "isDirect"`;
+/** The statement also lifts two more timeouts of the role. They are not among `SETTINGS`, since earlier versions refuse their names. */
+const IDENTITY = `
+  SELECT pg_backend_pid() AS pid, current_setting('tideline.is_direct', true) AS "isDirect", (
+    SELECT count(set_config(name, '0', false)) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[]) name
+    WHERE current_setting('tideline.is_direct', true) = 'on' AND current_setting(name, true) <> '0')`;
 /** A backend that waits for its client has not got the statement, or its answer does not arrive. A stream answers each confirmation. */
 const AT_WORK = `
   SELECT FROM pg_stat_activity WHERE pid = $1 AND application_name = current_setting('application_name')

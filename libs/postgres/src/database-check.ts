@@ -45,7 +45,10 @@ const followingFindingsOf = async (
 ): Promise<DatabaseFinding[]> => {
   const { url, slot, topics } = check;
   if (topics.length === 0) return [];
-  const ofServer = await serverProblemsOf(connection, slot);
+  const ofServer = (await serverProblemsOf(connection, slot)).map(({ stopsCopies = false, ...problem }) => ({
+    ...problem,
+    stops: problem.stops || stopsCopies,
+  }));
   // Only an attempt shows whether the server has a sender left, and whether a proxy passes such a connection on.
   if (!ofServer.some(({ stops }) => stops)) {
     const replication = new PostgresConnection(url, { ...CHECKING, isReplication: true });

@@ -2,12 +2,16 @@ import { quotedName, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './table-shapes.js';
 
 const VERSION_MIN = 140_000;
+/** The slots and senders that the proposed SQL adds, for connections that have not ended yet and for backups. */
+const SPARE = 4;
 /** The `application_name` of an intake's connections begins with this. */
 export const APPLICATION_PREFIX = 'tideline intake ';
 
 export interface ServerProblem extends DatabaseProblem {
   /** False for a warning, with which the intake runs. */
   readonly stops: boolean;
+  /** True if the stream may go on, but no table can be copied. */
+  readonly stopsCopies?: true;
 }
 
 const SERVER = `
@@ -18,8 +22,9 @@ const SERVER = `
     has_database_privilege(current_database(), 'create') may_create,
     (select pubinsert and pubupdate and pubdelete and pubtruncate and to_jsonb(p) -> 'pubviaroot' = 'true'
       from pg_publication p where pubname = $1) publishes_all,
-    least(current_setting('max_replication_slots')::int - (select count(*) from pg_replication_slots where slot_name <> $1 and not temporary),
-      current_setting('max_wal_senders')::int) free_slots`;
+    current_setting('max_replication_slots') max_replication_slots, current_setting('max_wal_senders') max_wal_senders,
+    (select count(*) from pg_replication_slots where slot_name <> $1 and not temporary) other_slots,
+    (select count(*) from pg_stat_replication where not starts_with(application_name, '${APPLICATION_PREFIX}')) other_senders`;
 
 export const creationOf = (publication: string): string =>
   `CREATE PUBLICATION ${quotedName(publication)} WITH (publish_via_partition_root = true);`;
@@ -34,6 +39,12 @@ export const serverProblemsOf = async (connection: PostgresConnection, slot: str
   const [server] = await connection.rows(SERVER, [slot]);
   const stop = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: true });
   const publication = quotedName(slot);
+  const shortageOf = (setting: string, used: string): ServerProblem | false => {
+    const needed = Number(server[used]) + 2;
+    const detail = `${setting} must leave two for the intake's stream and its copies, which takes a restart of the server`;
+    const sql = `ALTER SYSTEM SET ${setting} = ${needed + SPARE};`;
+    return Number(server[setting]) < needed && { detail, sql, stops: false, stopsCopies: true };
+  };
   if (Number(server['version']) < VERSION_MIN) return [stop('PostgreSQL must be of version 14 or later')];
   return [
     server['is_standby'] === 't' && stop('the server is a standby, and the intake needs the primary'),
@@ -51,12 +62,8 @@ export const serverProblemsOf = async (connection: PostgresConnection, slot: str
         `the publication ${slot} leaves out changes`,
         `ALTER PUBLICATION ${publication} SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = true);`,
       ),
-    Number(server['free_slots']) < 2 && {
-      ...stop(
-        'the intake needs two of max_replication_slots and of max_wal_senders: one for its stream, and one for copies',
-      ),
-      stops: false,
-    },
+    shortageOf('max_replication_slots', 'other_slots'),
+    shortageOf('max_wal_senders', 'other_senders'),
     server['keep_size'] === '-1' && { ...UNBOUNDED_SLOT, stops: false },
   ].filter((problem) => problem !== false);
 };

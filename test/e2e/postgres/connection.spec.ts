@@ -199,6 +199,14 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     expect(await open(urlOf('postgres', `options=${options}`)).arrays(settings)).toEqual([['UTC', 'tideline', '7MB']]);
   });
 
+  test("lifts the role's timeouts, which would end a long copy", async () => {
+    const timeouts = `SELECT name, setting FROM pg_settings WHERE name ~ '^(statement|idle_session|transaction)_timeout'`;
+    await plain.sql('CREATE ROLE hasty LOGIN');
+    for (const { name } of await plain.sql(timeouts)) await plain.sql(`ALTER ROLE hasty SET ${name} = '1min'`);
+    const rows = await open(urlOf('hasty', '', plain)).rows(timeouts);
+    expect(new Set(rows.map(({ setting }) => setting))).toEqual(new Set(['0']));
+  });
+
   const startProxy = async (change?: (sent: Buffer) => Buffer) => {
     const proxy = await Forwarder.start(plain.port, change);
     cleanups.push(() => proxy.close());

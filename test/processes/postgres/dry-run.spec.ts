@@ -49,7 +49,7 @@ const viewsOf = (...bindings: string[]): string => {
   let server: PostgresServer;
 
   beforeAll(async () => {
-    server = await startPostgres({ settings: { wal_level: 'replica' } });
+    server = await startPostgres({ settings: { wal_level: 'replica', max_replication_slots: 1 } });
     await server.sql(`${BANK_SQL}; ${NOTES_SQL}; CREATE ROLE "No Body" LOGIN; REVOKE ALL ON SCHEMA public FROM PUBLIC`);
   });
   afterAll(() => server.stop());
@@ -69,6 +69,7 @@ const viewsOf = (...bindings: string[]): string => {
       "ALTER SYSTEM SET wal_level = 'logical';",
       'ALTER ROLE "No Body" REPLICATION;',
       'CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true);',
+      'ALTER SYSTEM SET max_replication_slots = 6;',
       "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();",
       'GRANT USAGE ON SCHEMA "public" TO "No Body";',
       'GRANT SELECT ON "public"."accounts" TO "No Body";',
