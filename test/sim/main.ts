@@ -9,6 +9,7 @@
  *     npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
  *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
  *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
+ *     npm run sim -- --outlet --seeds 50 [--only split]        whole nodes that fill a table in memory
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -18,6 +19,7 @@ import { differenceOfTraces } from './checkers/same-trace.js';
 import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
+import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
 import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
@@ -42,6 +44,7 @@ const { values: options } = parseArgs({
     nodes: { type: 'string' },
     'whole-nodes': { type: 'boolean', default: false },
     intake: { type: 'boolean', default: false },
+    outlet: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -61,19 +64,18 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
   return /^\d{1,10}$/.test(text) ? Number(text) : reject(`--${name} is a whole number`);
 };
 
-const { mutant, scenario, intake: isIntake } = options;
-const isWhole = options['whole-nodes'] || isIntake;
-const mutants: Readonly<Record<string, readonly Replacement[]>> = isIntake
-  ? INTAKE_MUTANTS
-  : isWhole
-    ? NODE_MUTANTS
-    : MUTANTS;
+const { mutant, scenario } = options;
+/** The kind of run on whole nodes; null for a run of the core. */
+const kind = options.intake ? 'intake' : options.outlet ? 'outlet' : options['whole-nodes'] ? 'nodes' : null;
+const isWhole = kind !== null;
+const mutants: Readonly<Record<string, readonly Replacement[]>> =
+  kind === null ? MUTANTS : { nodes: NODE_MUTANTS, intake: INTAKE_MUTANTS, outlet: OUTLET_MUTANTS }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes or --intake');
+  reject('--only and --verbose need --nodes, --intake or --outlet');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -111,9 +113,14 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const { FAULT_NAMES, runIntake } = (await import(
     join(program, 'nodes', 'intake', 'run.js')
   )) as typeof import('./nodes/intake/run.js');
-  const [names, runOne] = isIntake ? [FAULT_NAMES, runIntake] : [CHORE_NAMES, runLife];
+  const { FAULT_NAMES: ofOutlet, runOutlet } = (await import(
+    join(program, 'nodes', 'outlet', 'run.js')
+  )) as typeof import('./nodes/outlet/run.js');
+  const names = { nodes: CHORE_NAMES, intake: FAULT_NAMES, outlet: ofOutlet }[kind!];
+  const runOne = { nodes: runLife, intake: runIntake, outlet: runOutlet }[kind!];
   const { only, verbose } = options;
-  if (only !== undefined && !names.includes(only)) reject(`${isIntake ? 'faults' : 'chores'}: ${names.join(', ')}`);
+  if (only !== undefined && !names.includes(only))
+    reject(`${kind === 'nodes' ? 'chores' : 'faults'}: ${names.join(', ')}`);
   // The output is bound now, because it belongs to the simulated processes during a run.
   const write = process.stdout.write.bind(process.stdout);
   const onNote = verbose ? (line: string) => void write(`${line}\n`) : undefined;
@@ -142,10 +149,7 @@ const replay = (seed: number, scenarioName: string | undefined): string =>
   Object.entries({ seed, nodes: options.nodes, mutant, scenario: scenarioName, only: options.only })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `--${name} ${/^[\w-]+$/.test(String(value)) ? value : JSON.stringify(value)}`)
-    .reduce(
-      (command, option) => `${command} ${option}`,
-      `npm run sim --${isIntake ? ' --intake' : isWhole ? ' --nodes' : ''}`,
-    );
+    .reduce((command, option) => `${command} ${option}`, `npm run sim --${isWhole ? ` --${kind}` : ''}`);
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -208,7 +212,7 @@ const main = (): void => {
     operations += result.operations;
     commits += result.commits ?? 0;
     hashes.push(result.hash);
-    for (const [kind, times] of Object.entries(result.faults)) faults[kind] = (faults[kind] ?? 0) + times;
+    for (const [name, times] of Object.entries(result.faults)) faults[name] = (faults[name] ?? 0) + times;
     for (const [what, times] of Object.entries(result.coverage)) coverage[what] = (coverage[what] ?? 0) + times;
     if (result.failure !== null) {
       failures++;
@@ -235,7 +239,7 @@ const main = (): void => {
     print(
       `${runs} seeds from ${from}: ${failures} failed · ${(simulatedMs / 1000).toFixed(0)} simulated s in ${seconds.toFixed(1)} s (${(simulatedMs / 1000 / seconds).toFixed(0)} × real time, ${(simulatedMs / 1000 / cpuSeconds()).toFixed(0)} × processor time) · ${twice} run twice · ${events} events (${(events / seconds / 1000).toFixed(0)} k/s) · ${operations} operations${isWhole ? '' : ` · ${commits} commits`}`,
     );
-    print(`${isWhole && !isIntake ? 'chores' : 'faults'}: ${list(faults)}`);
+    print(`${kind === 'nodes' ? 'chores' : 'faults'}: ${list(faults)}`);
     print(`seen: ${list(coverage)}`);
     if (only !== null && last !== null) print(`trace hash ${last.hash}`);
     else print(`trace hash ${hashes.reduce(combine, '0')}`);

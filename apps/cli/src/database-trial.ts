@@ -41,7 +41,7 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
     const topics = release.followedTopics();
     const existing = (await client?.describe())?.topics ?? [];
     const isFollowing = existing.some(({ intake }) => intake !== undefined);
-    const report = await checkDatabase({ url, slot, topics, isFollowing });
+    const report = await checkDatabase({ url, slot, topics, outlets: release.outlets(), isFollowing });
     const taken: DatabaseFinding[] = [];
     for (const { name, intake, partitions } of existing) {
       if (intake !== undefined || !topics.some((each) => each.name === name)) continue;

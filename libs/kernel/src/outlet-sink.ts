@@ -7,7 +7,7 @@
 import type { FollowedField } from './intake-source.js';
 
 export interface OutletField extends FollowedField {
-  /** The types of JSON Schema that the field and its items may have; empty if the schema tells none. */
+  /** The names that the schema has for the types of the field and of its items, such as `integer`. They suggest a type for a new column. */
   readonly types: readonly string[];
 }
 

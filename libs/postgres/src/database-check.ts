@@ -1,6 +1,7 @@
-import type { FollowedTopic, TidelineError } from '#kernel';
+import type { FollowedTopic, OutletTopic, TidelineError } from '#kernel';
 import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
+import { outletProblemsOf } from './outlet-checks.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf } from './table-shapes.js';
 
@@ -12,6 +13,7 @@ export interface DatabaseCheck {
   readonly url: string;
   readonly slot: string;
   readonly topics: readonly FollowedTopic[];
+  readonly outlets: readonly OutletTopic[];
   /** Whether the cluster follows PostgreSQL already, so that a slot of this name is probably its own. */
   readonly isFollowing: boolean;
 }
@@ -69,7 +71,9 @@ export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseRepor
   const label = labelOf(check.url);
   const connection = new PostgresConnection(check.url, CHECKING);
   try {
-    return { label, findings: await followingFindingsOf(connection, check) };
+    const ofFollowing = await followingFindingsOf(connection, check);
+    const ofOutlets = (await outletProblemsOf(connection, check.outlets)).map((each) => ({ ...each, stops: true }));
+    return { label, findings: [...ofFollowing, ...ofOutlets] };
   } catch (error) {
     const { message } = error as TidelineError;
     const { dbname, user } = connectionParametersOf(check.url);

@@ -6,6 +6,7 @@ import { columnOf, snakeCaseOf, type DatabaseProblem } from './table-shapes.js';
 /* Checks that outlets can write their tables and their positions. It changes nothing, and takes no lock on those tables. */
 
 const [TEXT, VARCHAR] = [25, 1043];
+const JSON_TYPES = new Set(['string', 'boolean', 'integer', 'number', 'array', 'object']);
 const RIGHTS = 'SELECT, INSERT, UPDATE, DELETE';
 
 export interface OutletColumn extends Column {
@@ -54,7 +55,8 @@ const CREATE_POSITIONS =
   'CREATE TABLE tideline.positions (outlet text, partition integer, claim text NOT NULL, position text, PRIMARY KEY (outlet, partition));';
 
 const typeOf = ({ types }: OutletField): string => {
-  const isOnly = (...some: string[]): boolean => types.every((type) => type === 'null' || some.includes(type));
+  const known = types.filter((type) => JSON_TYPES.has(type));
+  const isOnly = (...some: string[]): boolean => known.every((type) => some.includes(type));
   if (isOnly()) return 'jsonb';
   if (isOnly('string')) return 'text';
   if (isOnly('boolean')) return 'boolean';
@@ -155,14 +157,21 @@ export const outletShapeOf = async (connection: PostgresConnection, outlet: Outl
   };
 };
 
+export interface OutletProblem extends DatabaseProblem {
+  /** Null for a problem of the positions, which stops all outlets. */
+  readonly topic: string | null;
+}
+
 /** Returns why these outlets could not write, each with the SQL that is missing. */
 export const outletProblemsOf = async (
   connection: PostgresConnection,
   outlets: readonly OutletTopic[],
-): Promise<DatabaseProblem[]> => {
+): Promise<OutletProblem[]> => {
   if (outlets.length === 0) return [];
-  const problems: DatabaseProblem[] = [];
-  for (const outlet of outlets) problems.push(...(await outletShapeOf(connection, outlet)).problems);
+  const problems: OutletProblem[] = [];
+  for (const outlet of outlets)
+    for (const problem of (await outletShapeOf(connection, outlet)).problems)
+      problems.push({ ...problem, topic: outlet.name });
   const positions = await positionsStateOf(connection);
-  return positions === null || typeof positions === 'string' ? problems : [...problems, positions];
+  return positions === null || typeof positions === 'string' ? problems : [...problems, { ...positions, topic: null }];
 };

@@ -1,5 +1,5 @@
-import { VIEW_TIME_MAX_MS, type FollowedTopic } from '#kernel';
-import { followedTopicOf, inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
+import { VIEW_TIME_MAX_MS, type FollowedTopic, type OutletTopic } from '#kernel';
+import { followedTopicOf, outletTopicsOf, inOrderOfCreation, topicsOf, type DeclaredTopic } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
 import type { StoringCluster } from './stored-values.js';
 import { watchCalls, type WatchdogUser } from './supervision/watchdog.js';
@@ -13,6 +13,7 @@ export interface Release {
   readonly topics: readonly DeclaredTopic[];
   /** @throws TidelineError `bad-option` */
   followedTopics(): FollowedTopic[];
+  outlets(): OutletTopic[];
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
   tryOnData(
     cluster: StoringCluster,
@@ -35,6 +36,7 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
   return {
     topics,
     followedTopics: () => topics.flatMap((each) => followedTopicOf(each) ?? []),
+    outlets: () => outletTopicsOf(topics),
     tryOnData: async (cluster, scope) => {
       const views = new ViewTrial(files.definitions);
       const stopWatching = watchCalls(watchdogUser(warnings));

@@ -69,7 +69,7 @@ const valibotTypesOf = (schema: unknown): string[] => {
 };
 
 /** Valibot gives no JSON Schema by itself. Without its types, a `bigint` or `numeric` would arrive as text, which `v.number()` refuses. */
-const undescribedTypesOf = (schema: Schema, name: string): string[] =>
+export const undescribedTypesOf = (schema: Schema, name: string): string[] =>
   schema['~standard'].vendor === 'valibot' ? valibotTypesOf((schema as ValibotSchema).entries?.[name]) : [];
 
 /** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */

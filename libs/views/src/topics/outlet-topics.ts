@@ -1,5 +1,5 @@
 import { TidelineError, type OutletTopic } from '#kernel';
-import { membersOf, postgresFieldsOf } from './followed-topics.js';
+import { membersOf, postgresFieldsOf, undescribedTypesOf } from './followed-topics.js';
 import { withinSchemas } from './schema-boundary.js';
 import { validate } from './schema.js';
 import { invalidValue, storedJson } from './topic-values.js';
@@ -14,7 +14,10 @@ export const outletTopicOf = (declared: DeclaredTopic): OutletTopic | null => {
   if (settings.view?.kind === 'none')
     throw new TidelineError('bad-option', `topic ${name}: postgres.into needs a view, whose entries the table gets`);
   const members = membersOf(declared.value);
-  const fields = postgresFieldsOf(declared).map((field) => ({ ...field, types: members.get(field.name) ?? [] }));
+  const fields = postgresFieldsOf(declared).map((field) => ({
+    ...field,
+    types: members.get(field.name) ?? undescribedTypesOf(declared.value, field.name),
+  }));
   return { name, target: postgres.into, fields };
 };
 

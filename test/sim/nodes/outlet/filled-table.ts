@@ -47,13 +47,19 @@ export class FilledTable {
 
   async start({ nodes = 1, args = [POSTGRES], views = viewsWith() } = {}): Promise<SeededNode[]> {
     const started = await this.cluster.start({ nodes, args, views });
-    this.client ??= await TidelineClient.connect({ addresses: started.map(({ nativeAddress }) => nativeAddress) });
+    await this.connect();
     return started;
   }
 
-  /** Lets rows come again that the table has lost. */
-  forget(): void {
+  async connect(): Promise<void> {
+    const addresses = this.cluster.processes.map(({ nativeAddress }) => nativeAddress);
+    this.client = await TidelineClient.connect({ addresses });
+  }
+
+  /** Lets rows come again that the table has lost, and with `mayGoBack` also those that it has. */
+  forget({ mayGoBack = false } = {}): void {
     this.lastOfKey.clear();
+    if (mayGoBack) return;
     for (const [key, n] of Object.entries(this.rows)) this.lastOfKey.set(key, n as number);
   }
 

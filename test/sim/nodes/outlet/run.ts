@@ -4,12 +4,14 @@ import { randomChance } from '#kernel';
 import { untilTrue } from '../../../support/until-true.js';
 import type { RunResult } from '../../run.js';
 import type { LifeOptions } from '../run.js';
-import { SeededCluster } from '../seeded-cluster.js';
+import { FOLDER, SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
+import { SeededSite } from '../seeded-site.js';
 import { Simulation } from '../simulation.js';
 import { FilledTable, POSTGRES, TABLE } from './filled-table.js';
 
 const KEYS = 120;
+const TTL_MS_MAX = 3_000;
 const FAULTS_PER_RUN = 3;
 const NOTES_SHOWN = 60;
 
@@ -49,8 +51,31 @@ const FAULTS: Readonly<Record<string, (table: FilledTable, stopWrites: () => Pro
     const goBack = table.cluster.simulation.tables.save(TABLE);
     await pause(2_000);
     await stopWrites();
+    await pause(TTL_MS_MAX + 2_000);
     await table.untilEqual();
     goBack();
+    table.forget();
+  },
+  'restored cluster': async (table, stopWrites) => {
+    const { cluster } = table;
+    const [{ processes }, site] = [cluster, new SeededSite(cluster, [])];
+    const run = async (...args: string[]): Promise<void> => {
+      const addresses = processes.map(({ nativeAddress }) => nativeAddress);
+      const { code, stderr } = await site.tideline([...args, `${FOLDER}/backup`], addresses);
+      assert(code === 0, `${args[0]} fails: ${stderr}`);
+    };
+    await run('backup');
+    await pause(2_000);
+    await stopWrites();
+    await cluster.stop('SIGKILL');
+    await pause(1_000);
+    for (const node of processes) node.emptyDisk();
+    await run('restore', '--data-dir', `${FOLDER}/${processes[0].name}`);
+    table.forget({ mayGoBack: true });
+    for (const node of processes) node.start();
+    await cluster.ready();
+    await table.connect();
+    await table.untilEqual();
     table.forget();
   },
   'lost positions': async (table) => {
@@ -74,12 +99,11 @@ const play = async (
   tables.losesAnswer = () => randomChance(rng, 0.02);
   const args = [POSTGRES, `--snapshot-interval-ms=${simulation.pick([1_000, 60_000])}`];
   await table.start({ nodes: simulation.pick([1, 3, 3, 3]), args });
-  const { client } = table;
   const keys = Array.from({ length: KEYS }, (_, i) => `k${i}`);
   let n = 0;
   const write = async (): Promise<void> => {
-    const key = simulation.pick(keys);
-    const options = simulation.pick([{}, {}, { ttlMs: 1 + Math.floor(simulation.upTo(3_000)) }]);
+    const [{ client }, key] = [table, simulation.pick(keys)];
+    const options = simulation.pick([{}, {}, { ttlMs: 1 + Math.floor(simulation.upTo(TTL_MS_MAX)) }]);
     const written = randomChance(rng, 0.2)
       ? client.del('counts', key)
       : client.set('counts', key, `{"n":${++n}}`, options);
