@@ -10,7 +10,8 @@ import { TopicEntries, type EntriesParts } from './topic-entries.js';
 export const INTAKE_WRITER = 0;
 /** A batch takes no further record beyond this size. */
 export const BATCH_BYTES = 2 * 1024 * 1024;
-const FULL_POLL_MS = 100;
+const POLL_MS = 100;
+const DISK_LOOKS_MAX = 20;
 const SHOWN_KEY_CHARS = 100;
 const JSON_HEADERS = [{ name: 'content-type', value: Buffer.from('application/json') }];
 /** Gateways read records of these types as commands, and anybody may send an event to the source. */
@@ -84,8 +85,13 @@ export class IntakeTarget {
       (_, partition) => new BookmarkedWriter(parts, { topic: name, id, partition, partitions }, identity),
     );
     const read = async (writer: BookmarkedWriter, partition: number): Promise<void> => {
-      // A new or deposed leader may have an outdated bookmark, which `isBehind` would take for a loss.
-      await parts.log.barrier({ topic: name, id, partition }, { isUntimed: true });
+      // A leader's bookmark is outdated while it is new or deposed, or its own disk lags. `isBehind` would take that for a loss.
+      const target = { topic: name, id, partition };
+      const { offset } = await parts.log.barrier(target, { isUntimed: true });
+      for (let looks = 0; (await parts.log.extent(target)).lastOffset < offset; looks++) {
+        if (looks === DISK_LOOKS_MAX) throw new TidelineError('timeout', `the leader of topic ${name} has a slow disk`);
+        await pause(parts.scheduler, POLL_MS);
+      }
       await writer.read();
     };
     await Promise.all(writers.map(read));
@@ -166,7 +172,7 @@ export class IntakeTarget {
     for (let full = fullHosts.refusalOf(place); full !== null; full = fullHosts.refusalOf(place)) {
       if (this.isClosed) throw full;
       this.holdup = `topic ${place.topic} is full: ${full.message}`;
-      await pause(scheduler, FULL_POLL_MS);
+      await pause(scheduler, POLL_MS);
       this.holdup = null;
     }
   }
