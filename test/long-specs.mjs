@@ -29,6 +29,16 @@ export const LONG_SPECS = [
 
 /** CI has no time for all of these, so each commit leaves one list out. `TIDELINE_TEST_LEFT_OUT` has its number. */
 export const ALTERNATING_SPECS = [
-  ['test/sim/every-scenario.', 'test/processes/limits/requests.', 'test/processes/shapes.'],
-  ['test/sim/nodes/every-chore.', 'test/processes/mistakes.', 'test/processes/second-day.'],
+  [
+    'test/sim/every-scenario.',
+    'test/sim/nodes/intake/crossings.',
+    'test/processes/limits/requests.',
+    'test/processes/shapes.',
+  ],
+  [
+    'test/sim/nodes/every-chore.',
+    'test/sim/nodes/intake/stream-time.',
+    'test/processes/mistakes.',
+    'test/processes/second-day.',
+  ],
 ];

@@ -25,6 +25,9 @@ const readNote = ({ running }: Scene, key: string) => ask(running[0], `/v1/views
 const untilNote = (scene: Scene, key: string, text: string) =>
   untilTrue(`the note ${key}`, async () => isDeepStrictEqual((await readNote(scene, key)).json, { text }), 60_000);
 
+const intake = async ({ cluster, running }: Scene, ...args: string[]) =>
+  expect(await cluster.tideline(running.at(-1)!, 'intake', ...args)).toMatchObject({ code: 0 });
+
 test(
   'live queries and a consumer follow the database through a kill and a TRUNCATE',
   onScene(async (scene) => {
@@ -119,6 +122,27 @@ test(
 );
 
 test(
+  'a leader whose disk is slower than those of its followers makes no run report a gap',
+  onScene(async (scene) => {
+    await scene.start();
+    const leaders = await Promise.all(
+      EVENT_TOPICS.flatMap((topic) => [0, 1].map((partition) => scene.cluster.leader(topic, partition))),
+    );
+    const { faults } = leaders.find((node) => !scene.runners.includes(node))!.disk;
+    faults.latencyMsMax = 2_000;
+    for (let runs = 0; runs < 4; runs++) {
+      const { slot } = scene.shop.database;
+      const { confirmed } = slot!;
+      while (slot!.confirmed === confirmed) await scene.work(1);
+      scene.shop.database.breakSessions();
+    }
+    faults.latencyMsMax = 1;
+    expect(await scene.compare()).toEqual([]);
+    expect(await scene.problems('intake-gap')).toEqual([]);
+  }),
+);
+
+test(
   'a node in another region has every commit in its default reads',
   onScene(async (scene) => {
     const { cluster } = scene;
@@ -140,7 +164,7 @@ test(
 );
 
 test(
-  'a rolling restart adds a table and a field, and the table is copied once although older nodes run the intake in between',
+  'a rolling restart adds a table, which is copied once although older nodes run the intake in between',
   onScene(async (scene) => {
     const { cluster, shop } = scene;
     shop.database.createTable('notes');
@@ -161,6 +185,29 @@ test(
     expect((await logOf(await scene.connect(), 'notes', 2)).filter(({ key }) => key === 'old')).toHaveLength(1);
     await scene.untilNoProblem('intake-unbound');
     expect(await scene.problems('intake-gap')).toEqual([]);
+  }),
+);
+
+test(
+  'after a rolling restart that adds a field, every row has it, whichever nodes ran the intake in between',
+  onScene(async (scene) => {
+    const { cluster, shop } = scene;
+    const put = (n: number) => shop.database.commit((each) => each.put('notes', `n${n}`, { text: 'a', stars: n }));
+    shop.database.createTable('notes');
+    put(0);
+    const nodes = await scene.start({ views: NOTES });
+    for (const [place, node] of nodes.entries()) {
+      await node.stop();
+      const views = SHOP_VIEWS + NOTES.replace('text: z.string()', 'text: z.string(), stars: z.number()');
+      await cluster.ready([cluster.launch(node.name, place, [POSTGRES], views)]);
+      for (const each of nodes) {
+        each.handOver();
+        put(shop.n);
+        await scene.work(3, 400);
+      }
+    }
+    const { entries } = await (await scene.connect()).view('notes').page();
+    expect(new Map(entries.map(({ key, value }) => [key, value]))).toEqual(shop.database.table('notes').rows);
   }),
 );
 
@@ -281,6 +328,50 @@ test(
     await untilNote(scene, 'a', 'first');
     await untilNote(scene, 'b', 'second');
     expect(await scene.compare()).toEqual([]);
+  }),
+);
+
+test(
+  'a gap outlasts a kill of all nodes, until it is accepted for each topic',
+  onScene(async (scene) => {
+    const { shop } = scene;
+    await scene.start();
+    shop.lose(() => shop.database.loseSlot());
+    for (let commits = 0; commits < 10; commits++) shop.write();
+    await scene.untilProblem('intake-gap', /mails/);
+    await NODE_FAULTS['kill of all'](scene);
+    expect(await scene.compare()).not.toEqual([]);
+    await intake(scene, 'accept-gap', 'mails');
+    await NODE_FAULTS['kill of all'](scene);
+    await scene.untilProblem('intake-gap', /audit/);
+    expect((await scene.problems('intake-gap')).join()).not.toContain('mails');
+    await intake(scene, 'accept-gap', 'audit');
+    await scene.untilNoProblem('intake-gap');
+  }),
+);
+
+test(
+  'a removed topic takes writes and keeps its rows, and the removal of all drops the slot for good',
+  onScene(async (scene) => {
+    const { database } = scene.shop;
+    database.createTable('notes');
+    await scene.start({ views: NOTES });
+    const client = await scene.connect();
+    putNote(scene, 'a', 'followed');
+    await untilNote(scene, 'a', 'followed');
+    await intake(scene, 'remove', 'notes', '--yes');
+    putNote(scene, 'a', 'not followed');
+    await client.view('notes').set('b', { text: 'ours' });
+    await scene.work(10);
+    expect(await scene.compare()).toEqual([]);
+    expect((await readNote(scene, 'a')).json).toEqual({ text: 'followed' });
+
+    await intake(scene, 'remove', '--yes');
+    expect(database.slot).toBeNull();
+    await NODE_FAULTS['kill of all'](scene);
+    await scene.untilProblem('intake-unbound', /accounts/);
+    await pause(5_000);
+    expect([database.slot, scene.runners]).toEqual([null, []]);
   }),
 );
 

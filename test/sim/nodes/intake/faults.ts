@@ -13,6 +13,9 @@ export type Fault = (scene: Scene) => Promise<unknown> | void;
 const OUTAGE_MS_MAX = 5_000;
 /** A large transaction or a copy is under way for about this long. */
 const ARRIVAL_MS_MAX = 300;
+/** A copy then lasts for seconds, in which the stream goes on. */
+const SLOW = { latencyMsMax: 200, rowsPerFetch: 1 };
+const SLOW_DISK_MS_MAX = 1_000;
 const COMMITS_UNDONE_MAX = 30;
 
 const outage = ({ simulation }: Scene): Promise<void> => pause(simulation.upTo(OUTAGE_MS_MAX));
@@ -95,6 +98,13 @@ export const NODE_FAULTS: Readonly<Record<string, Fault>> = {
     await scene.cluster.ready([victim]);
   },
   'moved leaders': (scene) => victimOf(scene).handOver(),
+  'slow disk': async (scene) => {
+    const { faults } = scene.simulation.pick(scene.running).disk;
+    const { latencyMsMax } = faults;
+    faults.latencyMsMax = SLOW_DISK_MS_MAX;
+    await outage(scene);
+    faults.latencyMsMax = latencyMsMax;
+  },
   'cut from the source': async (scene) => {
     const { source } = victimOf(scene);
     if (source === null) return;
@@ -139,6 +149,14 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
     ({ shop }) => shop.truncate(),
     ({ shop }) => shop.migrate(),
   ),
+  'slow copy': async (scene) => {
+    const { database } = scene.shop;
+    const { latencyMsMax, rowsPerFetch } = database;
+    Object.assign(database, SLOW);
+    scene.shop.migrate();
+    await pause(OUTAGE_MS_MAX);
+    Object.assign(database, { latencyMsMax, rowsPerFetch });
+  },
   'table with a problem': (scene) => stopTable(scene, scene.simulation.pick(['accounts', 'owners', 'outbox'])),
   'unpublished table': (scene) => unpublish(scene, 'accounts'),
   'copy behind an open transaction': async (scene) => {

@@ -48,7 +48,10 @@ export const INTAKE_MUTANTS = {
   'position-moves-during-a-copy': [{ file: RUN, find: '&& !copies.holdsPosition', replace: '' }],
   'former-row-is-old': [{ file: ROUND, find: 'rows?.set(change.key, value);', replace: '' }],
   'gap-is-not-reported': [{ file: `${APP}/intake/intake-state.js`, find: 'topic.gap ??= reason', replace: '' }],
-  'last-transaction-is-not-compared': [{ file: RUN, find: 'diverged() {', replace: 'diverged() { return;' }],
+  'last-transaction-is-not-compared': [
+    { file: RUN, find: 'diverged() {', replace: 'diverged() { return;' },
+    { file: WRITER, find: 'last !== null && last.position >= keptFrom', replace: 'false' },
+  ],
   'streams-go-by-log-time': [
     {
       file: `${APP}/streams/timekeeper.js`,
@@ -60,7 +63,7 @@ export const INTAKE_MUTANTS = {
 
 /** The fault that reveals each mutant. */
 export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
-  'runs-are-not-fenced': 'pause in a large transaction',
+  'runs-are-not-fenced': 'partition',
   'changes-are-appended-again': 'broken sessions',
   'piece-is-appended-again': 'broken sessions in a large transaction',
   'piece-counts-as-whole': 'large transaction',
@@ -72,7 +75,7 @@ export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
   'read-misses-a-migration': 'migration',
   'copy-deletes-nothing': 'truncate',
   'copy-appends-every-row': 'migration',
-  'position-moves-during-a-copy': 'truncate',
+  'position-moves-during-a-copy': 'slow copy',
   'former-row-is-old': 'large transaction',
   'gap-is-not-reported': 'lost slot',
   'last-transaction-is-not-compared': 'restored disk',

@@ -39,7 +39,7 @@ const beginLoad = (scene: Scene): (() => Promise<void>) => {
       if (!shop.database.isDown) shop.write();
       if (!randomChance(simulation.rng, readChance) || reads.size >= READS_UNDER_WAY_MAX) continue;
       const [kind, node] = [simulation.pick(Object.keys(FRESH_READS)), simulation.pick(scene.cluster.processes)];
-      const read = scene.read(kind, node).then(() => reads.delete(read));
+      const read: Promise<unknown> = scene.read(kind, node).then(() => reads.delete(read));
       reads.add(read);
     }
     await Promise.all(reads);
