@@ -24,6 +24,7 @@ export const LONG_SPECS = [
   'test/sim/nodes/intake/crossings.',
   'test/sim/nodes/intake/stream-time.',
   'test/sim/nodes/membership.',
+  'test/sim/nodes/outlet/',
   'test/sim/nodes/stream-status.',
 ];
 

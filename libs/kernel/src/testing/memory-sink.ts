@@ -23,8 +23,8 @@ export class MemoryTables {
   readonly byName = new Map<string, MemoryTable>();
   /** The changes that statements have carried, and the pages of keys that were read. */
   readonly work = { changes: 0, pages: 0 };
-  /** Returns the time that one message takes to or from the tables. */
-  latencyMs = (): number => 1;
+  /** Returns the time that one message takes to or from the tables, given the number of its changes. */
+  latencyMs: (changes: number) => number = () => 1;
   /** Returns whether an answer is lost, after its statement has run. */
   losesAnswer = (): boolean => false;
   /** Sees each row that changes, before it does. */
@@ -94,13 +94,17 @@ export class MemorySink implements OutletSink {
       write: async (partition, changes, position) => {
         const expected = known.get(partition)!;
         const moved = { claim: expected.claim, position };
-        const isMoved = await this.run(target, ({ positions }) => {
-          const stored = positions.get(partition);
-          if (stored?.claim !== expected.claim || stored.position !== expected.position) return false;
-          positions.set(partition, moved);
-          tables.change(target, changes);
-          return true;
-        });
+        const isMoved = await this.run(
+          target,
+          ({ positions }) => {
+            const stored = positions.get(partition);
+            if (stored?.claim !== expected.claim || stored.position !== expected.position) return false;
+            positions.set(partition, moved);
+            tables.change(target, changes);
+            return true;
+          },
+          changes.length,
+        );
         if (isMoved) known.set(partition, moved);
         return isMoved;
       },
@@ -117,15 +121,15 @@ export class MemorySink implements OutletSink {
     // There is no connection.
   }
 
-  private run<Result>(name: string, statement: (table: MemoryTable) => Result): Promise<Result> {
+  private run<Result>(name: string, statement: (table: MemoryTable) => Result, changes = 0): Promise<Result> {
     const { tables } = this;
     const { server, client } = this.schedulers;
     return new Promise((resolve, reject) => {
-      server.after(tables.latencyMs(), () => {
+      server.after(tables.latencyMs(changes), () => {
         const result = statement(tables.table(name));
         const answer = (): void => resolve(result);
         const fail = (): void => reject(new TidelineError('not-ready', 'the connection has failed'));
-        client.after(tables.latencyMs(), tables.losesAnswer() ? fail : answer);
+        client.after(tables.latencyMs(0), tables.losesAnswer() ? fail : answer);
       });
     });
   }

@@ -154,3 +154,26 @@ test(
     expect(table.rows).toEqual({ new: 1 });
   }),
 );
+
+test(
+  'a late write of a partition that no longer exists changes no row',
+  onSeededNodes(async (cluster) => {
+    const { tables } = cluster.simulation;
+    const table = new FilledTable(cluster);
+    const [node] = await table.start();
+    await table.client.append('counts', recordsOf(8, 1));
+    await table.untilEqual();
+    tables.latencyMs = (changes) => (changes > 0 ? 20_000 : 1);
+    const ofSecond = recordsOf(8, 2).filter(({ key }) => partitionOf(Buffer.from(key), 2) === 1);
+    await table.client.append('counts', ofSecond);
+    await pause(500);
+    tables.latencyMs = () => 1;
+    await table.client.deleteTopic('counts');
+    await table.client.createTopic('counts', { partitions: 1 });
+    await node.stop('SIGKILL');
+    await table.start();
+    await table.untilEqual();
+    await pause(20_000);
+    expect(table.rows).toEqual({});
+  }),
+);
