@@ -44,6 +44,8 @@ export class Forwarder {
   private forward(near: Socket): void {
     if (this.target === null) return void near.destroy();
     const index = this.connections++;
+    // A connection that reached the server without a byte would keep it waiting, which a dead network does not.
+    if (index < this.silentBelow) return void this.sockets.add(near.on('error', () => undefined));
     const far = connect(this.target, '127.0.0.1');
     near.on('data', (chunk) => index >= this.silentBelow && far.write(this.change(chunk)));
     far.on('data', (chunk) => index >= this.silentBelow && near.write(chunk));
