@@ -145,12 +145,15 @@ export class ReadPoints {
     return readPointOf(await this.parts.log.barrier({ topic, partition }, { timeoutMs: this.remainingMs(deadlineMs) }));
   }
 
+  /** Resolves when a bound topic has every change that its source had committed before the call. */
+  async drainIntake(topic: string, deadlineMs: number): Promise<void> {
+    const timeoutMs = this.remainingMs(deadlineMs);
+    await this.parts.views.drainIntake!({ topic, timeoutMs, wanted: null, isForwarded: false });
+  }
+
   private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
     const askedMs = this.parts.time.clock.monotonicMs();
-    if (topic.intake !== undefined) {
-      const timeoutMs = this.remainingMs(deadlineMs);
-      await this.parts.views.drainIntake!({ topic: topic.name, timeoutMs, wanted: null, isForwarded: false });
-    }
+    if (topic.intake !== undefined) await this.drainIntake(topic.name, deadlineMs);
     const barrier = await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs));
     let ofTopic = this.barriers.get(topic.id);
     if (!ofTopic) this.barriers.set(topic.id, (ofTopic = []));

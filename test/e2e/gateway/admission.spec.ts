@@ -9,9 +9,11 @@ import { GatewayServices } from '#apps/gateway';
 import { KafkaError, saslAuthenticate, saslHandshake } from '#kafka';
 import { LEVEL_OF, NO_NODE, THIS_PROGRAM, TidelineError, hiddenKey, systemClock, systemScheduler } from '#kernel';
 import { ask, tcpTransport } from '#net';
-import { topic } from '#views';
+import { topic, type ViewQuery } from '#views';
 import { RecordUser, batchIsControl, encodeBatch, encodeOp, gatewayLoginV1, gatewayServiceV1 } from '#wire';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
+import { transactionErrorNumberOf } from '../../../apps/gateway/src/kafka/errors.js';
+import { TransactionalIds } from '../../../apps/gateway/src/kafka/transactional-ids.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
@@ -268,7 +270,7 @@ test("Kafka's administration neither gives a compacted parent a TTL nor deletes 
   ).rejects.toThrow('delete its keys');
 });
 
-test('a bound topic is neither cleared, expired nor cut, and Redis still reads it', async () => {
+test('a bound topic is neither cleared, expired nor cut, and a script reads it after a drain of its intake', async () => {
   const redis = redisOf(PLAIN);
   await redis.set('row', 1);
   await bind('default');
@@ -279,7 +281,12 @@ test('a bound topic is neither cleared, expired nor cut, and Redis still reads i
   await expect(
     services.deletion.deleteWithEntries(SYSTEM_USER, { topic: 'default', partition: 0 }, null),
   ).rejects.toThrow(FOLLOWS);
+  const drainIntake = jest.fn(async () => ({ before: 0 }));
+  const { drainIntake: own } = host.reader as ViewQuery;
+  Object.assign(host.reader, { drainIntake });
+  cleanups.push(() => Object.assign(host.reader, { drainIntake: own }));
   expect(await redis.eval("return redis.call('get', KEYS[1])", 1, 'row')).toBe('1');
+  expect(drainIntake).toHaveBeenCalledTimes(1);
   expect(await redis.multi().get('row').exec()).toEqual([[null, '1']]);
   expect(allBatches()).toEqual(before);
 });
@@ -287,6 +294,8 @@ test('a bound topic is neither cleared, expired nor cut, and Redis still reads i
 test("Kafka's producers are told not to retry a write to a bound topic", async () => {
   await bind('default');
   await expect(produce(PLAIN, {})).rejects.toHaveProperty('cause', KafkaError.policyViolation);
+  const added = new TransactionalIds(services).placeOf(SYSTEM_USER, { topic: 'default', partition: 0 });
+  expect(await added.catch(transactionErrorNumberOf)).toBe(KafkaError.policyViolation);
 });
 
 test('a refused Redis command does not fail those that are pipelined with it', async () => {

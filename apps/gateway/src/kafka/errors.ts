@@ -106,7 +106,7 @@ export const groupErrorNumberOf = (thrown: unknown): number => {
 export const transactionErrorNumberOf = (thrown: unknown): number => {
   const { code, details, retriable } = toTidelineError(thrown);
   if (details['parameter'] === 'timeoutMs') return KafkaError.invalidTransactionTimeout;
-  if (limitRefusalOf(thrown) !== null) return KafkaError.policyViolation;
+  if (limitRefusalOf(thrown) !== null || details['intake'] !== undefined) return KafkaError.policyViolation;
   if (code === 'transaction-open') return KafkaError.concurrentTransactions;
   if (code === 'method-not-allowed') return KafkaError.unsupportedVersion;
   const number = groupErrorNumberOf(thrown);

@@ -303,7 +303,9 @@ export class ReadPath {
       const message = `the keys of topic ${topic} may be in any partition, and a script reads only one`;
       return Promise.reject(new TidelineError('cross-partition', message));
     }
-    return this.points.timedPoint(topic, partition, this.points.deadlineMs(undefined));
+    const deadlineMs = this.points.deadlineMs(undefined);
+    const point = (): Promise<ReadPoint> => this.points.timedPoint(topic, partition, deadlineMs);
+    return known?.intake === undefined ? point() : this.points.drainIntake(topic, deadlineMs).then(point);
   }
 
   /** Runs `copy-entry` for each key, from this byte of its value on. The caller must check the user's rights for each command of the script. */
