@@ -4,7 +4,7 @@ import { checkPartition } from '#view-reads';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { checkUnbound } from '../service/writes/record-rules.js';
+import { checkUnbound } from '../service/writes/bound-topics.js';
 import { KafkaError, KafkaRefusal } from './errors.js';
 
 /** The most ids whose producer is remembered. Another one costs a read. */

@@ -16,7 +16,7 @@ import { SYSTEM_USER, type User } from '../../access/user.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { TopicDirectory } from '../topic-directory.js';
-import { checkUnbound } from '../writes/record-rules.js';
+import { checkUnbound } from '../writes/bound-topics.js';
 import { askMap } from './map-calls.js';
 import type { RecordReader } from './record-reader.js';
 import type { RecordsEnd } from './records-end.js';

@@ -4,6 +4,7 @@ import { KeyPlaces, checkPartition, isScattered } from '#view-reads';
 import { mayGrowView, type DeclaredTopics } from '#views';
 import { CLEAR, conditionalBatches, decodeRecords, encodeOp, type RecordInput } from '#wire';
 import type { User } from '../../access/user.js';
+import { checkUnbound } from './bound-topics.js';
 import { DeclaredWrites } from './declared-writes.js';
 import type { HostMemory } from './host-memory.js';
 import type { MisplacedKeys } from './misplaced-keys.js';
@@ -83,7 +84,7 @@ export class Admission {
   allow(user: User, topic: string, records: readonly RecordInput[], except = NONE): readonly Allowed[] {
     if (except.rights !== false && !user.mayWriteAnything(topic))
       for (const record of records) rules.checkRights(user, topic, record, except.readRight);
-    if (except.intake !== false) rules.checkUnbound(topic, this.parts.topics.intakeOf(topic));
+    if (except.intake !== false) checkUnbound(topic, this.parts.topics.intakeOf(topic));
     if (except.reserved !== false) rules.checkNotReserved(topic, records, except.guards !== false);
     if (except.schema !== false) this.schemas.check(topic, records, except.constraints === false);
     return records as readonly Allowed[];
@@ -101,8 +102,7 @@ export class Admission {
   /** Returns the check of one record, or null if no rule asks for the records. */
   private rulesOf(topic: LogTopic, partition: number, except: Exception): ((record: RecordInput) => void) | null {
     const { level, hostMemory } = this.parts;
-    if (topic.intake !== undefined && except.intake !== false)
-      return () => rules.checkUnbound(topic.name, topic.intake);
+    if (topic.intake !== undefined && except.intake !== false) return () => checkUnbound(topic.name, topic.intake);
     const hasOlderNodes = !level.supportsAllFeatures;
     const lacksView = except.view ?? topic.view.kind === 'none';
     const needsKeys = except.keys ?? topic.compaction?.needsKeys;
@@ -139,7 +139,7 @@ export class Admission {
     const { topic: name, partition } = target;
     rules.checkEncoded(user, name, batch, limits);
     if (!user.mayWriteAnything(name)) this.allow(user, name, decodeRecords(batch), { reserved: false, schema: false });
-    rules.checkUnbound(name, topics.intakeOf(name));
+    checkUnbound(name, topics.intakeOf(name));
     rules.checkNativeSender(batch);
     this.schemas.checkBatch(target, batch);
     const topic = await (needsView ? topics.view(name) : topics.topic(name));

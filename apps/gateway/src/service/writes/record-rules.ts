@@ -41,14 +41,6 @@ export const checkNativeSender = (batch: Buffer): void => {
     throw new TidelineError('bad-request', "producer ids belong to Kafka's clients and to transactions");
 };
 
-/** Only its intake writes a bound topic. @throws TidelineError `method-not-allowed` */
-export const checkUnbound = (name: string, intake: string | undefined): void => {
-  if (intake !== undefined)
-    throw new TidelineError('method-not-allowed', `topic ${name} follows PostgreSQL and takes no writes: write there`, {
-      details: { topic: name, intake },
-    });
-};
-
 /** Only a map view can decide a condition. @throws TidelineError `bad-request` */
 export const checkUnconditional = (name: string, { op }: RecordInput): void => {
   if (op && conditionOpAt(op, 0, op.length) !== null)
