@@ -394,7 +394,7 @@ export class TidelineClient {
    *   Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
    * - Each subscription has its own runs, one at a time and in the subscriber's async context. Changes that come meanwhile share one run.
    * - The live queries of a client share one watch of each view. After a failover, a split or a new version they all run again, 100 at a time.
-   * - The stream waits while the cluster cannot be reached, and a run whose read fails for such a reason is repeated. It ends when the client
+   * - The stream waits while the cluster or a followed database cannot be reached, and a run whose read fails for such a reason is repeated. It ends when the client
    *   is closed, and with the error when the function throws.
    *
    * Errors: the function's own · `unknown-view`, also once the topic is deleted · `forbidden`, also once the right is revoked ·

@@ -6,6 +6,10 @@ export const lastingRefusal = (message: string): TidelineError =>
 
 export const isLasting = ({ details }: TidelineError): boolean => details['lasting'] === true;
 
+/** The refusal of an intake ends when its source is back or mended, so a live query waits for that. */
+export const endsLiveQuery = (error: TidelineError): boolean =>
+  isLasting(error) && error.details['source'] === undefined;
+
 /** The lasting refusal of a version that cannot begin as its code says. Only other code helps. */
 export const versionRejection = (message: string): TidelineError =>
   new TidelineError('not-ready', message, { details: { lasting: true, rejected: true } });

@@ -1,5 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
+import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
+import { TidelineClient } from '#client';
 import { count, sum, table, topic } from '#views';
 import { hasPostgres } from '../../support/postgres-server.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -209,6 +211,18 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     await db.untilProblem(new RegExp(`waits for the open transaction of process ${rows[0].pid}`));
     await other.query('commit');
     expect(Object.keys(await db.rows('orders'))).toEqual(['1', '2', '3']);
+  });
+
+  test('keeps a live query through a refusal that outlasts its timeout', async () => {
+    await db.sql(ORDERS);
+    const { address } = await db.follow([orders, revenue]);
+    const client = await TidelineClient.connect({ addresses: [address], timeoutMs: 300 });
+    await db.sql('alter table orders rename to away');
+    const first = firstValueFrom(client.live(() => client.view(revenue).get('ann')));
+    for (let refusals = 0; refusals < 3; refusals++) await expect(client.view(revenue).get('ann')).rejects.toThrow();
+    await db.sql('alter table away rename to orders');
+    expect(await first).toMatchObject({ cents: 500 });
+    await client.close();
   });
 
   test("never takes another cluster's slot", async () => {

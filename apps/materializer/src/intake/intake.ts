@@ -78,9 +78,19 @@ export class Intake {
   /** See `intakeServiceV1.drainIntake`. */
   drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
     const { topic, wanted } = request;
-    return this.atRunner(intakeServiceV1.drainIntake, request, async (timeoutMs) => ({
-      before: await this.runsHere.within(timeoutMs, (run) => run.drain(topic, wanted)),
-    }));
+    return this.atRunner(intakeServiceV1.drainIntake, request, async (timeoutMs) => {
+      const { runsHere, parts } = this;
+      const before = await runsHere
+        .within(timeoutMs, (run) => run.drain(topic, wanted))
+        .catch((thrown: unknown) => {
+          const { code, message, details } = toTidelineError(thrown);
+          throw new TidelineError(code, message, {
+            cause: thrown,
+            details: { ...details, source: parts.source!.kind },
+          });
+        });
+      return { before };
+    });
   }
 
   /** See `intakeServiceV1.followTopic`. */

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { TidelineError, isTidelineError } from '#kernel';
-import { isLasting, otherKeysOf } from '#views';
+import { endsLiveQuery, otherKeysOf } from '#views';
 import type { ReadOptions } from '../client-requests.js';
 import { checkedFind } from '../finds.js';
 import { keyBytes, type KeyInput } from '../values.js';
@@ -129,7 +129,7 @@ export class LiveRun {
       try {
         return await ask(watch.reader);
       } catch (error) {
-        this.isSpoiled ||= isTidelineError(error) && error.retriable && !isLasting(error);
+        this.isSpoiled ||= isTidelineError(error) && error.retriable && !endsLiveQuery(error);
         // A refused query has no page, and any of its matches may change the refusal.
         if (scope instanceof FoundRange && scope.answered([], null)) owner.changed();
         throw error;

@@ -1,5 +1,5 @@
 import { TidelineError, type Rng } from '#kernel';
-import { isLasting } from '#views';
+import { endsLiveQuery } from '#views';
 import { CHANGE_FIELDS_MAX, gatewayServiceV1 } from '#wire';
 import { openResumingStream } from '../resuming-stream.js';
 import type { Gateway } from '../routing/gateway-pool.js';
@@ -82,7 +82,7 @@ export class SharedWatch {
       },
       // A view that no host will serve fails the watch as it would fail a read.
       isFinal: (error) => {
-        refusedSinceMs = isLasting(error) ? (refusedSinceMs ?? clock.monotonicMs()) : null;
+        refusedSinceMs = endsLiveQuery(error) ? (refusedSinceMs ?? clock.monotonicMs()) : null;
         return refusedSinceMs !== null && clock.monotonicMs() - refusedSinceMs >= timeoutMs;
       },
       failed: (error) => this.end(error.code === 'unsupported-version' ? tooOld(error) : error),
