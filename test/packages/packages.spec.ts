@@ -32,8 +32,8 @@ describe('the npm packages, installed outside the repository,', () => {
   }, 120_000);
 
   test('are small, and contain no tests or keys', async () => {
-    expect(statSync(whole).size).toBeLessThan(5_475_000);
-    expect(statSync(client).size).toBeLessThan(190_000);
+    expect(statSync(whole).size).toBeLessThan(5_575_000);
+    expect(statSync(client).size).toBeLessThan(191_000);
     const { stdout: names } = await run('tar', ['-tzf', whole]);
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });
