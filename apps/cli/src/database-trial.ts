@@ -41,13 +41,21 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
     const topics = release.followedTopics();
     const existing = (await client?.describe())?.topics ?? [];
     const isFollowing = existing.some(({ intake }) => intake !== undefined);
-    const report = await checkDatabase({ url, slot, topics, outlets: release.outlets(), isFollowing });
+    const report = await checkDatabase({
+      url,
+      slot,
+      topics,
+      outlets: release.outlets(),
+      refuses: release.refuses,
+      isFollowing,
+    });
     const taken: DatabaseFinding[] = [];
     for (const { name, intake, partitions } of existing) {
       if (intake !== undefined || !topics.some((each) => each.name === name)) continue;
       // The trial of the stored data says which topics the user may not read.
       const written = partitions.map(({ partition }) => hasRecords(client!, name, partition).catch(() => false));
-      const detail = 'it has records of other writers, so it will not follow PostgreSQL: declare a new topic';
+      const detail =
+        'it has records of other writers, or from before its removal from the intake, so it will not follow PostgreSQL: declare a new topic';
       if ((await Promise.all(written)).includes(true)) taken.push({ topic: name, detail, sql: null, stops: true });
     }
     return { ...report, findings: [...report.findings, ...taken] };

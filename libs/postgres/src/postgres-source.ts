@@ -81,7 +81,7 @@ class PostgresSession implements SourceSession {
     const { catalog, slot, publication, topics } = this;
     const problems =
       topics.length === 0 ? [] : (await serverProblemsOf(catalog, slot.name)).filter(({ stops }) => stops);
-    if (problems.length > 0) throw new TidelineError('not-ready', problems.map(textOfProblem).join(' '));
+    if (problems.length > 0) throw new TidelineError('not-ready', problems.map(textOfProblem).join(' · '));
     this.replication = this.needed(this.connect({ isReplication: true, settings: STREAM_SETTINGS }));
     const [{ systemid, dbname, timeline, xlogpos }] = await this.replication.rows('IDENTIFY_SYSTEM');
     const [system, database, knownSlot, , , user] = JSON.parse(knownIdentity ?? '[]') as Partial<Identity>;
@@ -245,7 +245,7 @@ const inspectionOf = (topic: FollowedTopic, shapes: readonly TableShape[]): Insp
   const shape = shapes.find((each) => each.topic === topic);
   if (shape === undefined) return { fingerprint: 'messages', problem: null, rowsEstimate: null };
   const { fingerprint, problems, table } = shape;
-  const problem = problems.length === 0 ? null : problems.map(textOfProblem).join('; ');
+  const problem = problems.length === 0 ? null : problems.map(textOfProblem).join(' · ');
   return { fingerprint, problem, rowsEstimate: topic.kind === 'table' ? (table?.rowsEstimate ?? null) : null };
 };
 

@@ -9,9 +9,10 @@ export interface Column {
   /** The oid of the declared type, as the replication stream names it. */
   readonly type: number;
   readonly base: BaseType;
-  /** The labels of the enums in its type. */
+  /** The labels of the enum in its type, as JSON; empty if there is none. */
   readonly labels: string;
   readonly isGenerated: boolean;
+  readonly isNullable: boolean;
   readonly isReadable: boolean;
 }
 
@@ -67,7 +68,7 @@ const TABLES = `
     'isFiltered', coalesce(to_jsonb(r) ->> 'prqual', to_jsonb(r) ->> 'prattrs') is not null,
     'columns', (
       select coalesce(json_agg(json_build_object('number', attnum, 'name', attname, 'type', atttypid::int8,
-        'isGenerated', attgenerated <> '', 'isReadable', has_column_privilege(c.oid, attnum, 'select')) order by attnum), '[]')
+        'isGenerated', attgenerated <> '', 'isNullable', not attnotnull, 'isReadable', has_column_privilege(c.oid, attnum, 'select')) order by attnum), '[]')
       from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped)
   ) described
   from named c

@@ -1,5 +1,5 @@
 import { isTidelineError } from '#kernel';
-import { acceptedValue, checkNotGenerated, withinSchemas, type DeclaredTopic } from '#views';
+import { acceptedValue, checkNotGenerated, postgresFieldsOf, withinSchemas, type DeclaredTopic } from '#views';
 import { tryConstraints } from './constraint-trial.js';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
 
@@ -65,6 +65,10 @@ const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null 
   }
 };
 
+/** A followed row has all fields of its declaration, so one that lacks a field is of an earlier one. A copy of the table replaces it. */
+const isOfEarlierFields = (fields: readonly string[], { outcome, bytes }: StoredValue): boolean =>
+  outcome === 'unfit' && fields.some((field) => !bytes.includes(`${JSON.stringify(field)}:`));
+
 /** Parses the stored data of these topics, and counts what their readers will fail on, with one example of each kind. */
 export const tryOnStoredData = async (
   cluster: StoringCluster,
@@ -74,10 +78,12 @@ export const tryOnStoredData = async (
   const findings: DataFinding[] = [];
   const totals = { entries: 0, records: 0 };
   for (const declared of topics) {
+    const copied = declared.postgres?.table === undefined ? [] : postgresFieldsOf(declared).map(({ name }) => name);
     for (const stored of scope === 'all' ? (['entries', 'records'] as const) : [scope]) {
       const found = new Map<Problem['action'], { count: number; readonly note: string }>();
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
+        if (isOfEarlierFields(copied, value)) return;
         of++;
         const problem = problemOf(declared, value);
         visit?.(declared, value);

@@ -1,6 +1,7 @@
 import { isErrorCode, type TidelineError } from '#kernel';
 import {
   checkedValue,
+  followsPostgres,
   missingKey,
   schemaOf,
   storedJson,
@@ -36,7 +37,10 @@ export interface StoringCluster {
     readonly view: { readonly kind: string };
   }>;
   extent(topic: string, partition?: number): Promise<{ readonly firstOffset: number; readonly lastOffset: number }>;
-  entries(view: string, options: { readonly limit: number }): AsyncIterable<StoredEntry>;
+  entries(
+    view: string,
+    options: { readonly limit: number; readonly consistency?: 'stale' },
+  ): AsyncIterable<StoredEntry>;
   get(view: string, key: Buffer, options: { readonly consistency: 'linearizable' }): Promise<StoredEntry | null>;
   fetch(
     topic: string,
@@ -139,7 +143,9 @@ export const walkStoredValues = async (
     const { view, partitions } = await cluster.describeTopic(declared.name);
     if (kind === 'entries') {
       if (view.kind === 'none') return null;
-      for await (const { key, value: bytes, logTime } of cluster.entries(declared.name, { limit: PAGE_ENTRIES }))
+      // A default read of a followed topic would wait for the database, which has its own check.
+      const options = { limit: PAGE_ENTRIES, ...(followsPostgres(declared) && { consistency: 'stale' as const }) };
+      for await (const { key, value: bytes, logTime } of cluster.entries(declared.name, options))
         visit(parsed(declared, { key, type: null, bytes, logTime, record: null }));
       return null;
     }

@@ -13,7 +13,7 @@ import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, moveIn, projectF
 const NOTES = `export const notes = topic('notes', { value: z.object({ text: z.string() }), postgres: { table: 'Back "Office".No:tes' } });`;
 const NOTES_SQL = `
   CREATE SCHEMA "Back ""Office""";
-  CREATE TABLE "Back ""Office"""."No:tes" (id int PRIMARY KEY, text text);
+  CREATE TABLE "Back ""Office"""."No:tes" (id int PRIMARY KEY, text text NOT NULL);
   INSERT INTO "Back ""Office"""."No:tes" VALUES (1, 'hello');
   ALTER TABLE "Back ""Office"""."No:tes" ENABLE ROW LEVEL SECURITY`;
 const TRACES = `SELECT (SELECT count(*) FROM pg_publication) AS publications, (SELECT count(*) FROM pg_replication_slots) AS slots`;
@@ -42,6 +42,13 @@ const viewsOf = (...bindings: string[]): string => {
     (each, i) => `export const t${i} = topic('t${i}', { value: ${value}, postgres: ${each} });`,
   );
   writeFileSync(path, ["import { topic } from 'tideline/views';", "import { z } from 'zod';", ...topics].join('\n'));
+  return path;
+};
+
+const billsOf = (fields: string): string => {
+  const path = join(projectFolder(), 'views.ts');
+  const bills = `export const bills = topic('bills', { value: z.object({ ${fields} }), postgres: { table: 'bills' } });`;
+  writeFileSync(path, ["import { topic } from 'tideline/views';", "import { z } from 'zod';", bills].join('\n'));
   return path;
 };
 
@@ -102,7 +109,7 @@ const viewsOf = (...bindings: string[]): string => {
   test('names each table that cannot be followed, publishes none, and has the findings as JSON', async () => {
     const url = await server.createDatabase();
     await server.sql(
-      `CREATE TABLE good (id int PRIMARY KEY, cents int); CREATE TABLE keyless (cents int); CREATE TABLE narrow (id int PRIMARY KEY)`,
+      `CREATE TABLE good (id int PRIMARY KEY, cents int NOT NULL); CREATE TABLE keyless (cents int NOT NULL); CREATE TABLE narrow (id int PRIMARY KEY)`,
       undefined,
       url,
     );
@@ -115,6 +122,28 @@ const viewsOf = (...bindings: string[]): string => {
       { topic: 't3', detail: 'table absent does not exist', sql: null, stops: true },
     ]);
     expect(await server.sql(TRACES, undefined, url)).toMatchObject([{ publications: '0' }]);
+  });
+
+  test("warns of a null and of an enum's label that the schema refuses", async () => {
+    const url = await server.createDatabase();
+    const sql = `CREATE TYPE state AS ENUM ('open', 'paid', 'void'); CREATE TABLE bills (id int PRIMARY KEY, cents int, note text, state state NOT NULL)`;
+    await server.sql(sql, undefined, url);
+    const views = billsOf("cents: z.int(), note: z.string().nullable(), state: z.enum(['open', 'paid'])");
+    expect(
+      (await dryRunWithoutNode(views, '--postgres', url)).stdout.match(/^-- warning: topic .*? refuses/gm),
+    ).toEqual([
+      '-- warning: topic bills: column cents can be null, which the field cents refuses',
+      '-- warning: topic bills: column state can be "void", which the field state refuses',
+    ]);
+  });
+
+  test('passes over stored rows that lack a newly declared column, since a copy replaces them', async () => {
+    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 'bills' });
+    cleanups.push(() => cluster.stop());
+    await rest(cluster.launcher.processes[0].basePort, 'PUT', '/views/bills/entries/1', { cents: 1 });
+    const codeOf = async (fields: string) =>
+      (await runTideline(['-a', cluster.addresses[0], 'apply', billsOf(fields), '--dry-run'])).code;
+    expect([await codeOf('cents: z.int(), note: z.string()'), await codeOf('cents: z.string()')]).toEqual([0, 1]);
   });
 
   test('says why it cannot connect, with the right that is missing', async () => {

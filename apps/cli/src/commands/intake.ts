@@ -14,10 +14,14 @@ Send those events again if you need them. It needs the right admin on the topic.
 
 const REMOVE_NOTES = `
 The topics keep their entries and take writes, and are not bound again. Take
-postgres out of their declarations. With the last topic, the slot and the
-publication are dropped, so that PostgreSQL retains nothing more for the cluster.
+postgres out of their declarations. With the last topic, the slot is dropped,
+so that PostgreSQL retains nothing more for the cluster. So is the publication,
+unless another role owns it. Outlets go on until their declarations lack into.
 Run it while the nodes still have --postgres. It needs the right admin, and
 cannot be undone.`;
+
+const LEFTOVERS =
+  'The slot is dropped. If another role owns the publication, that role drops it with DROP PUBLICATION.';
 
 const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}/intake`;
 
@@ -41,7 +45,7 @@ const list = async (command: Command): Promise<void> => {
 
 const confirmRemoval = async (command: Command, topic: string | undefined): Promise<void> => {
   if (topic === undefined) {
-    console.error('No topic will follow PostgreSQL any more, and the slot and the publication will be dropped.');
+    console.error('No topic will follow PostgreSQL any more, and the slot will be dropped.');
     return confirmClusterId('intake remove', (await restJson<Cluster>(command, 'GET', '/v1/cluster')).id);
   }
   return confirmByTyping({
@@ -86,5 +90,6 @@ export const registerIntakeCommands = (program: Command): void => {
       const { topics } = await asWrite(restJson<IntakeChange>(command, 'DELETE', path));
       if (format === 'json') printObject(format, { topics });
       else console.log(topics.length > 0 ? `ordinary topics from now on: ${topics.join(', ')}` : 'no topic was bound');
+      if (format !== 'json' && topic === undefined && topics.length > 0) console.log(LEFTOVERS);
     });
 };

@@ -7,7 +7,7 @@ const changed = (description: string) => ({ 200: json(description, object({ topi
 
 const REMOVAL =
   'It needs the right `admin` on the whole cluster. A topic keeps its entries, takes writes, and is not bound again. ' +
-  'With the last topic, the slot and the publication are dropped in PostgreSQL.';
+  'With the last topic, the slot is dropped in PostgreSQL, and so is a publication that the role owns.';
 
 /** Operations that change what an intake follows. `GET /v1/cluster` and the topics' descriptions show its state. */
 export const intakeOperations = ({ intakes }: GatewayServices) => [
