@@ -12,6 +12,10 @@ export const INTAKE_WRITER = 0;
 export const BATCH_BYTES = 2 * 1024 * 1024;
 const POLL_MS = 100;
 const DISK_LOOKS_MAX = 20;
+/** Appends wait while more changes than this wait for the host's derived views, which would otherwise hold most of a large copy. */
+const WAITING_BYTES_MAX = 2 * 1024 * 1024;
+const WAITING_POLL_MS = 5;
+const WAITING_MS_MAX = 1_000;
 const SHOWN_KEY_CHARS = 100;
 const JSON_HEADERS = [{ name: 'content-type', value: Buffer.from('application/json') }];
 /** Gateways read records of these types as commands, and anybody may send an event to the source. */
@@ -67,6 +71,8 @@ export class IntakeTarget {
   /** Why an append waits; null while none does. */
   holdup: string | null = null;
   private isClosed = false;
+  /** True from a wait that has not helped until the derived views have caught up, so that a stuck one does not slow the intake. */
+  private passesViews = false;
 
   private constructor(
     private readonly parts: TargetParts,
@@ -167,8 +173,14 @@ export class IntakeTarget {
   }
 
   private async untilRoom(partition: number): Promise<void> {
-    const { fullHosts, scheduler } = this.parts;
+    const { fullHosts, scheduler, hosts } = this.parts;
     const place = { topic: this.topic.name, partition };
+    const waiting = hosts.local.derived.feedMemory;
+    for (let waitedMs = 0; waiting.bytes > WAITING_BYTES_MAX && !this.passesViews; waitedMs += WAITING_POLL_MS) {
+      this.passesViews ||= waitedMs >= WAITING_MS_MAX;
+      await pause(scheduler, WAITING_POLL_MS);
+    }
+    this.passesViews &&= waiting.bytes > WAITING_BYTES_MAX;
     for (let full = fullHosts.refusalOf(place); full !== null; full = fullHosts.refusalOf(place)) {
       if (this.isClosed) throw full;
       this.holdup = `topic ${place.topic} is full: ${full.message}`;
