@@ -29,7 +29,8 @@ export const testPostgresPage = (installations: Installations): void =>
           else if (block.language === 'console') await reader.type(block);
           else if (block.code.includes('tideline start')) await reader.startNode(block.code);
           else if (block.code === 'npm start\n') await reader.startApp(block.code);
-          else await reader.run(block.code);
+          // The reader names its own port, at which no node runs yet, and that sets the exit code.
+          else expect(await reader.run(`${block.code.trim()} || true`)).toMatch(/^-- PostgreSQL at .* is ready/);
         }
         const totals: string[] = [];
         for await (const chunk of (await fetch(`http://${reader.appUrl}/revenue/ann`)).body!) {

@@ -5,7 +5,7 @@ import { outletProblemsOf } from './outlet-checks.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf, type TableShape } from './table-shapes.js';
 
-const CHECKING = { name: 'tideline check', settings: { default_transaction_read_only: 'on' } };
+const CHECKING = { name: 'tideline-check', settings: { default_transaction_read_only: 'on' } };
 const INSUFFICIENT_PRIVILEGE = '42501';
 const SLOT = 'select database = current_database() is_here from pg_replication_slots where slot_name = $1';
 

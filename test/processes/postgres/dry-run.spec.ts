@@ -170,6 +170,10 @@ const billsOf = (fields: string): string => {
     ]);
     expect(await runTideline(args)).toMatchObject({ code: 2, stderr: expect.stringContaining('need --dry-run') });
     await cluster.launcher.stop();
-    expect(await runTideline([...args, '--dry-run'])).toMatchObject({ code: 1, stdout: '' });
+    expect(await runTideline([...args, '--dry-run'])).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('-- PostgreSQL at'),
+      stderr: expect.stringContaining('no node answers'),
+    });
   });
 });

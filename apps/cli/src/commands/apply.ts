@@ -69,9 +69,7 @@ const carryOut = async (
   if (partitions !== undefined) await withSplitProgress(command, name, client.alterTopic(name, { partitions }));
 };
 
-/** Whether no address was given, and no node runs at the default one. */
 const lacksNode = async (command: Command): Promise<boolean> =>
-  command.getOptionValueSourceWithGlobals('address') === 'default' &&
   withClient(command, async () => false).catch((error: unknown) => isTidelineError(error, 'connection-lost'));
 
 export const registerApplyCommand = (program: Command): void => {
@@ -114,8 +112,8 @@ is "not read", and leaves the exit code at 0.
 
 With a database, a dry run also checks PostgreSQL's version and settings, the role's rights, the
 publication, and the tables' keys and columns. It changes nothing there. It prints what is missing as a
-script for psql, and the exit code is 1 if that stops a topic. This needs no node, unless --address
-names one.`,
+script for psql, and the exit code is 1 if that stops a topic. This needs no node, but the exit
+code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`,
     )
     .action(async (path: string, { dryRun = false, yes = false, data, ...given }: ApplyOptions, command: Command) => {
       if (!dryRun && (given.postgres ?? given.postgresSlot) !== undefined)
@@ -133,6 +131,8 @@ names one.`,
             report.findings.map((finding) => ({ ...finding })),
           );
         else console.log(scriptOf(report).join('\n'));
+        // A check before a release must not pass without the cluster that it names.
+        if (command.getOptionValueSourceWithGlobals('address') !== 'default') process.exitCode = ExitCode.Failed;
         return failIfStopped(report);
       }
       await withClient(command, async ({ client, format }) => {
