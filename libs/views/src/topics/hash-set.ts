@@ -1,35 +1,38 @@
-import { createHash } from 'node:crypto';
+import { hash as digestOf } from 'node:crypto';
 
-const HASH_BYTES = 6;
-const FIRST_SLOTS = 1024;
+const HASH_DIGITS = 12;
+/** The tables grow one at a time, so growing needs little room beside the set. */
+const TABLES = 64;
+const FIRST_SLOTS = 16;
+const LOAD_MAX = 3 / 4;
 
 /** Returns a number from 1 to 2^48. */
 export const hashOf = (content: string | Uint8Array): number =>
-  createHash('sha1').update(content).digest().readUIntBE(0, HASH_BYTES) + 1;
+  Number.parseInt(digestOf('sha1', content).slice(0, HASH_DIGITS), 16) + 1;
 
-/** A set of the numbers of `hashOf`. It takes 16 to 32 bytes for each, outside the heap. */
+const slotOf = (slots: Float64Array, hash: number): number => {
+  let slot = Math.floor(hash / TABLES) % slots.length;
+  while (slots[slot] !== 0 && slots[slot] !== hash) slot = (slot + 1) % slots.length;
+  return slot;
+};
+
+/** A set of the numbers of `hashOf`. It takes 11 to 22 bytes for each, outside the heap. */
 export class HashSet {
-  private slots = new Float64Array(FIRST_SLOTS);
-  private size = 0;
+  private readonly tables = Array.from({ length: TABLES }, () => ({ slots: new Float64Array(FIRST_SLOTS), size: 0 }));
 
   has(hash: number): boolean {
-    return this.slots[this.slotOf(hash)] === hash;
+    const { slots } = this.tables[hash % TABLES];
+    return slots[slotOf(slots, hash)] === hash;
   }
 
   add(hash: number): void {
     if (this.has(hash)) return;
-    if (++this.size * 2 > this.slots.length) {
-      const former = this.slots;
-      this.slots = new Float64Array(2 * former.length);
-      for (const each of former) if (each !== 0) this.slots[this.slotOf(each)] = each;
+    const table = this.tables[hash % TABLES];
+    if (++table.size > LOAD_MAX * table.slots.length) {
+      const former = table.slots;
+      table.slots = new Float64Array(2 * former.length);
+      for (const each of former) if (each !== 0) table.slots[slotOf(table.slots, each)] = each;
     }
-    this.slots[this.slotOf(hash)] = hash;
-  }
-
-  private slotOf(hash: number): number {
-    const { slots } = this;
-    let slot = hash % slots.length;
-    while (slots[slot] !== 0 && slots[slot] !== hash) slot = (slot + 1) % slots.length;
-    return slot;
+    table.slots[slotOf(table.slots, hash)] = hash;
   }
 }
