@@ -11,8 +11,6 @@ import type { Commit, Progress } from './intake-state.js';
 
 /** Changes are gathered for this long, unless a reader waits or they fill a round. */
 const GATHER_MS = 20;
-/** A round costs as much as a hundred changes, so a source that gives more than one change a millisecond has longer ones. */
-const BUSY_GATHER_MS = 100;
 /** The stream is paused while this much is gathered. */
 export const ROUND_BYTES = 512 * 1024;
 /** The bytes that a gathered change counts beside its text. */
@@ -63,7 +61,6 @@ export class ChangeWriter implements ChangeSink {
   private complete = 0;
   private round: { readonly timestamp: number; readonly ended: Promise<void> } | null = null;
   private wake: { readonly isNow: boolean; readonly cancel: () => void } | null = null;
-  private gatherMs = GATHER_MS;
   private waiters: Waiter[] = [];
   private error: Error | null = null;
   private readonly stream: ChangeStream;
@@ -175,7 +172,7 @@ export class ChangeWriter implements ChangeSink {
       this.wake = { isNow, cancel: () => undefined };
       // The rest of the stream's present chunk joins the round.
       queueMicrotask(begin);
-    } else this.wake ??= { isNow, cancel: this.time.scheduler.after(this.gatherMs, begin) };
+    } else this.wake ??= { isNow, cancel: this.time.scheduler.after(GATHER_MS, begin) };
   }
 
   private beginRound(): void {
@@ -184,7 +181,6 @@ export class ChangeWriter implements ChangeSink {
     const isFull = this.gatheredBytes >= ROUND_BYTES;
     const changes = this.gathered.splice(0, isFull ? Infinity : this.complete);
     this.complete = 0;
-    this.gatherMs = changes.length > this.gatherMs ? BUSY_GATHER_MS : GATHER_MS;
     if (this.gathered.length === 0) this.gatheredBytes = 0;
     this.stream.resume();
     const ended = appendRound(changes, this.open?.position ?? null).then(
