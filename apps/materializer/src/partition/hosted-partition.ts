@@ -86,6 +86,8 @@ export interface AwaitedInput {
 /** The part of a stream's Timekeeper that readers and reports work with. */
 export interface StreamTime {
   readonly awaitedInput: AwaitedInput | null;
+  /** Whether the source topic is bound, so that the stream goes by timestamps for good. */
+  readonly isBehindIntake: boolean;
   /** Resolves when the waiting events up to the offset are applied, or the partition is closed. @throws (rejects) TidelineError with the reason */
   release(offset: Offset, timeoutMs: number): Promise<void>;
 }

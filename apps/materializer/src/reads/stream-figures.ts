@@ -13,10 +13,11 @@ const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
     : null;
 
 /** A version that has given way has the time at which it stopped, which is not the stream's. */
-const clockOf = ({ stream }: HostedPartition): StreamClockFigures | null => {
+const clockOf = ({ stream, streamTime }: HostedPartition): StreamClockFigures | null => {
   const { clock, waitingEvents, hasGivenWay } = stream!;
   if (clock === null || hasGivenWay) return null;
-  return { time: clock.time > 0 ? clock.time : null, isHistory: clock.mode === 'history', waitingEvents };
+  const isHistory = clock.mode === 'history' && streamTime?.isBehindIntake !== true;
+  return { time: clock.time > 0 ? clock.time : null, isHistory, waitingEvents };
 };
 
 const waitOf = ({ stream, awaitedInput }: HostedPartition, monotonicMs: number): StreamWait | null => {

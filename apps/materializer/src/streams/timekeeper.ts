@@ -72,7 +72,7 @@ export class Timekeeper implements StreamTime {
   }
 
   /** The stream of a bound topic stays a history, since the intake's source goes on while the cluster is down. */
-  private get isBehindIntake(): boolean {
+  get isBehindIntake(): boolean {
     return this.host.log.topics.some(({ id, intake }) => intake !== undefined && id === this.hosted.target.id);
   }
 

@@ -62,6 +62,7 @@ const follow = async (cluster: SeededCluster, nodes: number) => {
     const unique = await logOf<number>(client, 'unique', 1);
     expect(unique.map(({ value }) => value).sort((a, b) => a - b)).toEqual(passing);
     expect(unique.map(({ timestamp }) => timestamp)).toEqual(unique.map(({ value }) => sent[value].time));
+    expect((await ask(node, '/v1/views/stream.of-all')).text).toContain('"isHistory":false');
   };
   return { database, emit, compare };
 };
