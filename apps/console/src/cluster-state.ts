@@ -2,7 +2,7 @@ import { computed, signal } from '@preact/signals';
 import type { Cluster, Topic, View } from '#api';
 import { Problem, getJson } from './api';
 import { sizeText } from './display';
-import { topicId } from './flow/graph';
+import { topicId } from './flow/box-figures';
 import { Rates, positionsOf } from './flow/rates';
 
 export interface Check {

@@ -2,6 +2,7 @@ import type { Cluster, GroupSummary, Intake, Outlet, Topic, View } from '#api';
 import { byTopic, groupLagOf, type Lag } from '../group-progress';
 import { sourceName } from '../intake-texts';
 import { STREAM_PREFIX } from '../stream-texts';
+import { groupId, lagOfView, topicId, viewId } from './box-figures';
 import {
   troublesOfGroup,
   troublesOfOutlet,
@@ -55,19 +56,6 @@ export interface Lists {
 
 const sourceId = (source: string): string => `source ${source}`;
 const outletId = (topic: string): string => `outlet ${topic}`;
-export const topicId = (name: string): string => `topic ${name}`;
-export const viewId = (name: string): string => `view ${name}`;
-export const groupId = (name: string): string => `group ${name}`;
-
-/** Returns the offsets that a view is behind; null if no host has reported them. */
-export const lagOfView = ({ state, lag, partitions = [], derived, stream }: View): number | null => {
-  if (stream) return stream.lag;
-  if (partitions.length === 0) return null;
-  // Each partition of a derived view reports the lag of all sources, so `lag` would count it several times.
-  if (!derived) return lag ?? null;
-  const isFed = state !== 'halted' && derived.sources.every(({ problem }) => problem === '');
-  return isFed ? derived.sources.reduce((sum, source) => sum + source.lag, 0) : null;
-};
 
 /** A host knows the end of a log only while the log has a leader, and reports only the partitions that it serves. */
 const shownLag = (view: View | undefined, topics: ReadonlyMap<string, Topic>): Lag => {

@@ -1,5 +1,5 @@
 import type { GroupSummary, Topic, View } from '#api';
-import { groupId, lagOfView, topicId, viewId } from './graph';
+import { groupId, lagOfView, topicId, viewId } from './box-figures';
 
 /** How far a box has got: a sum of offsets, whose growth is its rate. */
 export interface Position {

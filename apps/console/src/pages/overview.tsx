@@ -7,7 +7,7 @@ import { OVERVIEW_CHARTS } from '../charts-of-pages';
 import { cluster, diskText, problems, refresh, topics, views } from '../cluster-state';
 import { countText, numberText } from '../counts';
 import { figureText } from '../display';
-import { lagOfView } from '../flow/graph';
+import { lagOfView } from '../flow/box-figures';
 import { mergeHistories, type SeriesName } from '../history';
 import { mayMonitor, useHistories, useRates } from '../node-histories';
 import { Command, Dialog, Problems, ErrorNotice, Trend, Table } from '../parts/basics';
