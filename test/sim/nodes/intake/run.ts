@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import { partitionOf, randomChance } from '#kernel';
-import { INTAKE_WRITER, placeBefore } from '../../../../apps/materializer/src/intake/intake-target.js';
+import { INTAKE_WRITER, placeWithin } from '../../../../apps/materializer/src/intake/intake-target.js';
 import type { RunResult } from '../../run.js';
 import { Delays } from '../delays.js';
 import type { LifeOptions } from '../run.js';
@@ -66,12 +66,16 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
   for (const { n, topic, key, position, fate } of shop.events) {
     if (fate !== 'kept' || position >= confirmed || position < shop.database.slot!.confirmed) continue;
     const partition = key === null ? 0 : partitionOf(Buffer.from(key), PARTITIONS[topic]);
-    const ranks = running.flatMap((node) => node.bookmarkOf(topic, partition, INTAKE_WRITER)?.rank ?? []);
+    const bookmarks = running.flatMap((node) => node.bookmarkOf(topic, partition, INTAKE_WRITER) ?? []);
+    // The last part of a large transaction may have nothing for this partition, whose bookmark then stays within it.
+    const count = (): number =>
+      shop.events.filter((each) => each.topic === topic && each.position === position && each.n <= n).length;
+    const within = placeWithin({ position, count: 0 }).rank;
     // A confirmation can outlive the nodes.
     const isAppended =
-      ranks.length < running.length / 2 ||
+      bookmarks.length < running.length / 2 ||
       running.length === 0 ||
-      Math.max(...ranks) >= placeBefore(position + 1, 0).rank;
+      bookmarks.some(({ rank, time }) => rank > within || (rank === within && time >= count()));
     assert(isAppended, `the source is told to forget event ${n}, which ${topic} does not have`);
   }
 };
