@@ -17,7 +17,7 @@ export interface FollowedField {
   readonly isNumber: boolean;
 }
 
-/** What a topic follows. It is plain data, which the state record keeps for nodes whose files lack the declaration. */
+/** The origin and the fields of a followed topic. It is plain data, which the state record keeps for nodes whose files lack the declaration. */
 export interface FollowedTopic {
   readonly name: string;
   /** A `table` gives entries, and can be copied. The other kinds give events. */
@@ -110,7 +110,7 @@ export interface SourceFigures {
 export interface SourceSession {
   /** Resolves with the reason once the session has failed or is closed. */
   readonly ended: Promise<Error>;
-  /** What the session is waiting for in the source, as a phrase; null if it waits for nothing but answers. */
+  /** The reason for a long wait in the source, such as an open transaction; null if there is none. */
   readonly holdup: string | null;
   /** Ends the sessions of earlier runs. It rejects if the source keeps changes under this name for another cluster. */
   claim(knownIdentity: string | null): Promise<SourceClaim>;

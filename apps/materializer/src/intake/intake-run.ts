@@ -85,7 +85,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
     return this.hasFollowed && !this.isOver;
   }
 
-  /** What the run waits for, if that may take long. */
+  /** The reason for a wait that may take long; null if there is none. */
   get holdup(): string | null {
     if (this.isOver) return null;
     return this.topics.find(({ target }) => target.holdup)?.target.holdup ?? this.opened?.holdup ?? null;

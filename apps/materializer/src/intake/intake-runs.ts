@@ -34,7 +34,7 @@ export class IntakeRuns {
   private run: IntakeRun | null = null;
   private lastShown: IntakeRun | null = null;
   private failure: Failure | null = null;
-  /** What the runs depend on; null while it is another node's turn. */
+  /** The bound topics with their declarations, whose change restarts the run; null while it is another node's turn. */
   private basis: string | null = null;
   private isLooping = false;
   private attempts = 0;
