@@ -150,10 +150,6 @@ export class PostgresConnection {
     return (await this.run({ text: sql, values: [...values], ...(name !== undefined && { name }) })).rows as Row[];
   }
 
-  async arrays(sql: string): Promise<Text[][]> {
-    return (await this.run({ text: sql, rowMode: 'array' } as pg.QueryConfig)).rows as Text[][];
-  }
-
   /**
    * Runs a command that begins a replication stream or a `COPY` to the client. A message is valid only during its call. The stream's end
    * closes the connection. A replication stream must be asked for a reply every second, because a silent one is taken for dead.

@@ -195,8 +195,10 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
 
   test("takes the URL's options, but keeps its own settings and name", async () => {
     const options = encodeURIComponent('-c TimeZone=Asia/Tokyo -c application_name=other -c work_mem=7MB');
-    const settings = `SELECT current_setting('TimeZone'), current_setting('application_name'), current_setting('work_mem')`;
-    expect(await open(urlOf('postgres', `options=${options}`)).arrays(settings)).toEqual([['UTC', 'tideline', '7MB']]);
+    const settings = `SELECT current_setting('TimeZone') AS zone, current_setting('application_name') AS name, current_setting('work_mem') AS memory`;
+    expect(await open(urlOf('postgres', `options=${options}`)).rows(settings)).toEqual([
+      { zone: 'UTC', name: 'tideline', memory: '7MB' },
+    ]);
   });
 
   test("lifts the role's timeouts, which would end a long copy", async () => {
