@@ -1,7 +1,7 @@
 import type { FollowedTopic } from '#kernel';
 import { quotedName, type PostgresConnection } from './connection.js';
 import { creationOf } from './server-checks.js';
-import { additionOf, tableShapesOf, type TableShape } from './table-shapes.js';
+import { additionOf, removalOf, tableShapesOf, type TableShape } from './table-shapes.js';
 
 /** The tables of the role's publication that it could add again, or whose updates fail while they are in it. */
 const REMOVABLE = `
@@ -38,7 +38,7 @@ export class Publication {
     };
     const removals = (await connection.rows(REMOVABLE, [name]))
       .filter(isUnwanted)
-      .map(({ quoted }) => `ALTER PUBLICATION ${quotedName(name)} DROP TABLE ONLY ${quoted};`);
+      .map(({ quoted }) => removalOf(name, quoted!));
     const statements = new Set([...removals, ...missing.map(({ topic }) => additionOf(name, topic.origin))]);
     if (statements.size === 0) return shapes;
     const failures = new Map<string, string>();

@@ -33,7 +33,7 @@ export interface CatalogTable {
   /** Changes when the table or a partition is rewritten, or the partitions change. */
   readonly files: string;
   readonly rowsEstimate: number;
-  /** Changes when the table leaves the publication and comes back; null while it is not in it. */
+  /** Changes when the table leaves the publication and comes back; null while it is not in it, and `implied` if that has whole schemas. */
   readonly membership: string | null;
   /** Whether the publication has a row filter or a column list for it. */
   readonly isFiltered: boolean;

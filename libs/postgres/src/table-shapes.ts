@@ -45,6 +45,9 @@ export const columnOf = <Named extends { readonly name: string }>(
 export const additionOf = (publication: string, table: string): string =>
   `ALTER PUBLICATION ${quotedName(publication)} ADD TABLE ONLY ${quotedTable(table)};`;
 
+export const removalOf = (publication: string, quoted: string): string =>
+  `ALTER PUBLICATION ${quotedName(publication)} DROP TABLE ONLY ${quoted};`;
+
 /** Returns why the table must not be in a publication, or null. */
 const publishingProblemOf = (table: CatalogTable, quoted: string): DatabaseProblem | null => {
   const problem = (detail: string, sql: string | null = null): DatabaseProblem => ({ detail, sql });
@@ -104,6 +107,11 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
   const add = (detail: string, sql: string | null = null): void => void problems.push({ detail, sql });
   const unpublishable = publishingProblemOf(table, quotedTable(topic.origin));
   if (unpublishable !== null) problems.push(unpublishable);
+  if (table.keys === null && table.membership !== null)
+    add(
+      `is in the publication ${publication} without a key, so PostgreSQL may refuse its updates and deletions`,
+      table.membership === 'implied' ? null : removalOf(publication, quotedTable(topic.origin)),
+    );
   if (table.hasHeirs) add('has tables that inherit from it, whose rows would be missing');
   if (table.isFiltered) add(`has a row filter or a column list in the publication ${publication}: add it without them`);
   const fields = topic.fields.flatMap((field) => {

@@ -179,6 +179,20 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     await db.sql('update loose set n = 4');
   });
 
+  test('gives the SQL that withdraws a table without a key, if its role may not', async () => {
+    await db.sql(`${ORDERS}; create role reader login replication; grant select on orders to reader;
+      create publication ${db.slot} for table orders with (publish_via_partition_root = true)`);
+    await db.follow([orders], { postgres: Object.assign(new URL(db.url), { username: 'reader' }).href });
+    await db.rows('orders');
+    await db.sql('alter table orders drop constraint orders_pkey');
+    await db.untilProblem(/needs a primary key/);
+    await expect(db.sql('delete from orders')).rejects.toThrow(/replica identity/);
+    const [problem] = await db.problems();
+    expect(problem).toMatch(/refuse its updates.* Run: /);
+    await db.sql(/Run: ([^;]+)/.exec(problem)![1]);
+    expect(await db.sql('delete from orders returning id')).toHaveLength(2);
+  });
+
   test('names a row that is too large, and goes on when it has shrunk', async () => {
     await db.sql(ORDERS);
     await db.follow([orders], { 'record-bytes-max': '16KiB' });
