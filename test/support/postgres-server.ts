@@ -75,6 +75,10 @@ export class PostgresServer {
     return `PostgreSQL ${/\d[\w.]*/.exec(outputOf(join(this.programs, 'postgres'), '--version'))![0]}`;
   }
 
+  get majorVersion(): number {
+    return Number(/\d+/.exec(this.version)![0]);
+  }
+
   /** Creates an empty database, and resolves with its URL. */
   async createDatabase(): Promise<string> {
     const name = `db${++this.databases}`;

@@ -23,6 +23,8 @@ export interface CatalogTable {
   readonly isLogged: boolean;
   readonly isPartition: boolean;
   readonly hasHeirs: boolean;
+  /** A stream of PostgreSQL 14 that has passed over a table's rows goes on doing so after that table has become a published partition. */
+  readonly mayMissPartitions: boolean;
   /** Whether the table and each partition log their primary keys for updates and deletions. */
   readonly logsKeys: boolean;
   readonly hidesRows: boolean;
@@ -58,6 +60,7 @@ const TABLES = `
   select n, json_build_object(
     'oid', c.oid::int8, 'kind', relkind, 'isLogged', relpersistence = 'p', 'isPartition', relispartition,
     'hasHeirs', relkind = 'r' and exists (select from pg_inherits where inhparent = c.oid),
+    'mayMissPartitions', relkind = 'p' and current_setting('server_version_num')::int < 150000,
     'hidesRows', row_security_active(c.oid), 'isOwn', pg_has_role(relowner, 'usage'),
     'hasUsableSchema', has_schema_privilege(relnamespace, 'usage'),
     'keys', (select (indkey::int2[])[0:indnkeyatts - 1] from pg_index where indrelid = c.oid and indisprimary and indimmediate),

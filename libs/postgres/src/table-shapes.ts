@@ -54,6 +54,10 @@ const publishingProblemOf = (table: CatalogTable, quoted: string): DatabaseProbl
   if (table.kind !== 'r' && table.kind !== 'p') return problem('is a view or a foreign table, which log no changes');
   if (!table.isLogged) return problem('is unlogged', `ALTER TABLE ${quoted} SET LOGGED;`);
   if (table.isPartition) return problem('is a partition: follow the table that it is a partition of');
+  if (table.mayMissPartitions)
+    return problem(
+      'is partitioned, which needs PostgreSQL 15: version 14 can omit the changes of an attached partition',
+    );
   if (table.keys === null) return problem('needs a primary key that is not deferrable');
   if (table.logsKeys) return null;
   return problem(

@@ -14,6 +14,8 @@ import { untilTrue } from '../../support/until-true.js';
 type Variables = Record<string, string>;
 
 const MODES = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
+/** An earlier psql ignores `HOME`, and the IP addresses of a certificate. */
+const PSQL_VERSION_MIN = 15;
 const PASSWORD = String.raw`p@ss:w/ö#?%&\ 'x`;
 const HOW = `SELECT CASE WHEN ssl THEN 'tls' ELSE 'plain' END AS how FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
 const HBA = `
@@ -32,6 +34,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
   const folder = mkdtempSync(join(tmpdir(), 'tideline-connection-'));
   let secure: PostgresServer;
   let plain: PostgresServer;
+  let psqlVersion: number;
 
   const fileOf = (name: string, text: string, mode = 0o600): string => {
     const path = join(folder, name);
@@ -48,6 +51,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
       startPostgres({ settings: { ssl: 'on', ssl_ca_file: 'ca.crt' }, files: { ...files, 'pg_hba.conf': HBA } }),
       startPostgres(),
     ]);
+    psqlVersion = secure.majorVersion;
     for (const role of ['ada', 'clear', 'encrypted', 'unencrypted', 'second'])
       await secure.sql(`CREATE ROLE ${role} LOGIN REPLICATION PASSWORD $$${PASSWORD}$$`);
   });
@@ -83,10 +87,11 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     );
 
   /** Returns `tls`, `plain` or `refused`, after a check that psql and both kinds of connection agree on it. */
-  const outcomeOf = async (url: string, env: Variables = {}): Promise<string> => {
+  const outcomeOf = async (url: string, env: Variables = {}, psqlVersionMin = PSQL_VERSION_MIN): Promise<string> => {
     const [psql, ...both] = await Promise.all([ofPsql(url, env), ours(url, env, false), ours(url, env, true)]);
-    expect({ url, outcomes: both }).toEqual({ url, outcomes: [psql, psql] });
-    return psql;
+    const outcome = psqlVersion >= psqlVersionMin ? psql : both[0];
+    expect({ url, outcomes: both }).toEqual({ url, outcomes: [outcome, outcome] });
+    return outcome;
   };
 
   const refusalOf = async (url: string, env: Variables = {}): Promise<string> => {
@@ -142,9 +147,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
   test("checks against the system's authorities with sslrootcert=system", async () => {
     const url = urlOf('postgres', 'sslrootcert=system');
     // psql knows this value from version 16 on.
-    const outcome = secure.version.startsWith('PostgreSQL 15')
-      ? (env: Variables) => ours(url, env, true)
-      : (env: Variables) => outcomeOf(url, env);
+    const outcome = (env: Variables) => outcomeOf(url, env, 16);
     expect(await outcome({})).toBe('refused');
     expect(await outcome({ SSL_CERT_FILE: authority })).toBe('tls');
   });

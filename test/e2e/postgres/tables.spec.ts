@@ -131,17 +131,20 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
   test('has the right rows in the first read after each migration', async () => {
     await db.sql(ORDERS);
     await db.follow([orders, revenue]);
+    const ofPartitions = [
+      `alter table orders rename to old_orders; create table orders (like old_orders including all) partition by range (id);
+        create table low partition of orders for values from (0) to (10); insert into orders values (5, 'eve', 1)`,
+      `create table high (like orders); insert into high values (15, 'fay', 2); alter table orders attach partition high default`,
+      'update orders set id = 16 where id = 5',
+      'truncate high',
+    ];
     for (const migration of [
       'alter table orders add column note text; update orders set total_cents = 501 where id = 1',
       'alter table orders alter total_cents type bigint using total_cents * 2',
       'alter table orders drop total_cents; alter table orders add total_cents int default 5',
       `truncate orders; insert into orders (id, customer) values (4, 'dee')`,
       `drop table orders; ${ORDERS}`,
-      `alter table orders rename to old_orders; create table orders (like old_orders including all) partition by range (id);
-        create table low partition of orders for values from (0) to (10); insert into orders values (5, 'eve', 1)`,
-      `create table high (like orders); insert into high values (15, 'fay', 2); alter table orders attach partition high default`,
-      'update orders set id = 16 where id = 5',
-      'truncate high',
+      ...(db.server.majorVersion >= 15 ? ofPartitions : ['truncate orders']),
     ]) {
       await db.rows('orders');
       await db.sql(migration);
@@ -149,6 +152,13 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     }
     expect(await db.rows('revenue')).toEqual({});
     expect(await db.sql('select tablename from pg_publication_tables')).toEqual([{ tablename: 'orders' }]);
+  });
+
+  test('is refused for a partitioned table on PostgreSQL 14 alone, whose stream can miss a partition', async () => {
+    await db.sql('create table orders (id int primary key, customer text, total_cents int) partition by range (id)');
+    await db.follow([orders]);
+    const refusal = expect.stringContaining('table orders is partitioned, which needs PostgreSQL 15');
+    expect(await db.rows('orders').catch(String)).toEqual(db.server.majorVersion >= 15 ? {} : refusal);
   });
 
   test('appends only the differences of a copy', async () => {
