@@ -19,7 +19,8 @@ export const INTAKE_MUTANTS = {
     {
       file: TARGET,
       find: "throw new TidelineError('condition-failed', 'another run of the intake has begun')",
-      replace: '',
+      // A leader on the same node refuses at once, so without a pause no simulated time would pass.
+      replace: 'await pause(this.parts.scheduler, POLL_MS)',
     },
   ],
   'changes-are-appended-again': [{ file: TARGET, find: 'return rank > 2 * position + 1 ||', replace: 'return ' }],
