@@ -1,5 +1,6 @@
 import { REGISTRY, TYPE, type Pointer } from './lua-api.js';
 import type { LuaStack } from './lua-stack.js';
+import { SCRIPT_MEMORY_BYTES_MAX, outOfMemory } from './script-limits.js';
 
 /**
  * Takes the place of a function of Lua's own libraries. `original` runs that function on the present stack and within the same call, so its
@@ -59,6 +60,16 @@ const tonumber: Amendment = (lua, original) => {
   }
   if (value === null) lua.pushNil();
   else lua.pushNumber(Number(value > UINT64_MAX ? UINT64_MAX : BigInt.asUintN(64, sign === '-' ? -value : value)));
+  return 1;
+};
+
+/** Lua's own function copies byte by byte, so that a few megabytes would use up the time that a script has without a pause. */
+const rep: Amendment = (lua) => {
+  const part = lua.bytes(1);
+  const length = part.length * lua.integer(2);
+  if (length > SCRIPT_MEMORY_BYTES_MAX) throw outOfMemory();
+  if (length > 0) lua.pushRepeated(part, length);
+  else lua.pushText('');
   return 1;
 };
 
@@ -131,7 +142,7 @@ export const amendedFunctions = (readOnly: ReadOnlyTables): Record<string, Reado
       next: reading,
       pairs: reading,
     },
-    string: { format },
+    string: { format, rep },
     table: { insert: writing },
   };
 };

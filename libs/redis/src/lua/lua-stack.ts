@@ -143,6 +143,13 @@ export class LuaStack {
     this.pushAllocated(to, length);
   }
 
+  /** Pushes a string of `length` bytes that repeats `part`, which must not be the result of `view`. */
+  pushRepeated(part: Uint8Array, length: number): void {
+    const to = this.allocate(length);
+    this.machine.heap.fill(part, to, to + length);
+    this.pushAllocated(to, length);
+  }
+
   private allocate(length: number): Pointer {
     this.machine.count(length);
     return length > SCRATCH_BYTES ? this.api.malloc(length) : this.scratch;

@@ -57,6 +57,10 @@ describe('a Lua script', () => {
     ['return redis.status_reply("FINE")', 'FINE'],
     ['return redis.sha1hex("")', 'da39a3ee5e6b4b0d3255bfef95601890afd80709'],
     ['return ("a,b"):gsub(",", ";")', 'a;b'],
+    [
+      'return {("ä,"):rep(2.9), ("a"):rep(0), ("a"):rep(-1), (""):rep(3), string.rep(12, "2")}',
+      ['ä,ä,', '', '', '', '1212'],
+    ],
     ['return 3 * 0x100000000 + 7', 12884901895],
     ['return {tonumber("c0ffee42", 16), tonumber("1700000000123", 10)}', [3237998146, 1700000000123]],
     ['return ("%x %.3d %015d"):format(1700000000123, 5, -1700000000123)', '18bcfe5687b 005 -01700000000123'],
@@ -119,6 +123,11 @@ describe('a Lua script', () => {
     const { user, system } = process.cpuUsage(began);
     expect((user + system) / 1000).toBeLessThan(3000);
     expect(textOf(await run('return "next"'))).toBe('next');
+  });
+
+  test('is not stopped for repeating a string to 20 MB', async () => {
+    const reply = await run('local s = ("ab"):rep(1e7) return {#s, s:sub(-3)}', [], [], { runMsMax: 5000 });
+    expect(textOf(reply)).toEqual([2e7, 'bab']);
   });
 
   test('names its own line in the error of a library function', async () => {
