@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { asOffset } from '#kernel';
-import { setUp } from '../testing/connected-client.js';
+import { TidelineError, asOffset } from '#kernel';
+import { gatewayServiceV1 } from '#wire';
+import { errorOf, setUp } from '../testing/connected-client.js';
 
 /** A client that has seen the metadata at offset 9, and whose gateways then describe offset 8, without topics. */
 const setUpBehind = async (clusterId: string) => {
@@ -31,4 +32,21 @@ test('a topic that a description omits is written if the gateway finds it', asyn
   cluster.describe = (node) => ({ ...describe(node), ...(omissions-- > 0 && { topics: [] }) });
   await time.until(client.describe());
   expect(await time.until(client.set('orders', 'key', 'value'))).toMatchObject({ partition: 0 });
+});
+
+test('a read whose last attempt gets no answer names why an earlier one was not ready', async () => {
+  const { time, cluster, client } = await setUp();
+  let refusals = 1;
+  for (const gateway of cluster.gateways) {
+    const request = gateway.request.bind(gateway);
+    gateway.request = (method, payload, responder, connection) => {
+      if (method !== gatewayServiceV1.get.method) request(method, payload, responder, connection);
+      else if (refusals-- > 0) responder.fail(new TidelineError('not-ready', 'topic orders is being copied'));
+    };
+  }
+  expect(await time.until(errorOf(client.get('orders', 'key')))).toMatchObject({
+    code: 'timeout',
+    outcome: 'unknown',
+    message: 'no answer in time; before that: topic orders is being copied',
+  });
 });

@@ -50,6 +50,17 @@ export interface RouterOptions {
 const isFinal = (error: TidelineError): boolean =>
   error.code === 'storage-full' || error.code === 'too-old' || isRejection(error);
 
+/** Adds the reason for which an earlier attempt was refused. */
+const timeoutAfter = (refusal: TidelineError | null, timeout: TidelineError): TidelineError => {
+  if (refusal === null) return timeout;
+  const { message, outcome, details } = timeout;
+  return new TidelineError('timeout', `${message}; before that: ${refusal.message}`, {
+    outcome,
+    details,
+    cause: refusal,
+  });
+};
+
 interface Call<Request, Response> {
   readonly call: RequestCall<Request, Response, never>;
   /** Builds the request from the time that the gateway may take, ms. */
@@ -343,6 +354,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     let inDoubt = false;
     let detour: Gateway | null = null;
     let behindOpen: TidelineError | null = null;
+    let notReady: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
       const gateway: Gateway = call.only?.() ?? (detour?.isOpen ? detour : this.chooseFor(call, avoided));
       let error: TidelineError;
@@ -367,8 +379,9 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       }
       if (error.outcome === 'unknown') inDoubt = true;
       if (error.code === 'transaction-open') behindOpen = error;
-      // The last attempt may be too short for its gateway to name the transaction that all have waited for.
-      const last = error.code === 'timeout' ? (behindOpen ?? error) : error;
+      if (error.code === 'not-ready') notReady = error;
+      // The last attempt may be too short for its gateway to name what all have waited for.
+      const last = error.code === 'timeout' ? (behindOpen ?? timeoutAfter(notReady, error)) : error;
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
