@@ -218,11 +218,12 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
       `${ORDERS}; insert into orders select n, repeat('x', 1000), 0 from generate_series(3, 40000) n; analyze`,
     );
     // The full views hold the copy up, with its lock on the table.
-    const { client } = await db.follow([orders], { 'memory-max': '8MiB' });
+    const { url } = await db.follow([orders], { 'memory-max': '8MiB' });
     await db.untilProblem(/^intake-stopped: .*--memory-max/);
-    await expect(client.get('orders', '1', { timeoutMs: 200 })).rejects.toThrow(
-      /topic orders is being copied: \d+ of about \d+ rows/,
-    );
+    // The refusal comes when the node's wait ends. Our client would give it only a tenth of the timeout to arrive.
+    const refusal = await fetch(`${url}/v1/views/orders/entries/1?timeoutMs=200`);
+    expect(refusal.status).toBe(503);
+    expect(await refusal.text()).toMatch(/topic orders is being copied: \d+ of about \d+ rows/);
     await db.sql(`set lock_timeout = '20s'; alter table orders add note text`);
   });
 
