@@ -40,8 +40,8 @@ const start = (name: string): Promise<TestNode> =>
   });
 
 /**
- * Returns the node's time, in a millisecond in which no record was appended. Streams order live records by their log times, and the reference
- * by their timestamps. `advance` would wait for the open transaction.
+ * Returns the node's time, in a millisecond in which no record was appended. The reference knows no order of equal timestamps.
+ * `advance` would wait for the open transaction.
  */
 const nextTimestamp = async ({ clock }: TestNode): Promise<number> => {
   const lastMs = clock.wallMs();
@@ -113,13 +113,15 @@ test.each([
   ['that cuts a transaction', [0]],
   ['until just after a commit', [0, 2]],
 ])('after the restore of a backup %s, chains send what follows from the restored topics', async (name, kept) => {
-  const clock = { monotonicMs: () => 0, wallMs: () => afterCommit + 2 * STEP_MS };
+  const clock = { monotonicMs: () => 0, wallMs: () => afterCommit + 1.5 * STEP_MS };
   const until = name.startsWith('until') ? afterCommit : null;
   await restoreBackup({ ...offlineSite(join(folder, name), clock), root: backupOf(name), until });
   const node = await start(name);
   try {
-    // The new node's clock begins at the real time. The joins and sessions of the backup are still open after this jump.
-    await node.advance(clock.wallMs() - node.clock.wallMs());
+    // The new node's clock begins at the real time, while each partition's log time runs on from the restore's. The clock must overtake them
+    // all, or the writes are not punctual, and are ordered by log times that differ between partitions.
+    // The joins and sessions of the backup are still open after this jump.
+    await node.advance(afterCommit + 2 * STEP_MS - node.clock.wallMs());
     await write(node, 12);
     expect(kept).toContain((await expectRecordsOfSqlite(node)).filter(({ key }) => key === 'cut').length);
   } finally {
