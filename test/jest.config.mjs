@@ -1,27 +1,31 @@
 import { dirname, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ALTERNATING_SPECS, LONG_SPECS } from './long-specs.mjs';
+import { LONG_SPECS, SHARES } from './long-specs.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Jest would put `<rootDir>` into a pattern unescaped. It turns each `/` into the system's separator. */
 const patternOf = (path) => path.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
-const long = `(${LONG_SPECS.map(patternOf).join('|')})`;
-const IGNORED = { quick: [`^${patternOf(root)}/${long}`], all: [], added: [`^${patternOf(root)}/(?!${long})`] };
-const leftOut = ALTERNATING_SPECS[process.env.TIDELINE_TEST_LEFT_OUT] ?? [];
+const allOf = (paths) => paths.map((path) => `^${patternOf(root)}/${patternOf(path)}`);
+const allBut = (paths) => `^${patternOf(root)}/(?!${paths.map(patternOf).join('|')})`;
+const IGNORED = { quick: allOf(LONG_SPECS), all: [] };
+for (const [i, [share, paths]] of Object.entries(SHARES).entries())
+  IGNORED[share] = [allBut(paths), ...allOf(Object.values(SHARES).slice(0, i).flat())];
 /** Specs that are named by their paths run under either command. */
 const namesPaths = process.argv.some(
   (word) => /^(\.[/\\])?(apps|libs|test)([/\\]|$)/.test(word) && !word.endsWith('.config.mjs'),
 );
 const specs =
   process.env.TIDELINE_TEST_SPECS ?? (process.env.npm_lifecycle_event === 'test' && !namesPaths ? 'quick' : 'all');
+if (!Object.hasOwn(IGNORED, specs))
+  throw new Error(`TIDELINE_TEST_SPECS is '${specs}', but must be one of ${Object.keys(IGNORED).join(', ')}.`);
 
 export default {
   rootDir: root,
   roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
   // The build passes over hidden files.
   testMatch: ['**/[^.]*.spec.ts'],
-  testPathIgnorePatterns: [...IGNORED[specs], ...leftOut.map((path) => `^${patternOf(root)}/${patternOf(path)}`)],
+  testPathIgnorePatterns: IGNORED[specs],
   modulePathIgnorePatterns: [`^${patternOf(root)}/test/packages/projects/`],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',
   runtime: '<rootDir>/test/jest-runtime.mjs',
