@@ -33,6 +33,11 @@ import type { Gateway, GatewayPool } from './gateway-pool.js';
 
 /** Time for one attempt at a repeatable request, ms. After it another gateway is asked. */
 export const ATTEMPT_TIMEOUT_MS = 4_000;
+/** The slowest link for which a large request's attempt has time. */
+const BYTES_PER_MS_MIN = 1_000;
+/** A large request gets longer attempts, since a repeat would be as slow. They leave a quarter of the call's time to another gateway. */
+export const attemptMsFor = (bytes: number, timeoutMs: number): number =>
+  Math.max(ATTEMPT_TIMEOUT_MS, Math.floor(Math.min(ATTEMPT_TIMEOUT_MS + bytes / BYTES_PER_MS_MIN, 0.75 * timeoutMs)));
 const LAG_MS_MAX = 10_000;
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));

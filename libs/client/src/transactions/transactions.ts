@@ -3,9 +3,10 @@ import { LEVEL_OF, TidelineError, isTidelineError, randomBelow, toTidelineError,
 import { QueryMatcher, type FindRequest, type RangeCondition } from '#views';
 import { gatewayServiceV1 } from '#wire';
 import { OwnError, atCaller } from '../caller-errors.js';
+import { recordBytes } from '../producer/record-limits.js';
 import type { RecordWriter } from '../record-writer.js';
 import { LATEST, rejected, type RoundParts } from '../rounds/key-rounds.js';
-import type { GatewayRouter } from '../routing/gateway-router.js';
+import { attemptMsFor, type GatewayRouter } from '../routing/gateway-router.js';
 import { sendSpan, type SendSpan } from '../tracing.js';
 import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
 import type { ViewReader } from '../view-reader.js';
@@ -378,6 +379,8 @@ export class Transactions {
     const near = first?.key ? writer.targetIfKnown(first.topic, first.key) : null;
     const queries = ranges.size > 0 && { ranges: [...ranges.values()] };
     const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing, ...queries };
-    return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near);
+    const bytes = writes.reduce((sum, { record }) => sum + recordBytes(record), 0);
+    const options = { attemptTimeoutMs: attemptMsFor(bytes, timeoutMs) };
+    return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near, options);
   }
 }
