@@ -8,6 +8,8 @@ import { auctions, bids, labels, persons } from './topics.js';
 
 const queries = { ...written };
 export const NAMES = Array.from({ length: 23 }, (_, n) => `q${n}` as keyof typeof queries);
+/** Matches the views whose entries end with their time: the states of streams, and the windows over bids. */
+export const HAS_TIMED_STATE = /^stream\.|\bq[57]\b/;
 export const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** The market trades around these hours of a past day, at which the time of day of q14 or the date changes. */

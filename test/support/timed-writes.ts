@@ -8,7 +8,7 @@ import type { ViewHost } from '../../apps/materializer/src/view-host.js';
 
 /* Runs the same writes through the same views in several ways, which must all give the same results. */
 
-const PARTITIONS = 4;
+export const PARTITIONS = 4;
 const READ_MS_MAX = 30_000;
 /** Hosts that are added to a log have read it within this time, and have noticed that it is quiet. */
 const REPLAY_MS = 30_000;
@@ -76,8 +76,8 @@ const streamsAmong = (views: readonly ViewDeclaration[]): StreamDefinition[] =>
   );
 
 /** A real host of the story's views over a log in memory, in virtual time. */
-class HostedStory extends World implements Results {
-  private running: ViewHost | null = null;
+export class HostedStory extends World implements Results {
+  running: ViewHost | null = null;
 
   constructor(private readonly story: Story) {
     const names = [
@@ -99,11 +99,13 @@ class HostedStory extends World implements Results {
     this.time.wallOffsetMs += at - this.time.wallMs();
   }
 
-  async write({ at, topic, key: text, type, value }: TimedWrite): Promise<void> {
+  /** Appends one batch. All of its writes must have the same topic and key. */
+  async write(...writes: readonly TimedWrite[]): Promise<void> {
+    const [{ at, topic, key: text }] = writes;
     const key = Buffer.from(text);
-    const record = { key, value: Buffer.from(JSON.stringify(value)), ...(type !== undefined && { type }) };
+    const records = writes.map(recordOf).map((record) => ({ ...record, key, value: Buffer.from(record.value) }));
     const target = { topic, partition: partitionOf(key, PARTITIONS) };
-    await this.time.until(this.log.append(target, encodeBatch([record], { createTime: at })));
+    await this.time.until(this.log.append(target, encodeBatch(records, { createTime: at })));
   }
 
   /** Appends each record at its time. */
@@ -136,7 +138,7 @@ class HostedStory extends World implements Results {
     return sent;
   }
 
-  async rows({ name: view }: DerivedView<unknown>): Promise<object[]> {
+  async rows({ name: view }: { readonly name: string }, partition = 0): Promise<object[]> {
     const all = {
       selection: { kind: 'scan', prefix: Buffer.alloc(0) } as const,
       after: null,
@@ -145,7 +147,7 @@ class HostedStory extends World implements Results {
       values: true,
     };
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-    const scanned = this.running!.reader.page({ ...all, view, partition: 0, at, timeoutMs: READ_MS_MAX });
+    const scanned = this.running!.reader.page({ ...all, view, partition, at, timeoutMs: READ_MS_MAX });
     return (await this.time.until(scanned)).entries.map(({ value }) => JSON.parse(value.toString()) as object);
   }
 
