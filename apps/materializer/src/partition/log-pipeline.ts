@@ -28,7 +28,7 @@ export interface AppliedView {
   readonly offset: Offset;
   /** Whole committed batches, consecutive. Never throws for what a log accepted. */
   applyBatches(batches: Buffer): void;
-  /** Applies batches to a view with slow events, until `overdue`. If it returns false, it is called again with the same batches. */
+  /** Applies batches to a view with slow events, until `overdue`. If it returns false, it is called again with the same buffer. */
   applyWithin?(batches: Buffer, overdue: () => boolean): boolean;
 }
 
@@ -45,6 +45,8 @@ export class Backlog {
   private appliedChunks = 0;
   /** Bytes of the next chunk that are applied. */
   private at = 0;
+  /** The batches after those bytes, once the view has begun them. */
+  private step: Buffer | null = null;
   private knownCommit = 0;
   private readonly pauses = new Set<PauseReason>();
   readonly isPaused = new BehaviorSubject(false);
@@ -96,8 +98,8 @@ export class Backlog {
   /** Applies about `STEP_BYTES` of the next chunk. Returns false if the view ran out of time. */
   private applyStep(left: MsLeft): boolean {
     const chunk = this.chunks[this.appliedChunks];
-    const until = endOfBatches(chunk.batches, this.at, STEP_BYTES);
-    const batches = chunk.batches.subarray(this.at, until);
+    const batches = (this.step ??= chunk.batches.subarray(this.at, endOfBatches(chunk.batches, this.at, STEP_BYTES)));
+    const until = this.at + batches.length;
     if (batches.length > 0) {
       if (!this.view.applyWithin) this.view.applyBatches(batches);
       else this.isWithinStep = !this.view.applyWithin(batches, () => left() <= 0);
@@ -106,6 +108,7 @@ export class Backlog {
       if (hasRecords(batches)) this.recordsOffset = this.view.offset;
     }
     this.at = until;
+    this.step = null;
     if (until === chunk.batches.length) {
       this.at = 0;
       if (++this.appliedChunks * 2 > this.chunks.length) {
@@ -121,6 +124,7 @@ export class Backlog {
     const waiting = this.chunks.slice(this.appliedChunks);
     this.chunks = [];
     this.appliedChunks = this.at = 0;
+    this.step = null;
     for (const chunk of waiting) chunk.release();
   }
 }

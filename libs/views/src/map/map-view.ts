@@ -384,8 +384,8 @@ export class MapView {
     try {
       cursor.reset(bytes, at);
       if (this.isClearing) {
-        for (; applied < this.pausedRecords; applied++) cursor.next();
         if (!retention.finish(overdue)) return false;
+        for (; applied < this.pausedRecords; applied++) cursor.next();
         this.pausedRecords = 0;
       } else commands.beginBatch(this.isContinued);
       this.isContinued = batchIsContinued(bytes, at);

@@ -76,6 +76,8 @@ export class Projection {
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
   protected readonly cursor = new RecordCursor();
+  /** The batch at one of whose records the cursor has paused. Parsing a large batch up to there again could use up every turn. */
+  private paused: { readonly batches: Buffer; readonly at: number } | null = null;
   private readonly deferred = new DeferredStates();
   protected readonly parked: ParkedEvents;
   protected readonly skips: Skips;
@@ -143,7 +145,7 @@ export class Projection {
 
   /**
    * Applies a run of whole batches until `overdue`, which is checked after each applied event. Returns false if it stopped early; the
-   * caller then passes the same run again. Records that are applied already are skipped. A halted view applies nothing.
+   * caller then passes the same buffer again. Records that are applied already are skipped. A halted view applies nothing.
    */
   applyWithin(batches: Buffer, overdue: () => boolean): boolean {
     const { definition } = this;
@@ -159,7 +161,8 @@ export class Projection {
 
   private applyRun(batches: Buffer, overdue: () => boolean): boolean {
     const { map, cursor } = this;
-    for (let at = 0; at < batches.length;) {
+    if (this.paused?.batches !== batches) this.paused = null;
+    for (let at = this.paused?.at ?? 0; at < batches.length;) {
       const length = at + BATCH_HEADER_BYTES <= batches.length ? batchLength(batches, at) : 0;
       assert(length >= BATCH_HEADER_BYTES && at + length <= batches.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(batches, at);
@@ -170,13 +173,15 @@ export class Projection {
         if (!this.beginBatch(batches, at, logTime, overdue)) return this.halt !== null;
         if (this.stopsAt(batches, at)) return true;
         let offset = asOffset(batchFirstOffset(batches, at) - 1);
+        const isResumed = this.paused?.at === at;
+        this.paused = null;
         try {
-          cursor.reset(batches, at);
-          while (cursor.next()) {
+          for (let hasRecord = isResumed || cursor.reset(batches, at).next(); hasRecord; hasRecord = cursor.next()) {
             offset = cursor.offset;
             if (offset <= map.offset) continue;
             if (!this.beginRecord(overdue)) {
               this.advance({ offset: asOffset(offset - 1), logTime }, null);
+              this.paused = { batches, at };
               return this.halt !== null;
             }
             if (!this.applyRecord(logTime)) continue;
@@ -186,6 +191,7 @@ export class Projection {
             }
             if (offset < lastOffset && overdue()) {
               this.advance({ offset, logTime }, null);
+              this.paused = { batches, at };
               return false;
             }
           }
