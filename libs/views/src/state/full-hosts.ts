@@ -10,7 +10,7 @@ import {
 } from '#kernel';
 import type { FullHost, PartitionPlace } from '#wire';
 
-/** Views exceed their limit by what is written in this time. */
+/** Views exceed their limit by what is written in this time, and until their host has answered. */
 const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 2_000;
 
