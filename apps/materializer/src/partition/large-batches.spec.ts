@@ -2,7 +2,7 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { asOffset } from '#kernel';
 import { Apply, MapView, Projection, View, definitionOf, projectionMapOptions } from '#views';
 import { RecordCursor } from '#wire';
-import { BatchSource } from '../../../../libs/views/src/testing/batch-source.js';
+import { BatchSource } from '../../../../libs/views/src/testing/index.js';
 import { Backlog } from './log-pipeline.js';
 
 const EVENTS = 300;

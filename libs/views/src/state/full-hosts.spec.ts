@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { asNodeId, pause } from '#kernel';
-import { VirtualTime } from '../../../command-log/src/testing/index.js';
+import { VirtualTime } from '../../../kernel/src/testing/index.js';
 import { FullHosts } from './full-hosts.js';
 
 const FULL = { bytes: 2048, bytesMax: 1024, pendingBytes: 0, topics: [{ topic: 'orders', partitions: [0] }] };
