@@ -83,6 +83,8 @@ export class ViewMemoryMax {
       for (const hosted of partitions) {
         if (hosted === null) continue;
         offsets += hosted.view.offset;
+        // A halted projection or a paused stream can keep its backlog for days, and does not grow meanwhile.
+        if (hosted.projection !== null && hosted.backlog.isPaused.value) continue;
         backlog += Math.max(0, hosted.backlog.commitOffset - hosted.view.offset);
       }
     }
