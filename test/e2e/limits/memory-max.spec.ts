@@ -27,7 +27,6 @@ describe.each([
   let redis: RespClient;
   let port: number;
   let queue: Queue;
-  /** The bytes of the large values. How far they exceed the limit depends on how soon the host answers the gateway. */
   let acceptedBytes = 0;
   const views = mkdtempSync(join(tmpdir(), 'tideline-views-'));
 
@@ -65,6 +64,8 @@ describe.each([
       const puts = Array.from({ length: 8 }, () => client.set('default', `large${n++}`, value));
       const ends = await Promise.allSettled(puts);
       acceptedBytes += value.length * ends.filter((end) => end.status === 'fulfilled').length;
+      // Writes are accepted for as long as a host takes to answer, so the next round follows an answer.
+      await client.get('default', 'brief');
       return ends.some((end) => end.status === 'rejected' && REASON.test(String(end.reason)));
     };
     await untilTrue('a refusal', isRefused, 60_000);
@@ -160,7 +161,9 @@ describe.each([
     const limit = 24 * 1024 * 1024;
     const info = String(await redis.ask(['INFO', 'memory']));
     expect(info).toContain(`\nmaxmemory:${limit}\r`);
-    expect(Number(/used_memory:(\d+)/.exec(info)![1]) / acceptedBytes).toBeCloseTo(1, 0);
+    const used = Number(/used_memory:(\d+)/.exec(info)![1]);
+    expect(used / limit).toBeCloseTo(1, 0);
+    expect(used / acceptedBytes).toBeCloseTo(1, 0);
     expect(await redis.ask(['CONFIG', 'GET', 'maxmemory'])).toEqual(['maxmemory', String(limit)]);
   });
 
