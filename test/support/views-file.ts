@@ -1,9 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Copies a compiled module that imports only `#views` into the folder, as a file for `--views`. Returns its path. */
-export const copyViewsFile = (module: URL, folder: string): string => {
-  const path = join(folder, 'views.js');
+/**
+ * Copies a compiled module into the folder, as a file for `--views`, and returns its path. The copy imports `tideline/views`, because a node
+ * would compile the hundreds of files behind `#views` as the application's own.
+ */
+export const copyViewsFile = (module: URL, folder: string, name = 'views.js'): string => {
+  const path = join(folder, name);
   writeFileSync(path, readFileSync(module, 'utf8').replace('#views', 'tideline/views'));
   return path;
 };

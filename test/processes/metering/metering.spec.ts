@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { resolve } from 'node:path';
+import { symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { afterAll, expect, test } from '@jest/globals';
 import { HttpException, Module, type INestApplicationContext } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
@@ -11,6 +13,7 @@ import { isReadyAt, type LaunchedProcess } from '../../../apps/cli/src/cluster-l
 import { runTideline } from '../../support/command-line.js';
 import { separateMachines, type Machines } from '../../support/separate-machines.js';
 import { untilTrue } from '../../support/until-true.js';
+import { copyViewsFile } from '../../support/views-file.js';
 import { CENTS, MeterService, QUOTA } from './meter.service.js';
 import { balances, leaders, mails, monthOf, tenants } from './views.js';
 
@@ -25,7 +28,7 @@ afterAll(async () => {
 }, 60_000);
 
 const startNode = (i: number, file: string): LaunchedProcess => {
-  const views = resolve('dist/test/processes/metering', file);
+  const views = join(machines.directory, file);
   return machines.start(`node-${i}`, i, '--join', machines.list(0, 1, 2), '--views', views);
 };
 const ready = (node: LaunchedProcess) => untilTrue(`${node.name} to be ready`, () => isReadyAt(node.url), WAIT_MS);
@@ -40,6 +43,9 @@ const startApp = async (addresses: string[]): Promise<MeterService> => {
 
 test('a metering application keeps its totals and its quota while version 2 is released on a trimmed topic', async () => {
   machines = await separateMachines();
+  symlinkSync(resolve('node_modules'), join(machines.directory, 'node_modules'), 'junction');
+  for (const file of ['views.js', 'views-2.js'])
+    copyViewsFile(pathToFileURL(join('dist/test/processes/metering', file)), machines.directory, file);
   const nodes = [0, 1, 2].map((i) => startNode(i, 'views.js'));
   for (const node of nodes) await ready(node);
   const addresses = nodes.map((node) => node.nativeAddress);
