@@ -13,7 +13,8 @@ let ports: readonly number[];
 let url: string;
 let nodes: RawRedis[];
 beforeAll(async () => {
-  cluster = await startRealCluster({ inWorker: [1, 2, 3] });
+  // The nodes are processes: in a worker, their copies of the large string would cause full collections of its heap, for seconds.
+  cluster = await startRealCluster();
   ports = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_OFFSET);
   url = `http://127.0.0.1:${cluster.launcher.gateways[0].basePort}/v1/topics`;
 });
