@@ -75,10 +75,12 @@ export const restoreCluster = async (scene: Scene): Promise<void> => {
     assert(code === 0, `${args[0]} fails: ${stderr}`);
   };
   await scene.untilFollowed();
-  const position = shop.database.slot?.confirmed ?? 0;
+  const [confirmed, eventsBefore] = [shop.database.slot?.confirmed ?? 0, shop.events.length];
   await run('backup', folder);
   await outage(scene);
   await cluster.stop('SIGKILL');
+  // If the database has gone back meanwhile, events after the backup have positions before it.
+  const position = Math.min(confirmed, ...shop.events.slice(eventsBefore).map((event) => event.position));
   shop.lose(() => cluster.processes.forEach((node) => node.emptyDisk()), position);
   await run('restore', '--data-dir', `${FOLDER}/${first.name}`, folder);
   for (const node of cluster.processes) node.start();
