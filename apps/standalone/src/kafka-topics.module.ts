@@ -1,8 +1,9 @@
 import { Inject, Logger, Module, type DynamicModule, type OnModuleInit } from '@nestjs/common';
 import { COMMAND_LOG } from '#apps/raft-log';
 import { withSharedTopics, type LogPorts } from '#command-log';
-import { ClientProperties, KafkaCommandLog } from '#kafka-log';
+import { KafkaCommandLog } from '#kafka-log';
 import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
+import { kafkaAccessOf } from './kafka-access.js';
 
 /** Injection token of the LogPorts that have the topics of a Kafka beside those of the cluster. */
 export const PORTS_WITH_KAFKA = Symbol('LogPorts with topics of a Kafka');
@@ -24,7 +25,7 @@ export class KafkaTopicsModule implements OnModuleInit {
 
   /** @throws TidelineError `bad-option` */
   static forRoot({ options, module, machine }: Platform, raftLog: DynamicModule): DynamicModule {
-    const properties = options.kafkaConfig === null ? null : new ClientProperties(options.kafkaConfig);
+    const kafka = kafkaAccessOf(options);
     return {
       module: KafkaTopicsModule,
       imports: [module, raftLog],
@@ -33,9 +34,8 @@ export class KafkaTopicsModule implements OnModuleInit {
           provide: KafkaCommandLog,
           useFactory: () =>
             new KafkaCommandLog({
-              access: properties?.access(options.kafka) ?? { seeds: options.kafka, tls: null, sasl: null },
+              ...kafka,
               topics: options.kafkaTopics,
-              registry: properties?.registry ?? null,
               isWritable: options.kafkaWrite,
               clock: machine.clock,
               scheduler: machine.scheduler,
@@ -45,7 +45,7 @@ export class KafkaTopicsModule implements OnModuleInit {
         {
           provide: PORTS_WITH_KAFKA,
           inject: [COMMAND_LOG, KafkaCommandLog],
-          useFactory: (ports: LogPorts, kafka: KafkaCommandLog) => withSharedTopics(ports, kafka),
+          useFactory: (ports: LogPorts, log: KafkaCommandLog) => withSharedTopics(ports, log),
         },
       ],
       exports: [PORTS_WITH_KAFKA],

@@ -37,8 +37,19 @@ export function checkTogether(options: TidelineOptions): Conflict[] {
   }
   if (options.watch && options.views === null) reject('watch', 'needs --views, whose files it follows');
   const hasBrokers = options.kafka.length > 0 || options.kafkaConfig !== null;
-  if (hasBrokers && options.kafkaTopics.length === 0) reject('kafka-topics', 'names the topics that are to be read');
-  if (!hasBrokers && options.kafkaTopics.length > 0) reject('kafka', 'names the brokers that have kafka-topics');
+  const named = [options.kafkaTopics, options.kafkaFollow, options.kafkaPublish].flatMap((names) => [
+    ...new Set(names),
+  ]);
+  const twice = named.find((name, i) => named.indexOf(name) < i);
+  if (hasBrokers && named.length === 0)
+    reject('kafka-topics', 'names the topics that are to be read, unless kafka-follow or kafka-publish names some');
+  if (!hasBrokers && named.length > 0)
+    reject('kafka', 'names the brokers that have kafka-topics, kafka-follow and kafka-publish');
+  if (twice !== undefined)
+    reject(
+      options.kafkaPublish.includes(twice) ? 'kafka-publish' : 'kafka-follow',
+      `names ${twice}, which can be in only one of kafka-topics, kafka-follow and kafka-publish`,
+    );
   checkPorts(options, reject);
   checkSizes(options, reject);
   if (needsLog(options.app) && options.join.length === 0) {

@@ -115,18 +115,28 @@ export const OPTION_TABLE = {
     'time allowed for a graceful shutdown before the process exits anyway',
   ),
 
-  kafka: shared(
-    ['standalone'],
-    kind.addresses(KAFKA_PORT),
-    [],
-    'bootstrap brokers of an external Kafka cluster whose topics this node builds views from',
-    { fallbackText: 'none' },
-  ),
+  kafka: shared(['standalone'], kind.addresses(KAFKA_PORT), [], 'bootstrap brokers of an external Kafka cluster', {
+    fallbackText: 'none',
+  }),
   'kafka-topics': shared(
     ['standalone'],
     kind.viewNames,
     [],
     'external Kafka topics to build views from; this node holds all their entries in memory',
+    { fallbackText: 'none' },
+  ),
+  'kafka-follow': shared(
+    ['standalone'],
+    kind.viewNames,
+    [],
+    'declared topics that get the records of the external Kafka topics of their names, exactly once',
+    { fallbackText: 'none' },
+  ),
+  'kafka-publish': shared(
+    ['standalone'],
+    kind.viewNames,
+    [],
+    'topics whose records are written to the external Kafka topics of their names, exactly once',
     { fallbackText: 'none' },
   ),
   'kafka-config': shared(
