@@ -12,9 +12,9 @@ const THROTTLED_MS = 30_000;
 
 /**
  * The use of a connection. A broker answers one connection's requests in order, and some of them block. So there are separate connections
- * for fetches of lagging partitions, long-polling fetches, single pages of records, immediate requests, and writes.
+ * for fetches of lagging partitions, two long-polling fetches, single pages of records, immediate requests, and writes.
  */
-export type Purpose = 'backlog' | 'long-poll' | 'pages' | 'immediate' | 'writes';
+export type Purpose = 'backlog' | 'long-poll' | 'second-poll' | 'pages' | 'immediate' | 'writes';
 
 export type TopicMetadata = ResponseOf<typeof metadata>['topics'][number];
 

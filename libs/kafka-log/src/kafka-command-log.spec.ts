@@ -262,3 +262,19 @@ test('a silent registry holds up only its topic, whose reader learns the lag, an
   ]);
   expect(log.problems).toEqual(reports);
 });
+
+test('every tail of a quiet partition gets its turn', async () => {
+  const [partition] = broker.create('orders', 1);
+  partition.append(record('a'));
+  const log = open('orders');
+  const tails: string[][] = [[], [], [], []];
+  for (const values of tails) {
+    const next = ({ batches }: TailChunk): unknown => values.push(...valuesOf(batches));
+    log.tail(ORDERS, asOffset(1)).subscribe({ next, error: () => undefined });
+    while (values.length === 0) await nextTurn();
+  }
+  partition.append(record('b'));
+  broker.changed();
+  while (tails.some((values) => values.length < 2)) await nextTurn();
+  expect(tails).toEqual(tails.map(() => ['a', 'b']));
+});

@@ -18,8 +18,9 @@ const STARVED_PAUSE_MS = 100;
 const ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Follows partitions on their leaders. Each broker has at most two Fetch requests in flight, for all partitions with credit: an immediate
- * one for lagging partitions, and a long poll for new records. A partition is in one of them at a time.
+ * Follows partitions on their leaders. Each broker has at most three Fetch requests in flight, for all tails with credit: an immediate
+ * one for lagging tails, a long poll for new records, and a second one for the tails that have missed it. A request names a partition once,
+ * so its tails take turns.
  */
 export class PartitionTails implements TailOwner {
   /** Least recently served first, because only a request's first partition gets a batch that exceeds the requested bytes. */
@@ -53,6 +54,7 @@ export class PartitionTails implements TailOwner {
     const leader = this.leaderOf(tail);
     if (leader === null) return;
     void this.run(leader, 'long-poll');
+    void this.run(leader, 'second-poll');
     void this.run(leader, 'backlog');
   }
 
@@ -119,13 +121,13 @@ export class PartitionTails implements TailOwner {
     if (hasAsked) this.wakeAll();
   }
 
-  /** Returns the tails for the next request, each partition once. During a long poll, the other request takes the tails that missed it. */
+  /** Returns the tails for the next request, each partition once. */
   private choose(broker: number, purpose: Purpose): PartitionTail[] {
     const chosen = new Map<string, PartitionTail>();
-    const isLongPolling = this.busy.has(`${broker}/long-poll`);
+    if (purpose === 'second-poll' && !this.busy.has(`${broker}/long-poll`)) return [];
     for (const tail of this.tails) {
       if (!tail.isFree || chosen.has(tail.place) || this.leaderOf(tail) !== broker) continue;
-      if (purpose === 'long-poll' ? !tail.isBehind : tail.isBehind || isLongPolling) chosen.set(tail.place, tail);
+      if (tail.isBehind === (purpose === 'backlog')) chosen.set(tail.place, tail);
     }
     const tails = [...chosen.values()];
     for (const tail of tails) tail.isInFlight = true;
@@ -184,7 +186,8 @@ export class PartitionTails implements TailOwner {
       return this.topics.refresh();
     }
     if (divergingEpoch !== null) return tail.diverge(divergingEpoch.endOffset);
-    if (records !== null && records.length > 0 && this.tails.delete(tail)) this.tails.add(tail);
+    const isServed = Boolean(records?.length) || answer.lastStableOffset < tail.position;
+    if (isServed && this.tails.delete(tail)) this.tails.add(tail);
     tail.isConverting = true;
     try {
       await tail.take(answer);
