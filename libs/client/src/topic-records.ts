@@ -3,6 +3,7 @@ import { JSON_TYPE } from '#kernel';
 import {
   copyOfValue,
   hasToJson,
+  impliedTypeOf,
   invalidValue,
   missingKey,
   parsedValue,
@@ -146,18 +147,38 @@ export const encodeTransaction = <Topic extends DeclaredTopic>(
   transaction: TopicTransaction<Topic>,
 ): Transaction => ({ ...transaction, commands: transaction.commands.map((command) => encodeRecord(topic, command)) });
 
-/** Whether a typed reader gets the record. Events of undeclared types are skipped, so that old readers survive new events. */
-export const isWanted = (topic: DeclaredTopic, record: TailRecord, types: readonly string[] | undefined): boolean => {
-  const { op, value, type = null } = record;
-  if (op !== undefined) return false;
-  if (topic.kind === 'values') return true;
-  return value !== null && schemaOf(topic, type) !== undefined && (types?.includes(type!) ?? true);
+/**
+ * Returns the test of whether a typed reader gets a record. Events of undeclared types are skipped, so that old readers survive new events.
+ * A record without a type is its topic's only event. Among several events it is skipped, and the reader warns once.
+ */
+export const filterOf = (
+  topic: DeclaredTopic,
+  types: readonly string[] | undefined,
+): ((record: TailRecord) => boolean) => {
+  const implied = impliedTypeOf(topic);
+  let hasWarned = false;
+  return ({ op, value, type = implied, partition, offset }) => {
+    if (op !== undefined) return false;
+    if (topic.kind === 'values') return true;
+    if (value === null) return false;
+    if (type !== null) return schemaOf(topic, type) !== undefined && (types?.includes(type) ?? true);
+    if (hasWarned) return false;
+    hasWarned = true;
+    process.emitWarning(
+      `topic ${topic.name} declares several events, so records without a type are skipped, the first at ${partition}:${offset}: send the header tideline-type`,
+      'TidelineWarning',
+    );
+    return false;
+  };
 };
 
 /** @throws TidelineError `invalid-value`, whose details have the record's partition and offset */
 export const decodeRecord = <Topic extends DeclaredTopic>(topic: Topic, record: TailRecord): RecordOf<Topic> => {
   const { partition, offset, timestamp, logTime } = record;
-  const name = { key: record.key?.toString() ?? null, type: topic.kind === 'events' ? record.type! : null };
+  const name = {
+    key: record.key?.toString() ?? null,
+    type: topic.kind === 'events' ? (record.type ?? impliedTypeOf(topic)) : null,
+  };
   try {
     if (name.key === null && topic.kind === 'values') throw missingKey(topic);
     const value = record.value === null ? null : parsedValue(topic, name, record.value);

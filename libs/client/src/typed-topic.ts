@@ -9,7 +9,7 @@ import type { TailOptions, TailRecord } from './record-tail.js';
 import type { KeyRounds } from './rounds/key-rounds.js';
 import { update, type Change, type UpdateOptions, type Updated } from './rounds/update.js';
 import type { TidelineClient } from './tideline-client.js';
-import { decodeRecord, encodeRecord, encodeTransaction, encodeValue, isWanted } from './topic-records.js';
+import { decodeRecord, encodeRecord, encodeTransaction, encodeValue, filterOf } from './topic-records.js';
 import type { EventOf, EventTypeOf, RecordOf, TopicTransaction, WritableOf } from './topic-records.js';
 import { TypedView, type ViewClient } from './typed-view.js';
 
@@ -41,9 +41,10 @@ const tailOf = <Topic extends DeclaredTopic>(
   options: TypedTailOptions & TypeFilter<string>,
 ): ItemStream<RecordOf<Topic>> => {
   checkTypes(topic, options);
+  const isWanted = filterOf(topic, options.types);
   return client
     .tail(topic.name, { ...options, raw: false, effects: needsEffects(topic) })
-    .flatMapItems((record) => (isWanted(topic, record, options.types) ? [decodeRecord(topic, record)] : []));
+    .flatMapItems((record) => (isWanted(record) ? [decodeRecord(topic, record)] : []));
 };
 
 const consumeOf = async <Topic extends DeclaredTopic>(
@@ -61,8 +62,9 @@ const consumeOf = async <Topic extends DeclaredTopic>(
       throw withoutRetries(error as Error);
     }
   };
+  const isWanted = filterOf(topic, options.types);
   await client.consume(topic.name, { ...options, effects: needsEffects(topic) }, (record, context) =>
-    isWanted(topic, record, options.types) ? handler(decoded(record) as never, context) : undefined,
+    isWanted(record) ? handler(decoded(record) as never, context) : undefined,
   );
 };
 

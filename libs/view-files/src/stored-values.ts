@@ -3,6 +3,7 @@ import {
   checkedValue,
   followsPostgres,
   missingKey,
+  impliedTypeOf,
   schemaOf,
   storedJson,
   withinSchemas,
@@ -82,7 +83,8 @@ const FETCH_WAIT_MS = 5_000;
 /** The client is in another bundle, so its errors are not of this bundle's class. */
 export const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null)?.code;
 
-const parsed = (declared: DeclaredTopic, found: Found): StoredValue => {
+const parsed = (declared: DeclaredTopic, given: Found): StoredValue => {
+  const found = { ...given, type: given.type ?? impliedTypeOf(declared) };
   if (schemaOf(declared, found.type) === undefined) return { ...found, outcome: 'undeclared' };
   try {
     if (found.key === null && declared.kind === 'values') throw missingKey(declared);

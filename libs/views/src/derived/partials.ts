@@ -5,6 +5,7 @@ import { DECLARED_AT } from '../boundary/places.js';
 import type { DeferredStates } from '../projection/deferred-states.js';
 import { ProjectionDefinition, emptyView, encodeState, type Step } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
+import { untypedRuleOf, type UntypedRule } from '../projection/untyped-records.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import type { Input } from './aggregates.js';
@@ -67,6 +68,7 @@ export class PartialAggregates extends ProjectionDefinition {
   override readonly name: string;
   override readonly isDraft: boolean;
   override readonly code: readonly unknown[];
+  override readonly untyped: UntypedRule;
   override readonly firstStep: ProjectionDefinition['firstStep'];
   private readonly grouping: Grouping;
   private readonly firstGrouping: FirstGrouping;
@@ -82,6 +84,7 @@ export class PartialAggregates extends ProjectionDefinition {
       shapeIdOf(grouping, type) + of.edition,
     );
     this.name = `__tideline.${name}.${version}.${of.number}`;
+    this.untyped = untypedRuleOf(declared);
     this.grouping = grouping;
     const { steps } = rowStepsOf(step.input);
     this.valuesOf = resultsOf(steps);

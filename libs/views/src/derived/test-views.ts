@@ -13,6 +13,7 @@ import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
+import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { ViewChange } from '../map/change-listeners.js';
@@ -181,13 +182,16 @@ export class TestViews {
     const changes = new Map<string, FeedChange[]>();
     if (event.keyBytes !== null) changes.set(topic, [this.changeOf(event.keyBytes, event.bytes, event.ttlMs)]);
     for (const { definition, view, states, deadLetters } of this.projections) {
-      if (definition.topic !== topic || !definition.takes(event.type)) continue;
+      if (definition.topic !== topic) continue;
+      const typed = typedBy(definition.untyped, event);
+      if (typed === null) deadLetters.push({ key: event.key, error: NO_TYPE.message });
+      if (typed === null || !definition.takes(typed.type)) continue;
       const stateOf = (key: Buffer): string | null => {
         const state = states.get(key.toString('latin1'));
         return (state?.expiresAt ?? Infinity) > this.now ? (state?.value ?? null) : null;
       };
       const deferred = new DeferredStates();
-      for (const [step] of [[definition.step(event, stateOf, deferred)], ...deferred.take()]) {
+      for (const [step] of [[definition.step(typed, stateOf, deferred)], ...deferred.take()]) {
         if (step.effect === 'error') deadLetters.push({ key: event.key, error: step.message });
         else if (step.effect !== 'none') {
           const { key, value = null, ttlMs = null } = step as Extract<typeof step, { effect: 'put' }>;

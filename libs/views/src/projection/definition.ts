@@ -13,6 +13,7 @@ import { depthOfText } from '../types/json/json-text.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
 import type { IndexedValues } from './state-index.js';
+import { untypedRuleOf, type UntypedRule } from './untyped-records.js';
 import { declaredValueOf, type ViewEvent } from './view-event.js';
 
 /** A value by which states are looked up. Numbers and booleans stand for their text. */
@@ -248,6 +249,7 @@ export class ProjectionDefinition {
   readonly topic: string;
   /** The topic's declaration, if the view names it by that. */
   readonly declared: DeclaredTopic | undefined;
+  readonly untyped: UntypedRule;
   readonly version: number;
   readonly ttlMs: number | null;
   readonly archive: boolean;
@@ -315,6 +317,7 @@ export class ProjectionDefinition {
     this.name = name;
     this.topic = topic;
     this.declared = isDeclaredTopic(options.topic) ? options.topic : undefined;
+    this.untyped = untypedRuleOf(this.declared);
     this.version = version;
     this.ttlMs = ttlMs ?? null;
     this.archive = archive;

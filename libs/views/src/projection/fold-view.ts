@@ -1,6 +1,7 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, asLogTime, asOffset, type LogTime } from '#kernel';
 import { printMistakes } from '../boundary/mistakes.js';
-import { definitionOf, type ViewType } from './definition.js';
+import { definitionOf, type Step, type ViewType } from './definition.js';
+import { NO_TYPE, typedBy } from './untyped-records.js';
 import { eventValueOf, type ViewEvent } from './view-event.js';
 
 /** An event as a test writes it down. */
@@ -48,13 +49,15 @@ export const foldView = <State = unknown>(
   for (const folded of events) {
     offset++;
     now = asLogTime(Math.max(now, folded.logTime ?? 0));
-    if (!definition.takes(folded.type ?? null)) continue;
+    const { type: named = null } = folded;
+    if (!definition.takes(named) && (named !== null || definition.untyped === 'as-is')) continue;
     const read = eventAt(folded, offset, now);
     if ('problem' in read) {
       deadLetters.push({ offset, error: read.problem });
       continue;
     }
-    const step = definition.step(read.event, live);
+    const event = typedBy(definition.untyped, read.event);
+    const step: Step = event === null ? { effect: 'error', ...NO_TYPE } : definition.step(event, live);
     if (step.effect === 'error') deadLetters.push({ offset, error: step.message });
     else if (step.effect === 'delete') states.delete(step.key.toString('latin1'));
     else if (step.effect === 'put') {

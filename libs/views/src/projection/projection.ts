@@ -36,6 +36,7 @@ import { PARKED_EVENTS_MAX, ParkedEvents, type ParkedPage } from './parked-event
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { SKIPPED, Skips, remedyOfOverrun, stoppedCallOf } from './skips.js';
 import { NEW_PARTIALS, STRICT_BOUNDARY, StepRule } from './step-rule.js';
+import { NO_TYPE, UNTYPED_LISTED_MAX, typedBy, type UntypedRule } from './untyped-records.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
@@ -258,7 +259,23 @@ export class Projection {
     if (type === ERASURE_TYPE && isErasureIn(definition.topic, cursor)) return this.erase(cursor.key!, logTime);
     const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
     if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
-    return definition.takes(type) && this.applyEvent(logTime);
+    return this.takes(type, cursor) && this.applyEvent(logTime);
+  }
+
+  protected get untyped(): UntypedRule {
+    const { definition } = this;
+    if (this.boundaryRule.isFirst) return 'as-is';
+    // An undeclared topic of ours may have puts among its events. In an external one, the producers have left the header out.
+    const isMissed = definition.untyped === 'as-is' && this.map.sharedRecords !== null && !definition.takes(null);
+    return isMissed ? 'skipped' : definition.untyped;
+  }
+
+  /** Whether the event at the cursor, which has this type, is to be applied or listed. */
+  protected takes(type: string | null, cursor: RecordCursor): boolean {
+    const rule = type === null && cursor.valueStart >= 0 ? this.untyped : 'as-is';
+    if (rule === 'as-is') return this.definition.takes(type);
+    this.boundaryRule.noteDifference();
+    return rule !== 'skipped' || this.parkedCount < UNTYPED_LISTED_MAX;
   }
 
   /** Applies the event at the cursor. Returns false if it is left for later. */
@@ -273,7 +290,9 @@ export class Projection {
   /** Returns the failure of the event at the cursor, or null if it was applied. `offset` is the event's own, or that of the replay record. */
   protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
     const read = eventOf(cursor, { partition: this.partition, logTime });
-    return 'problem' in read ? { message: read.problem } : this.apply(read.event, offset, logTime);
+    if ('problem' in read) return { message: read.problem };
+    const event = typedBy(this.untyped, read.event);
+    return event === null ? NO_TYPE : this.apply(event, offset, logTime);
   }
 
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): Failure | null {
@@ -298,7 +317,7 @@ export class Projection {
   /** Parks a batch that has failed at this position, and lists it under `offset`. */
   protected parkOrHalt(batch: Buffer, failure: KeyedFailure, at: Position, offset = at.offset): void {
     const { definition, parked } = this;
-    this.boundaryRule.noteFailure();
+    this.boundaryRule.noteDifference();
     const haltWith = (before: string, after: string): void => {
       const text = textOfFailure([definition.topic], failure.key && failure.key.toString(), failure);
       this.halt = { offset: at.offset, reason: before + text + after };

@@ -5,7 +5,7 @@ import { startOf } from './version-start.js';
 
 /** The projection has begun with the new rule, because its log had no switch then. */
 const PRESUMED = Buffer.from('presumed');
-/** The projection has begun with the new rule, and no event has failed yet. The old rule would have given the same states. */
+/** The projection has begun with the new rule, and no event has failed or lacked a type yet. The old rule would have given the same states. */
 const UNUSED = Buffer.from('unused');
 /** The projection is past its switch, or has begun where no host could have the old rule. */
 const SETTLED = Buffer.from('settled');
@@ -22,7 +22,10 @@ export interface RuleChange {
 
 /** Partial aggregates are computed by `step` instead of `firstStep`. */
 export const NEW_PARTIALS: RuleChange = { name: 'rule', level: LEVEL_OF.derivedRules, release: '0.3.0' };
-/** The boundary around users' functions is strict: an event whose result loses data fails, and no two calls share an argument. */
+/**
+ * The boundary around users' functions is strict: an event whose result loses data fails, and no two calls share an argument. A record
+ * without a type is not passed over (untyped-records.ts).
+ */
 export const STRICT_BOUNDARY: RuleChange = { name: 'boundary', level: LEVEL_OF.boundary, release: '0.4.0' };
 
 /**
@@ -62,8 +65,8 @@ export class StepRule {
     if (!isFirst) this.map.notes.set(this.change.name, this.change === STRICT_BOUNDARY ? UNUSED : PRESUMED);
   }
 
-  /** Called when an event fails, which by the old rule it might not have. */
-  noteFailure(): void {
+  /** Called when an event fails or has no type, so that the old rule might have given other states. */
+  noteDifference(): void {
     const { map, change } = this;
     if (map.notes.get(change.name)?.equals(UNUSED) === true) map.notes.set(change.name, PRESUMED);
   }

@@ -5,6 +5,7 @@ import { DECLARED_AT } from '../boundary/places.js';
 import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
 import { ProjectionDefinition, STATE_BYTES_MAX, emptyView, type JsonLimit } from '../projection/definition.js';
 import { madeJson, type StateForms } from '../projection/migration.js';
+import { untypedRuleOf, type UntypedRule } from '../projection/untyped-records.js';
 import { nameOfTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { FULL_KEYS_NOTE } from './full-keys.js';
@@ -48,6 +49,7 @@ const codeOf = (step: ChainStep): unknown[] => {
  */
 export class StreamDefinition extends ProjectionDefinition {
   override readonly code: readonly unknown[];
+  override readonly untyped: UntypedRule;
   /** The topic that the stream appends to. */
   readonly target: string;
   /** Differs between versions that cannot read each other's states. */
@@ -81,6 +83,7 @@ export class StreamDefinition extends ProjectionDefinition {
     };
     // The sides of a join have different types.
     super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
+    this.untyped = untypedRuleOf(source.declared);
     this.target = nameOfTopic(stream.target);
     this.shape = fold?.shape ?? STATELESS;
     this.columns = fold?.columns ?? null;

@@ -8,6 +8,7 @@ import { textOfKey } from '../projection/key-text.js';
 import { batchOfEvent, encodeParked } from '../projection/parked-event.js';
 import { Projection, isEventAt } from '../projection/projection.js';
 import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
+import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
 import type { Entry, Position } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
@@ -270,7 +271,7 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   private applyWaiting(cursor: RecordCursor, sendTime: number): void {
-    if (!this.definition.takes(cursor.type ?? null)) return;
+    if (!this.takes(cursor.type ?? null, cursor)) return;
     const { offset, logTime } = cursor;
     this.releasedTime = sendTime;
     const failure = this.skips.takes(this.at.offset, offset) ? SKIPPED : this.applyAt(cursor, offset, logTime);
@@ -376,7 +377,9 @@ export class StreamProjection extends Projection implements FoldTime {
     if (typeof event === 'string') return { message: event };
     const isEvent = cursor.offset === offset || event.headers[FAILED_IN] === undefined;
     if (isEvent && event.bytes === null) return null;
-    const outcome = isEvent ? this.definition.chain.apply(event, this.stateOf, this) : retried(event, cursor, this);
+    const typed = isEvent ? typedBy(this.untyped, event) : event;
+    if (typed === null) return NO_TYPE;
+    const outcome = isEvent ? this.definition.chain.apply(typed, this.stateOf, this) : retried(event, cursor, this);
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
     const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };

@@ -286,3 +286,9 @@ export const schemaOf = (declared: DeclaredTopic, type: string | null): Schema |
   if (declared.kind === 'values') return declared.value;
   return type !== null && Object.hasOwn(declared.events, type) ? declared.events[type] : undefined;
 };
+
+/** Returns the type of a record that has a value and names none: the topic's only event. Returns null if it has several, or none. */
+export const impliedTypeOf = (declared: DeclaredTopic | undefined): string | null => {
+  const types = declared?.kind === 'events' ? Object.keys(declared.events) : [];
+  return types.length === 1 ? types[0] : null;
+};
