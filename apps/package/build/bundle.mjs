@@ -20,6 +20,9 @@ const UNUSED = pathPattern(
   ].join('|'),
 );
 
+/** TypeScript's sources that serve only editors. Its bundle has each source after a comment with the path. */
+const FOR_EDITORS = /^\/\/ src\/(services\/(refactors\/|codefixes\/|(stringC|c)ompletions\.ts)|server\/\w+\.ts)/;
+
 /** Options of esbuild. */
 export const BUNDLE = {
   bundle: true,
@@ -75,6 +78,12 @@ export const packageFiles = (files = {}) => ({
     // esbuild renames a class that refers to itself, and Nest's classes log under their own names.
     onLoad({ filter: pathPattern('/@nestjs/.*\\.js$') }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replaceAll(/new Logger\((\w+)\.name\b/g, "new Logger('$1'"),
+    }));
+    onLoad({ filter: pathPattern('/typescript/lib/typescript\\.js$') }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8')
+        .split(/^(?=\/\/ src\/)/m)
+        .filter((source) => !FOR_EDITORS.test(source))
+        .join(''),
     }));
     onLoad({ filter: UNUSED }, () => ({ contents: 'module.exports = {};' }));
     // The module for Nest injects the very class that the client's entry point exports.
