@@ -12,6 +12,7 @@ export const SHARES = {
     'test/e2e/kafka/exactly-once.',
     'test/e2e/kafka/leader-failures.',
     'test/e2e/kafka/transactional-clients.',
+    'test/e2e/kafka-topics/oauth.',
     'test/e2e/kafka-topics/real-broker.',
     'test/e2e/postgres/',
     'test/e2e/redis/other-languages.',

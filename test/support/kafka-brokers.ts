@@ -22,6 +22,8 @@ const START_TIMEOUT_MS = 120_000;
 /** Nodes that end together wait for a quorum that is gone. */
 const STOP_TIMEOUT_MS = 10_000;
 const HEAP_MB = 512;
+/** Options under which a Java process that lives for a minute takes much less CPU time. They are not for benchmarks. */
+export const SHORT_LIVED = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const CLUSTER_ID = 'dGlkZWxpbmUta2Fma2EtMQ';
 const USER = 'tide';
 const PASSWORD = 'line';
@@ -45,6 +47,7 @@ interface State {
   readonly folder: string;
   readonly classPath: string;
   readonly extra: Properties;
+  readonly javaOptions?: readonly string[];
   readonly nodes: readonly BrokerNode[];
 }
 
@@ -52,14 +55,17 @@ interface State {
 export class KafkaBrokers {
   private constructor(private readonly state: State) {}
 
-  static async start(basePort: number, { brokers = 1, extra = {} as Properties } = {}): Promise<KafkaBrokers> {
+  static async start(
+    basePort: number,
+    { brokers = 1, extra = {} as Properties, javaOptions = [] as readonly string[] } = {},
+  ): Promise<KafkaBrokers> {
     const folder = folderOf(basePort);
     if (existsSync(folder)) throw new Error(`there are brokers at ${basePort} already`);
     mkdirSync(folder);
     const nodes = Array.from({ length: brokers }, (_, i) => {
       return { id: i + 1, config: join(folder, `node-${i + 1}.properties`), pid: null };
     });
-    const all = new KafkaBrokers({ basePort, folder, classPath: kafkaClassPath(folder), extra, nodes });
+    const all = new KafkaBrokers({ basePort, folder, classPath: kafkaClassPath(folder), extra, javaOptions, nodes });
     for (const { id, config } of nodes) {
       const lines = Object.entries(all.propertiesOf(id)).map(([name, value]) => `${name}=${value}`);
       writeFileSync(config, `${lines.join('\n')}\n`);
@@ -96,7 +102,11 @@ export class KafkaBrokers {
     for (const node of down) {
       const log = openSync(`${node.config}.log`, 'a');
       const options: SpawnOptions = { stdio: ['ignore', log, log], detached: true };
-      const child = java(this.state.classPath, ['kafka.Kafka', node.config], options);
+      const child = java(
+        this.state.classPath,
+        [...(this.state.javaOptions ?? []), 'kafka.Kafka', node.config],
+        options,
+      );
       closeSync(log);
       child.unref();
       node.pid = child.pid ?? null;
@@ -142,7 +152,7 @@ export class KafkaBrokers {
 
   private format({ config }: BrokerNode): Promise<string> {
     const users = ['256', '512'].flatMap((bits) => ['-S', `SCRAM-SHA-${bits}=[name=${USER},password=${PASSWORD}]`]);
-    return this.tool(['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', config, ...users]);
+    return this.tool([...SHORT_LIVED, 'kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', config, ...users]);
   }
 
   private propertiesOf(id: number): Properties {

@@ -6,11 +6,25 @@ export interface KafkaAccess {
   readonly registry: ClientProperties['registry'];
 }
 
+/** The access of each node in this process. All parts of a node share it, and so its tokens. */
+const accesses = new WeakMap<TidelineOptions, KafkaAccess>();
+
 /** Returns how the node reaches the external Kafka cluster. @throws TidelineError `bad-option` */
-export const kafkaAccessOf = ({ kafka, kafkaConfig }: TidelineOptions): KafkaAccess => {
+export const kafkaAccessOf = (options: TidelineOptions): KafkaAccess => {
+  if (!accesses.has(options)) accesses.set(options, readAccess(options));
+  return accesses.get(options)!;
+};
+
+/** Ends the node's source of tokens, if it has one. */
+export const closeKafkaAccess = (options: TidelineOptions): void => {
+  const sasl = accesses.get(options)?.access.sasl;
+  if (sasl?.mechanism === 'OAUTHBEARER') sasl.tokens.close();
+};
+
+const readAccess = ({ kafka, kafkaConfig, kafkaToken }: TidelineOptions): KafkaAccess => {
   const properties = kafkaConfig === null ? null : new ClientProperties(kafkaConfig);
   return {
-    access: properties?.access(kafka) ?? { seeds: kafka, tls: null, sasl: null },
+    access: properties?.access(kafka, kafkaToken) ?? { seeds: kafka, tls: null, sasl: null },
     registry: properties?.registry ?? null,
   };
 };

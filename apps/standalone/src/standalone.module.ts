@@ -7,6 +7,7 @@ import type { LogPorts } from '#command-log';
 import type { Transport } from '#net';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
+import { closeKafkaAccess } from './kafka-access.js';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
 export interface StandaloneParts {
@@ -33,6 +34,7 @@ export class StandaloneModule {
     platform: Platform,
     parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null } = {},
   ): DynamicModule {
+    platform.stop.at('logs', () => closeKafkaAccess(platform.options));
     const transport = platform.peerTransport();
     const raftLog = RaftLogModule.forRoot(platform, transport);
     const hasKafka = platform.options.kafkaTopics.length > 0;

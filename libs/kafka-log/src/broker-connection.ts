@@ -14,7 +14,7 @@ import {
 } from '#kafka';
 import { TidelineError, toTidelineError, type Scheduler } from '#kernel';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
-import { login } from './sasl-client.js';
+import { prepareLogin, type SaslLogin } from './sasl-client.js';
 
 /** Largest accepted response. A broker limits a response to the requested bytes, and exceeds them by one batch at most. */
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
@@ -62,13 +62,14 @@ export class BrokerConnection {
     socket.on('close', () => this.close(lost(address, 'the connection ended')));
   }
 
-  /** Resolves when the broker takes requests. @throws (rejects) TidelineError `connection-lost` · `unauthorized` · `unsupported-version` */
+  /** Resolves when the broker takes requests. @throws (rejects) TidelineError `connection-lost` · `unauthorized` · `unsupported-version` · `not-ready` */
   static async open(
     address: BrokerAddress,
     { tls, sasl }: Pick<BrokerAccess, 'tls' | 'sasl'>,
     scheduler: Scheduler,
   ): Promise<BrokerConnection> {
     const { host, port } = address;
+    const login = sasl === null ? null : await prepareLogin(sasl);
     const socket =
       tls === null
         ? connectPlain({ host, port })
@@ -81,7 +82,7 @@ export class BrokerConnection {
     try {
       const { apiKeys } = await connection.send(apiVersions, 0, {});
       connection.versions = new Map(apiKeys.map((each) => [each.apiKey, [each.minVersion, each.maxVersion]]));
-      if (sasl !== null) await connection.login(sasl);
+      if (login !== null) await connection.login(login);
       return connection;
     } catch (error) {
       connection.close(toTidelineError(error));
@@ -91,19 +92,19 @@ export class BrokerConnection {
     }
   }
 
-  private async login(sasl: NonNullable<BrokerAccess['sasl']>): Promise<void> {
+  private async login(sasl: SaslLogin): Promise<void> {
     const { host, port } = this.address;
     const { errorCode, mechanisms } = await this.ask(saslHandshake, { mechanism: sasl.mechanism });
     if (errorCode !== KafkaError.none) {
       const message = `${host}:${port} takes no login by ${sasl.mechanism}, but by ${mechanisms.join(', ')}`;
       throw new TidelineError('unauthorized', message);
     }
-    await login(sasl, async (authBytes) => {
+    await sasl.run(async (authBytes) => {
       const answer = await this.ask(saslAuthenticate, { authBytes });
       if (answer.sessionLifetimeMs > 0) this.retireAfter(answer.sessionLifetimeMs * LOGIN_PART_USED);
       if (answer.errorCode === KafkaError.none) return answer.authBytes;
       const reason = answer.errorMessage ?? `error ${answer.errorCode}`;
-      throw new TidelineError('unauthorized', `${host}:${port} refuses user ${sasl.username}: ${reason}`);
+      throw new TidelineError('unauthorized', `${host}:${port} refuses ${sasl.subject}: ${reason}`);
     });
   }
 

@@ -1,10 +1,17 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { unescape } from 'node:querystring';
-import { TidelineError, textOfFile } from '#kernel';
+import { TidelineError, systemClock, systemScheduler, textOfFile } from '#kernel';
+import { BearerTokens } from './bearer-tokens.js';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
 import type { RegistryAccess } from './schemas/schema-registry.js';
 import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
+import { TokenEndpoint } from './token-endpoint.js';
+import { TokenModule } from './token-module.js';
+
+/** The options of the JAAS login module are kept among the properties, with this before their names. */
+const JAAS = 'sasl.jaas.config: ';
+const OAUTH = 'sasl.oauthbearer.';
 
 /**
  * The properties file of Java's clients, of which these connection settings are read:
@@ -12,6 +19,9 @@ import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
  *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password
  *     ssl.truststore.location or .certificates · ssl.keystore.location, or .certificate.chain and .key · ssl.key.password, all in PEM
  *     ssl.endpoint.identification.algorithm · schema.registry.url · basic.auth.user.info · schema.registry.ssl.*, as ssl.*
+ *     sasl.oauthbearer.token.endpoint.url, .client.credentials.client.id and .secret, .scope, .header.urlencode
+ *     sasl.jaas.config with clientId, clientSecret, scope, extension_NAME, and ssl.* for the token server
+ *     librdkafka's sasl.mechanisms · sasl.oauthbearer.client.id, .client.secret and .extensions
  *
  * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
@@ -21,7 +31,9 @@ export class ClientProperties {
   /** @throws TidelineError `bad-option` */
   constructor(private readonly file: string) {
     try {
-      this.values = parseProperties(textOfFile(readFileSync(file)));
+      const values = parseProperties(textOfFile(readFileSync(file)));
+      const options = [...jaasOptionsOf(values.get('sasl.jaas.config') ?? '')];
+      this.values = new Map([...values, ...options.map(([name, value]) => [JAAS + name, value] as const)]);
     } catch (cause) {
       throw new TidelineError('bad-option', `kafka-config cannot be read: ${(cause as Error).message}`, { cause });
     }
@@ -32,14 +44,16 @@ export class ClientProperties {
     return this.values.get(name)?.trim() ?? '';
   }
 
-  /** If `seeds` is empty, the file's `bootstrap.servers` are used. @throws TidelineError `bad-option` */
-  access(seeds: readonly BrokerAddress[]): BrokerAccess {
+  /** If `seeds` is empty, the file's `bootstrap.servers` are used. `tokenFile` is the module of `--kafka-token`. @throws TidelineError `bad-option` */
+  access(seeds: readonly BrokerAddress[], tokenFile: string | null = null): BrokerAccess {
     const protocol = this.get('security.protocol').toUpperCase() || 'PLAINTEXT';
     if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.reject('security.protocol', `is ${protocol}`);
+    if (tokenFile !== null && !protocol.startsWith('SASL'))
+      throw this.reject('security.protocol', `is ${protocol}, but kafka-token needs SASL_SSL or SASL_PLAINTEXT`);
     return {
       seeds: seeds.length > 0 ? seeds : this.seeds(),
       tls: protocol.endsWith('SSL') ? this.tls('') : null,
-      sasl: protocol.startsWith('SASL') ? this.account() : null,
+      sasl: protocol.startsWith('SASL') ? this.account(tokenFile) : null,
     };
   }
 
@@ -67,18 +81,57 @@ export class ClientProperties {
     });
   }
 
-  private account(): SaslAccount {
-    const name = this.get('sasl.mechanism') || 'GSSAPI';
+  private account(tokenFile: string | null): SaslAccount {
+    const name = this.get('sasl.mechanism') || this.get('sasl.mechanisms') || 'GSSAPI';
+    if (tokenFile !== null && name !== 'OAUTHBEARER')
+      throw this.reject('sasl.mechanism', `is ${name}, but kafka-token needs OAUTHBEARER`);
     const mechanism = SASL_MECHANISMS.find((known) => known === name);
     if (mechanism === undefined) {
       throw this.reject('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
     }
-    const options = jaasOptionsOf(this.get('sasl.jaas.config'));
+    if (mechanism === 'OAUTHBEARER') {
+      const source = tokenFile === null ? this.tokenEndpoint() : new TokenModule(tokenFile);
+      // Tokens expire by the real time, also on a test node whose clock is advanced.
+      const tokens = new BearerTokens(source, { clock: systemClock, scheduler: systemScheduler });
+      return { mechanism, tokens, extensions: this.extensions() };
+    }
     const valueOf = (option: string): string => {
-      if (!options.has(option)) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
-      return options.get(option)!;
+      if (!this.values.has(JAAS + option)) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
+      return this.values.get(JAAS + option)!;
     };
     return { mechanism, username: valueOf('username'), password: valueOf('password') };
+  }
+
+  private tokenEndpoint(): TokenEndpoint {
+    const urlName = `${OAUTH}token.endpoint.url`;
+    const url = this.get(urlName);
+    if (!/^https?:/i.test(url) || !URL.canParse(url))
+      throw this.reject(
+        urlName,
+        `is ${url ? 'no URL of http or https' : 'missing'}. Other sources of tokens need kafka-token`,
+      );
+    const isEncoded = this.get(`${OAUTH}header.urlencode`).toLowerCase() === 'true';
+    const credential = (part: string, option: string): string => {
+      const name = `${OAUTH}client.credentials.client.${part}`;
+      const value = this.get(name) || this.get(`${OAUTH}client.${part}`) || this.get(JAAS + option);
+      if (value === '') throw this.reject(name, `is missing, and sasl.jaas.config has no ${option}="…"`);
+      return isEncoded ? encodeURIComponent(value) : value;
+    };
+    return new TokenEndpoint({
+      url: new URL(url),
+      login: `${credential('id', 'clientId')}:${credential('secret', 'clientSecret')}`,
+      scope: this.get(`${OAUTH}scope`) || this.get(`${JAAS}scope`),
+      tls: this.tls(JAAS),
+    });
+  }
+
+  private extensions(): string[] {
+    const prefix = `${JAAS}extension_`;
+    const options = [...this.values].filter(([name]) => name.startsWith(prefix));
+    const listed = this.get(`${OAUTH}extensions`).split(/\s*,\s*/);
+    const extensions = [...options.map((option) => option.join('=').slice(prefix.length)), ...listed.filter(Boolean)];
+    if (extensions.every((text) => /^(?!auth=)[A-Za-z]+=[ -~]+$/.test(text))) return extensions;
+    throw this.reject('an extension of OAUTHBEARER', 'needs a name of letters other than auth, and a value in ASCII');
   }
 
   /** `prefix` is empty for the brokers' settings. */

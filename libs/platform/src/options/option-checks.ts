@@ -36,6 +36,8 @@ export function checkTogether(options: TidelineOptions): Conflict[] {
     );
   }
   if (options.watch && options.views === null) reject('watch', 'needs --views, whose files it follows');
+  if (options.kafkaToken !== null && options.kafkaConfig === null)
+    reject('kafka-token', 'needs --kafka-config, with security.protocol and sasl.mechanism=OAUTHBEARER');
   const hasBrokers = options.kafka.length > 0 || options.kafkaConfig !== null;
   const named = [options.kafkaTopics, options.kafkaFollow, options.kafkaPublish].flatMap((names) => [
     ...new Set(names),

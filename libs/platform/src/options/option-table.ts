@@ -146,6 +146,13 @@ export const OPTION_TABLE = {
     'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry',
     { fallbackText: 'none' },
   ),
+  'kafka-token': shared(
+    ['standalone'],
+    kind.optionalPath,
+    null,
+    'JavaScript module whose default export returns an OAUTHBEARER token for the external Kafka cluster',
+    { fallbackText: 'none' },
+  ),
   'kafka-write': shared(
     ['standalone'],
     kind.flag,
