@@ -13,6 +13,7 @@ import { registerGroupCommands } from './commands/group.js';
 import { registerHistoryCommands } from './commands/history.js';
 import { registerImportCommand } from './commands/import.js';
 import { registerIntakeCommands } from './commands/intake.js';
+import { registerOutletCommands } from './commands/outlet.js';
 import { registerRecordCommands } from './commands/records.js';
 import { registerSnapshotCommands } from './commands/snapshot.js';
 import { registerStartCommand, runStart } from './commands/start.js';
@@ -72,6 +73,7 @@ export const buildProgram = (): Command => {
   registerGroupCommands(program);
   registerTransactionCommands(program);
   registerIntakeCommands(program);
+  registerOutletCommands(program);
   registerHistoryCommands(program);
   registerArchiveCommand(program);
   registerSnapshotCommands(program);

@@ -12,3 +12,4 @@ export { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './service/
 export { GatewayServices, type GatewayParts } from './service/gateway-services.js';
 export { serveGateway } from './native/native-service.js';
 export { RoutingViewQuery, type RoutingViewQueryOptions } from './cluster-views/routing-view-query.js';
+export { KafkaOutlets } from './kafka/outlet/kafka-outlets.js';

@@ -1,6 +1,6 @@
 import { Logger } from '@nestjs/common';
 import { LATE_COMPACTION_NOTICE, confidential, viewNameOf, type Clock } from '#kernel';
-import type { GaugeName, Metrics } from '#platform';
+import { reportOutletMetrics, type GaugeName, type Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import type { DigestMismatch, HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
@@ -168,12 +168,7 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
         if (waitsFor !== null) gauge.set({ ...labelsOf(stats), input: waitsFor.stream! }, waitsFor.seconds);
       }
     }),
-    metrics.collect('tideline_outlet_up', (gauge) => {
-      for (const { topic, state } of host.outlets?.statuses ?? []) gauge.set({ topic }, Number(state !== 'stopped'));
-    }),
-    metrics.collect('tideline_outlet_lag_seconds', (gauge) => {
-      for (const { topic, lagMs } of host.outlets?.statuses ?? []) gauge.set({ topic }, lagMs / 1000);
-    }),
+    reportOutletMetrics(metrics, host.outlets ?? { statuses: [] }),
     metrics.collect('tideline_view_problems', (gauge) => {
       for (const { view, code } of host.hosted.problems) gauge.set({ view, code }, 1);
     }),

@@ -4,10 +4,12 @@ import { GatewayModule, RoutingViewQuery } from '#apps/gateway';
 import { MaterializerModule, VIEW_QUERY, type ViewHost } from '#apps/materializer';
 import { COMMAND_LOG, RaftLogModule } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
+import type { TopicSinks } from '#kafka-log';
 import type { Transport } from '#net';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
 import { closeKafkaAccess } from './kafka-access.js';
+import { KafkaOutletsModule } from './kafka-outlets.module.js';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
 export interface StandaloneParts {
@@ -32,7 +34,7 @@ export class StandaloneModule {
   /** @throws TidelineError `bad-option` for a view that cannot be hosted */
   static forRoot(
     platform: Platform,
-    parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null } = {},
+    parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null; readonly kafkaSinks?: TopicSinks } = {},
   ): DynamicModule {
     platform.stop.at('logs', () => closeKafkaAccess(platform.options));
     const transport = platform.peerTransport();
@@ -55,6 +57,9 @@ export class StandaloneModule {
       viewQuery: { useExisting: VIEW_QUERY },
       declared: { useExisting: DeclaredTopics },
     });
-    return { module: StandaloneModule, imports: [raftLog, materializer, gateway], exports: [materializer] };
+    const imports = [raftLog, materializer, gateway];
+    if (platform.options.kafkaPublish.length > 0)
+      imports.push(KafkaOutletsModule.forRoot(platform, [raftLog, gateway], parts.kafkaSinks));
+    return { module: StandaloneModule, imports, exports: [materializer] };
   }
 }

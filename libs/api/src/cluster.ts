@@ -68,7 +68,7 @@ export interface Cluster {
   }[];
   /** Absent if no node runs an intake. */
   readonly intakes?: readonly Intake[];
-  /** Absent unless a topic fills a table. */
+  /** Absent unless a topic fills a table or is published to Kafka. */
   readonly outlets?: readonly Outlet[];
   readonly moves: readonly {
     readonly topic: string;

@@ -34,7 +34,7 @@ export interface IntakeChange {
   readonly topics: readonly string[];
 }
 
-/** The state of a topic's `into`. */
+/** The state of a topic's `into`, or of its publication to Kafka. */
 export interface Outlet {
   readonly topic: string;
   /** The kind of system that is written, such as `postgres`. */
@@ -45,4 +45,9 @@ export interface Outlet {
   readonly state: 'following' | 'filling' | 'stopped';
   /** The age of the oldest change that the table lacks, in whole seconds. */
   readonly lagMs: number;
+}
+
+/** The reasons of the gaps that an outlet to Kafka may now pass. */
+export interface AcceptedGaps {
+  readonly gaps: readonly string[];
 }

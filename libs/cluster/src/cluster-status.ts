@@ -17,6 +17,7 @@ import type { LogNeed } from './log-needs.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { reportedProblems } from './node-problems.js';
+import { unsentProblems } from './published-topics.js';
 import { exchangesOf } from './places.js';
 import type { NodeRecord } from './records.js';
 import { regionsOf } from './regions.js';
@@ -131,6 +132,7 @@ export const clusterStatus = ({
       ...lackedSplitProblems(metadata, reports, wallMs),
       ...[...beats].flatMap(([id, beat]) => problemsOf(id, beat, places)),
       ...reportedProblems(beats),
+      ...unsentProblems({ metadata, beats }),
       ...viewProblems(metadata, reported),
       ...fullDiskProblems(metadata, beats),
       ...clockProblems(beats),
@@ -160,9 +162,10 @@ const OUTLET_STATES_WORST_FIRST = ['stopped', 'filling', 'following'] as const;
 const outletsOf = (beats: ReadonlyMap<NodeId, Beat>): OutletStatus[] => {
   const byTopic = new Map<string, OutletStatus>();
   for (const report of [...beats.values()].flatMap(({ outlets = [] }) => outlets)) {
-    const known = byTopic.get(report.topic) ?? report;
+    const name = `${report.sink} ${report.topic}`;
+    const known = byTopic.get(name) ?? report;
     const state = OUTLET_STATES_WORST_FIRST.find((each) => each === known.state || each === report.state)!;
-    byTopic.set(report.topic, { ...report, state, lagMs: Math.max(known.lagMs, report.lagMs) });
+    byTopic.set(name, { ...report, state, lagMs: Math.max(known.lagMs, report.lagMs) });
   }
   return [...byTopic.values()];
 };

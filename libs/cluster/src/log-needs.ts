@@ -13,6 +13,7 @@ import type { ReplicaNode } from '#replica';
 import type { Beat, LogCopy } from '#wire';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { viewHostsAfter, viewHostsOf } from './places.js';
+import { unpublishedFrom } from './published-topics.js';
 import { groupsOf, type TopicEntry } from './records.js';
 import { homeHostsAmong } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
@@ -64,6 +65,7 @@ interface Holder {
  *     either of these, while copies move                              the lower of the old and the new hosts' offsets
  *     each view that is being built, or has halted                    its position
  *     the map view of a topic that has become compacted                all of the log, until it is rebuilt and has a snapshot
+ *     the outlet of a topic that is published to Kafka                its position, for any length of time
  *
  * Each node applies the topic's retention itself, see `trimLogs`. Trimmed records survive only in snapshots.
  */
@@ -83,6 +85,8 @@ export class LogNeeds {
     for (const topic of metadata.topics.values())
       if (topic.isSettling || topic.growth?.isFencing || awaitsConversion(topic, beats))
         for (const group of groupsOf(topic)) needs.set(group, { from: asOffset(1), heldBy: null });
+    for (const [group, from] of unpublishedFrom({ metadata, beats }))
+      if (from < (needs.get(group)?.from ?? 0)) needs.set(group, { from, heldBy: null });
     return needs;
   }
 

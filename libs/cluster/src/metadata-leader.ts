@@ -40,6 +40,7 @@ import {
 import type { MetadataFollower } from './metadata-follower.js';
 import type { ClusterMetadata } from './metadata.js';
 import { ownProblemsOf } from './node-problems.js';
+import { publicationChanges, topicsSentBy } from './published-topics.js';
 import { NodeRequests, type NodesLeader } from './node-requests.js';
 import { Mover, type LogNodes } from './moves.js';
 import { LEVEL_KEY, placeKey, recordOf, recordOfCluster, recordOfNode, type ClusterRecord } from './records.js';
@@ -383,6 +384,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     return {
       ownProblems: this.isAwaitingBeats ? [] : ownProblemsOf(beat, now.beats),
       ...(takeover !== null && { takeover }),
+      ...(beat.published && { sends: topicsSentBy(beat, now, reports.lastLeaders(members)) }),
       nodes: [...members.nodes.values()].map((node) => ({ id: node.id, state: node.state })),
       logs: [...reports.leaders(members)].map(([group, { leader, term }]) => {
         return { group, leader, term, neededFrom: needs.get(group)?.from ?? asOffset(1) };
@@ -576,6 +578,8 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     if (revived.length > 0) return revived.map(([id, place]) => recordOf(placeKey(id), place));
     const late = lateTtlChanges(metadata, clock.wallMs());
     if (late.length > 0) return late.map(recordOfTopic);
+    const marked = publicationChanges(this.nodesNow);
+    if (marked.length > 0) return marked.map(recordOfTopic);
     const steps = splitSteps(this.nodesNow);
     if (steps.length > 0) return steps;
     const { configuration } = group;

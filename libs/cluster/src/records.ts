@@ -77,6 +77,8 @@ export interface TopicEntry extends Omit<TopicSettings, 'partitions'>, WithConfi
   readonly ttlChange?: TtlChange;
   /** The kind of source whose intake alone writes the topic. */
   readonly intake?: string;
+  /** Present while nodes publish the topic to Kafka (published-topics.ts). */
+  readonly isPublished?: true | undefined;
   readonly growth?: Growth;
   /** Present from the publication of a split until its views have snapshots. */
   readonly isSettling?: true;
@@ -152,8 +154,19 @@ const isTtlChange = (value: unknown): value is TtlChange => {
 };
 
 export const parseTopicEntry = (json: string): TopicEntry | null => {
-  const { name, partitions, configs, expiredSince, ttlChange, splits, growth, isSettling, intake, ...given } =
-    parseObject(json) ?? {};
+  const {
+    name,
+    partitions,
+    configs,
+    expiredSince,
+    ttlChange,
+    splits,
+    growth,
+    isSettling,
+    intake,
+    isPublished,
+    ...given
+  } = parseObject(json) ?? {};
   if (typeof name !== 'string' || !TOPIC_NAME_PATTERN.test(name)) return null;
   if (!Array.isArray(partitions) || !partitions.every((group) => isNumberUpTo(group, GROUP_MAX))) return null;
   const settings = topicSettingsOf({ ...given, partitions: partitions.length });
@@ -169,6 +182,7 @@ export const parseTopicEntry = (json: string): TopicEntry | null => {
     ...(Array.isArray(splits) && splits.every(isSplit) && { splits }),
     ...(isTtlChange(ttlChange) && { ttlChange }),
     ...(typeof intake === 'string' && { intake }),
+    ...(isPublished === true && { isPublished }),
     ...(isGrowth(growth) && { growth }),
     ...(isSettling === true && { isSettling }),
     ...withConfigs(kept),

@@ -16,6 +16,7 @@ import {
 import type { Beat, RecordInput, SplitObstacle } from '#wire';
 import { ClusterMetadata } from './metadata.js';
 import { copiesIn, keptCopies, viewHostsOf } from './places.js';
+import { isPublished } from './published-topics.js';
 import { groupsOf, isBeingSplit, placeKey, recordOf, type Growth, type Place, type TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
 import { assertFilesFor, memoryLeftOf } from './room.js';
@@ -59,6 +60,8 @@ export const obstacleTo = (
   if (isReservedName(name)) return 'it belongs to the system';
   if (topic.intake !== undefined)
     return 'it follows PostgreSQL. Declare a new topic with more partitions on the same source';
+  if (isPublished(topic, beats))
+    return 'it is published to Kafka, where keys that change their partition would lose their order';
   if (view.kind === 'map' && name.endsWith('-changelog'))
     return 'Kafka Streams places the records of a changelog by task, not by key';
   const source = [...metadata.topics.values()].find(({ expiredTo }) => expiredTo === name);

@@ -66,6 +66,8 @@ export class Beats {
   readonly intakes = new Set<{ readonly status: IntakeStatus | null }>();
   /** Set where the process runs outlets. */
   outlets: { readonly statuses: readonly OutletStatus[] } | null = null;
+  /** Set where the process publishes topics to Kafka. */
+  publisher: ({ readonly statuses: readonly OutletStatus[] } & Pick<Beat, 'published'>) | null = null;
   /** The parts of the process that know of problems. */
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
@@ -142,13 +144,15 @@ export class Beats {
       .slice(0, PROBLEMS_MAX)
       .map((problem) => ({ ...problem, detail: problem.detail.slice(0, DETAIL_CHARS_MAX) }));
     const intakes = [...this.intakes].flatMap(({ status }) => status ?? []);
+    const outlets = [this.outlets, this.publisher].flatMap((each) => each?.statuses ?? []);
     return {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
       ...(intakes.length > 0 && { intakes }),
-      ...(this.outlets && { outlets: this.outlets.statuses }),
+      ...(outlets.length > 0 && { outlets }),
+      ...(this.publisher && { published: this.publisher.published }),
       ...(this.isStopping && { isStopping: true }),
       viewBytes,
       ...room(viewBytes),

@@ -1,3 +1,5 @@
 export type { BrokerAccess, BrokerAddress } from './broker-access.js';
 export { ClientProperties } from './client-properties.js';
 export { KafkaCommandLog } from './kafka-command-log.js';
+export { BrokerSink } from './broker-sink.js';
+export type * from './topic-sink.js';

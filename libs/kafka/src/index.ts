@@ -16,6 +16,7 @@ export {
   BATCH_HEAD_BYTES,
   gzipBatch,
   readBatches,
+  type BatchProperties,
   type KafkaBatch,
   type KafkaHeader,
   type KafkaRecord,

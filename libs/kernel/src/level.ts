@@ -135,6 +135,8 @@ export const LEVEL_OF = {
   constraints: 7,
   /** 0.5.0: topics that are bound to an intake, the topic of its state, its calls, and its report in beats. */
   intakes: 7,
+  /** 0.5.0: the mark of topics that are published to Kafka, and their part of beats. */
+  publishedTopics: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

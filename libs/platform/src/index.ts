@@ -43,3 +43,4 @@ export { TlsFiles } from './tls-files.js';
 export { ConnectionLimits } from './connection-limits.js';
 export { seldom } from './seldom.js';
 export * from './fault-judge.js';
+export { reportOutletMetrics } from './outlet-metrics.js';

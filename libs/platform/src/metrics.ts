@@ -142,8 +142,11 @@ export const METRICS = {
   tideline_gateway_read_seconds: histogram('duration of entry reads, across all protocols', [], REQUEST_SECONDS),
   tideline_gateway_records_written_total: counter('records that clients of this gateway have appended', ['topic']),
   tideline_gateway_records_read_total: counter('log records that clients have read through this gateway', ['topic']),
-  tideline_outlet_up: gauge("1 unless the topic's outlet has stopped on this node", ['topic']),
-  tideline_outlet_lag_seconds: gauge("age of the oldest change that the table of a topic's outlet lacks", ['topic']),
+  tideline_outlet_up: gauge("1 unless the topic's outlet has stopped on this node", ['topic', 'sink']),
+  tideline_outlet_lag_seconds: gauge("age of the oldest change that the target of a topic's outlet lacks", [
+    'topic',
+    'sink',
+  ]),
   tideline_intake_up: gauge('1 while the intake follows its source; exported by the node that runs it', ['source']),
   tideline_intake_lag_seconds: gauge('time since the intake last had all changes of its source', ['source']),
   tideline_intake_lag_bytes: gauge("bytes of the source's log that the intake has not appended", ['source']),

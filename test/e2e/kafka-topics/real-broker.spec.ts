@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { KafkaCommandLog } from '#kafka-log';
+import { BrokerSink, KafkaCommandLog } from '#kafka-log';
 import { asOffset, systemClock, systemScheduler } from '#kernel';
 import { batchIsControl, decodeRecords, forEachBatch } from '#wire';
 import { commandLogConformance } from '../../../libs/command-log/src/testing/command-log.conformance.js';
@@ -9,6 +9,7 @@ import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { KafkaBrokers, hasKafkaBroker } from '../../support/kafka-brokers.js';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { LivedTopic } from './lived-topic.js';
+import { publishingTest, topicSinkConformance } from './publishing.js';
 import { topicLifeOf, type TopicLife } from './topic-life.js';
 
 /** The seeds of the differential test: FIRST-LAST, or a single one. */
@@ -42,6 +43,13 @@ if (hasKafkaBroker) {
       clock: systemClock,
       scheduler: systemScheduler,
     });
+
+  describe('publishing to a real broker', () => {
+    topicSinkConformance(
+      (names) => new BrokerSink(names, { seeds: [address], tls: null, sasl: null }, systemScheduler),
+    );
+    publishingTest(() => address);
+  });
 
   describe('a real broker', () => {
     commandLogConformance('KafkaCommandLog', async () => {

@@ -55,7 +55,7 @@ export interface Lists {
 }
 
 const sourceId = (source: string): string => `source ${source}`;
-const outletId = (topic: string): string => `outlet ${topic}`;
+const outletId = ({ topic, sink }: Outlet): string => `outlet ${topic}${sink === 'kafka' ? ' to Kafka' : ''}`;
 
 /** A host knows the end of a log only while the log has a leader, and reports only the partitions that it serves. */
 const shownLag = (view: View | undefined, topics: ReadonlyMap<string, Topic>): Lag => {
@@ -99,7 +99,7 @@ const sourceBox = (source: string, { topics, problems, intakes }: Lists): Box =>
 };
 
 const outletBox = (outlet: Outlet, { problems }: Lists): Box => ({
-  id: outletId(outlet.topic),
+  id: outletId(outlet),
   kind: 'outlet',
   name: outlet.target,
   path: ['topics', outlet.topic],
@@ -168,7 +168,7 @@ export const graphOf = (lists: Lists): Graph => {
     ...topics.flatMap(({ name, expiredTo }): Arrow[] =>
       expiredTo ? [{ from: topicId(name), to: topicId(expiredTo), label: 'expiredTo' }] : [],
     ),
-    ...outlets.map(({ topic }): Arrow => ({ from: topicId(topic), to: outletId(topic), label: null })),
+    ...outlets.map((outlet): Arrow => ({ from: topicId(outlet.topic), to: outletId(outlet), label: null })),
     ...computed.flatMap((view) => arrowsOfView(view, tableId)),
     ...groups.flatMap(({ group, partitions = [] }) =>
       [...byTopic(partitions).keys()].map((topic): Arrow => ({

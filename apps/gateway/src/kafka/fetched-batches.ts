@@ -1,13 +1,10 @@
 import { wordsOf, type Offset } from '#kernel';
 import { BatchWriter, type RangeSource } from '#kafka';
-import { RecordAttribute, RecordCursor, batchIsControl, forEachBatch } from '#wire';
-import { ShownHeaders, toKafka } from './records.js';
+import { RecordCursor, batchIsControl, forEachBatch } from '#wire';
+import { ShownHeaders, addShown } from './records.js';
 
 /** The size of keys and values at which a batch for consumers ends. It is that of Java's producers, which consumers' limits allow for. */
 const BATCH_BYTES = 16 * 1024;
-
-/** The fields that become headers. A record with one of them is converted by `toKafka`. */
-const OWN_FIELDS = RecordAttribute.Ttl | RecordAttribute.Type | RecordAttribute.Op;
 
 /** One of Kafka's record batches. */
 export interface FetchedBatch {
@@ -55,8 +52,7 @@ class PageConverter implements RangeSource {
       if (this.batchBytes + size > BATCH_BYTES) this.finish();
       this.batchBytes += size;
       if (isAppendTime) cursor.timestamp = cursor.logTime;
-      if ((cursor.attributes & OWN_FIELDS) === 0 && headers.find(cursor)) writer.addRanges(this, cursor, headers);
-      else writer.add(toKafka(cursor.toRecord()));
+      addShown(writer, this, cursor, headers);
     }
     // A batch has one append time.
     if (isAppendTime) this.finish();

@@ -1,7 +1,8 @@
-import { TidelineError } from '#kernel';
-import type { HeaderRanges, KafkaHeader, KafkaRecord } from '#kafka';
+import { TidelineError, wordsOf } from '#kernel';
+import type { BatchWriter, HeaderRanges, KafkaHeader, KafkaRecord, RangeSource } from '#kafka';
 import {
   OP_HEADER,
+  RecordAttribute,
   TTL_MS_MAX,
   USER_HEADER,
   asEvent,
@@ -65,24 +66,33 @@ const shownHeaders = (headers: readonly RecordHeader[]): KafkaHeader[] => {
 
 const USER_NAME = Buffer.from(USER_HEADER);
 const NULLS_NAME = Buffer.from(NULLS_HEADER);
+const TYPE_NAME = Buffer.from(TYPE_HEADER);
+const TYPE_SOURCE: RangeSource = { bytes: TYPE_NAME, words: wordsOf(TYPE_NAME) };
 
 /** Finds the headers that `toKafka` shows as ranges of the record's batch. One object serves any number of records. */
 export class ShownHeaders implements HeaderRanges {
   count = 0;
   readonly ranges: number[] = [];
+  lastName: RangeSource | undefined = undefined;
 
   /** Returns false if the record has headers without a value, which no range can express. */
   find(cursor: RecordCursor): boolean {
     this.count = 0;
-    if (cursor.headerCount === 0) return true;
     const { ranges } = this;
-    cursor.placeHeaders(ranges);
+    if (cursor.headerCount > 0) cursor.placeHeaders(ranges);
     for (let at = 0; at < 4 * cursor.headerCount; at += 4) {
       if (this.isNamed(cursor.bytes, at, NULLS_NAME)) return false;
       if (this.isNamed(cursor.bytes, at, USER_NAME)) continue;
       for (let i = 0; i < 4; i++) ranges[4 * this.count + i] = ranges[at + i];
       this.count++;
     }
+    this.lastName = cursor.typeStart < 0 ? undefined : TYPE_SOURCE;
+    if (cursor.typeStart < 0) return true;
+    const at = 4 * this.count++;
+    ranges[at] = 0;
+    ranges[at + 1] = TYPE_NAME.length;
+    ranges[at + 2] = cursor.typeStart;
+    ranges[at + 3] = cursor.typeEnd;
     return true;
   }
 
@@ -93,6 +103,20 @@ export class ShownHeaders implements HeaderRanges {
     return true;
   }
 }
+
+/** The fields that become headers with a computed value. A record with one of them is converted by `toKafka`. */
+const OWN_FIELDS = RecordAttribute.Ttl | RecordAttribute.Op;
+
+/** Adds the cursor's record as Kafka's clients see it. A plain record is copied without an object. */
+export const addShown = (
+  writer: BatchWriter,
+  source: RangeSource,
+  cursor: RecordCursor,
+  headers: ShownHeaders,
+): void => {
+  if ((cursor.attributes & OWN_FIELDS) === 0 && headers.find(cursor)) writer.addRanges(source, cursor, headers);
+  else writer.add(toKafka(cursor.toRecord()));
+};
 
 export const toKafka = (record: LogRecord): KafkaRecord => {
   const { offset, timestamp, key, value, headers, ttlMs, type, op } = asEvent(record);

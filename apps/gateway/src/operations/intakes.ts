@@ -1,4 +1,4 @@
-import type { IntakeChange } from '#api';
+import type { AcceptedGaps, IntakeChange } from '#api';
 import { array, json, object, string } from '../json/answer-schemas.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation } from './operation.js';
@@ -9,8 +9,8 @@ const REMOVAL =
   'It needs the right `admin` on the whole cluster. A topic keeps its entries, takes writes, and is not bound again. ' +
   'With the last topic, the slot is dropped in PostgreSQL, and so is a publication that the role owns.';
 
-/** Operations that change what an intake follows. `GET /v1/cluster` and the topics' descriptions show its state. */
-export const intakeOperations = ({ intakes }: GatewayServices) => [
+/** Operations that change what an intake follows, or let an outlet go on. `GET /v1/cluster` and the topics' descriptions show its state. */
+export const intakeOperations = ({ intakes, outletStates }: GatewayServices) => [
   operation({
     id: 'acceptGap',
     route: 'POST /v1/topics/:topic/intake/accept-gap',
@@ -19,6 +19,16 @@ export const intakeOperations = ({ intakes }: GatewayServices) => [
     answers: changed('The topic, if it had a gap'),
     run: async ({ topic }, { user }) => ({
       json: { topics: await intakes.acceptGap(user, topic) } satisfies IntakeChange,
+    }),
+  }),
+  operation({
+    id: 'acceptOutletGap',
+    route: 'POST /v1/topics/:topic/outlet/accept-gap',
+    summary: 'Lets a topic that is published to Kafka go on after the gaps that `outlet-stopped` reports',
+    description: 'It needs the right `admin` on the topic.',
+    answers: { 200: json('The reasons of the accepted gaps', object({ gaps: array(string) })) },
+    run: async ({ topic }, { user }) => ({
+      json: { gaps: await outletStates.acceptGaps(user, topic) } satisfies AcceptedGaps,
     }),
   }),
   operation({

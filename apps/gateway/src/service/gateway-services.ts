@@ -23,6 +23,7 @@ import { ConstrainedCommits } from '../constraints/constrained-commits.js';
 import { DeadLetterReplays } from '../groups/dead-letter-replays.js';
 import { Groups } from '../groups/groups.js';
 import { Intakes } from './intakes.js';
+import { OutletStates } from './outlet-states.js';
 import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
@@ -120,9 +121,12 @@ export class GatewayServices {
   readonly reads: ReadPath;
   readonly producers: ProducerAppends;
   readonly records: RecordReader;
+  /** It checks no rights, so doors use `records`. */
+  readonly compacted: CompactedReads;
   readonly recordsEnd: RecordsEnd;
   readonly deletion: RecordDeletion;
   readonly intakes: Intakes;
+  readonly outletStates: OutletStates;
   readonly search: TopicSearch;
   readonly history: EntryHistory;
   readonly entrySearch: EntrySearch;
@@ -210,7 +214,9 @@ export class GatewayServices {
     this.recordsEnd = new RecordsEnd(parts);
     this.streams = new OpenStreams(this.limits.streamsMax, given.machine);
     const recordParts = { ...parts, streams: this.streams, recordsEnd: this.recordsEnd };
-    this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
+    this.compacted = new CompactedReads(recordParts);
+    this.records = new RecordReader({ ...recordParts, compacted: this.compacted });
+    this.outletStates = new OutletStates(this, cluster);
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
     this.intakes = new Intakes({ ...basics, cluster, declared, reads: this.reads, writes: this.writes });
     const systemParts = {

@@ -21,6 +21,8 @@ export interface RecordRanges {
 export interface HeaderRanges {
   readonly count: number;
   readonly ranges: readonly number[];
+  /** If present, the range of the last header's name refers to this buffer. */
+  readonly lastName?: RangeSource | undefined;
 }
 
 /** The buffer that ranges refer to, with a DataView of it for copying by words. */
@@ -65,16 +67,22 @@ export class BatchWriter {
   count = 0;
   firstOffset = 0;
   lastOffset = 0;
+  largestTimestamp = 0;
   private bytes: Buffer;
   private words: DataView;
   /** The position of the unfinished batch. */
   private start = 0;
   private position = BATCH_HEAD_BYTES;
   private baseTimestamp = 0;
-  private largestTimestamp = 0;
+  /** A producer numbers the records of each batch from 0, whatever offsets they have. */
+  private readonly isProducer: boolean;
 
   /** The first buffer has `expectedBytes`, and further ones are allocated as needed. */
-  constructor(private readonly expectedBytes: number) {
+  constructor(
+    private readonly expectedBytes: number,
+    { isProducer = false } = {},
+  ) {
+    this.isProducer = isProducer;
     this.bytes = Buffer.allocUnsafe(BATCH_HEAD_BYTES + expectedBytes);
     this.words = wordsOf(this.bytes);
   }
@@ -92,7 +100,7 @@ export class BatchWriter {
   }
 
   /** Adds a record straight from another buffer, and allocates nothing for it. */
-  addRanges(source: RangeSource, record: RecordRanges, { count, ranges }: HeaderRanges): void {
+  addRanges(source: RangeSource, record: RecordRanges, { count, ranges, lastName = source }: HeaderRanges): void {
     if (count === 0 && this.addsShort(source.words, record)) return;
     const { keyStart, keyEnd, valueStart, valueEnd } = record;
     let size = fieldSize(lengthOf(keyStart, keyEnd)) + fieldSize(lengthOf(valueStart, valueEnd)) + sizeOf(2 * count);
@@ -101,7 +109,8 @@ export class BatchWriter {
     at = this.copyField(at, source, keyStart, keyEnd);
     at = this.copyField(at, source, valueStart, valueEnd);
     at = write(this.bytes, at, 2 * count);
-    for (let i = 0; i < 4 * count; i += 2) at = this.copyField(at, source, ranges[i], ranges[i + 1]);
+    for (let i = 0; i < 4 * count; i += 2)
+      at = this.copyField(at, i === 4 * count - 4 ? lastName : source, ranges[i], ranges[i + 1]);
     this.position = at;
   }
 
@@ -110,7 +119,8 @@ export class BatchWriter {
    * small integers then, whereas `addRanges` computes with doubles.
    */
   private addsShort(source: DataView, record: RecordRanges): boolean {
-    const { keyStart, keyEnd, valueStart, valueEnd, offset, timestamp } = record;
+    const { keyStart, keyEnd, valueStart, valueEnd, timestamp } = record;
+    const offset = this.isProducer ? this.count : record.offset;
     const { bytes, words, position } = this;
     const keyBytes = keyEnd - keyStart;
     const valueBytes = valueEnd - valueStart;
@@ -137,6 +147,19 @@ export class BatchWriter {
     return true;
   }
 
+  /** The size of the unfinished batch. */
+  get batchBytes(): number {
+    return this.position - this.start;
+  }
+
+  /** Takes back the last of a producer's several records. The arguments are those of the batch before it was added. */
+  dropLast(batchBytes: number, largestTimestamp: number): void {
+    this.position = this.start + batchBytes;
+    this.largestTimestamp = largestTimestamp;
+    this.count--;
+    this.lastOffset--;
+  }
+
   /** Returns the batch of the records added since the last call, which are at least one. */
   finish(properties: BatchProperties): Buffer {
     const { count, firstOffset, lastOffset, baseTimestamp, largestTimestamp } = this;
@@ -149,7 +172,8 @@ export class BatchWriter {
   }
 
   /** Writes a record up to its key, and makes room for the `size` bytes that follow. Returns their position. */
-  private begin(offset: number, timestamp: number, size: number): number {
+  private begin(given: number, timestamp: number, size: number): number {
+    const offset = this.isProducer ? this.count : given;
     if (this.count++ === 0) {
       this.firstOffset = offset;
       this.baseTimestamp = this.largestTimestamp = timestamp;

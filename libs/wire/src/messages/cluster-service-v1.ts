@@ -165,13 +165,20 @@ const intakes = optionalField(LEVEL_OF.intakes, 'intakes', list(intakeStatus));
 
 const outlets = optionalField(LEVEL_OF.intakes, 'outlets', list(outletStatus));
 
+/** The topics of the node's `--kafka-publish`, and the offsets from which it needs the logs of those that it sends. */
+const published = optionalField(
+  LEVEL_OF.publishedTopics,
+  'published',
+  message({ topics: list(text), needs: list(message({ group: groupId, from: offset })) }),
+);
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
     joined(
       optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
-      joined(viewTotals, joined(isStopping, joined(constraints, joined(intakes, outlets)))),
+      joined(viewTotals, joined(isStopping, joined(constraints, joined(intakes, joined(outlets, published))))),
     ),
   ),
 );
@@ -191,13 +198,16 @@ const clusterReport = message({
 
 /**
  * `ownProblems` are the codes of those problems of the node that at most half of the nodes of its kind have. `takeover` says what the node
- * has yet to get from an earlier member at its address.
+ * has yet to get from an earlier member at its address. `sends` has the published topics that it is to send to Kafka.
  */
 const beatAnswer = joined(
   clusterReport,
   joined(
     optionalField(LEVEL_OF.nodeProblems, 'ownProblems', list(text)),
-    optionalField(LEVEL_OF.nodeProblems, 'takeover', text),
+    joined(
+      optionalField(LEVEL_OF.nodeProblems, 'takeover', text),
+      optionalField(LEVEL_OF.publishedTopics, 'sends', list(text)),
+    ),
   ),
 );
 export type BeatAnswer = Decoded<typeof beatAnswer>;

@@ -39,6 +39,12 @@ export interface PageRequest extends FormOptions, Pick<LogReadOptions, 'prefersL
   readonly maxWaitMs: number;
 }
 
+export interface HeldRequest extends Pick<PageRequest, 'maxBytes' | 'maxWaitMs'> {
+  readonly partition: number;
+  readonly from: Offset;
+  readonly viewBelow: Offset;
+}
+
 export interface ShownPage extends LogPage {
   /**
    * Present if a view had a part in the page, which may then differ from read to read. It is the offset after the page's last record in
@@ -95,6 +101,32 @@ export class CompactedReads {
     const hasCommands =
       effects && page.recordsEnd === undefined && topic.view.kind === 'map' && topic.shared === undefined;
     return hasCommands ? this.withEffects(topic, target, from, page, patience) : page;
+  }
+
+  /**
+   * Returns a page with effects for an outlet, for which the log is kept. So the page comes from the log at any age, and only the offsets
+   * below `viewBelow` come from the view. @throws (rejects) `offset-out-of-range` if records at `from` are gone
+   */
+  async fetchHeld(topic: LogTopic, { partition, from: asked, viewBelow, ...limits }: HeldRequest): Promise<ShownPage> {
+    const { log, outcomeLog } = this.parts;
+    const [{ compaction }, patience] = [topic, this.briefly];
+    const target = { topic: topic.name, id: topic.id, partition };
+    // Such a topic deletes its expired records for readers by itself.
+    const expires = (compaction?.keptMs ?? null) !== null;
+    let from = asked;
+    if (compaction !== undefined && from < viewBelow) {
+      if (expires) from = asOffset(Math.max(from, Math.min(viewBelow, (await log.extent(target)).deletedBefore ?? 1)));
+      // The log has every deletion after `viewBelow`, so the view needs no stored tombstones.
+      const read = { ...limits, topic, target, compaction: { ...compaction, isImplied: false }, from, patience };
+      const page = await this.fromView(read, viewBelow);
+      if (page !== null) return page;
+    }
+    const options = { ...limits, prefersLeader: true };
+    const page = await outcomeLog.fetch(target, from, { ...options, isForReader: true }).catch((error: unknown) => {
+      if (!expires || trimmedUpTo(error) === null) throw error;
+      return outcomeLog.fetch(target, from, options);
+    });
+    return topic.view.kind === 'map' ? this.withEffects(topic, target, from, page, patience) : page;
   }
 
   private get briefly(): Patience {

@@ -1,0 +1,121 @@
+import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#command-log';
+import type { TopicSink, TopicSinks } from '#kafka-log';
+import { retryDelayMs, toTidelineError, waitAtMost, type ErrorCode, type GroupId, type Offset } from '#kernel';
+import type { OutletStatus } from '#wire';
+import { SYSTEM_USER } from '../../access/user.js';
+import type { GatewayServices } from '../../service/gateway-services.js';
+import type { OutletPosition, StoredState } from '../../service/outlet-states.js';
+import { OutletRun, type RunOwner, type Suspect } from './outlet-run.js';
+import type { PartitionBacklog } from './partition-backlog.js';
+
+const RETRY = { minMs: 100, maxMs: 5_000 };
+/** These errors need an operator. Others count as a problem once they have outlasted an election. */
+const LASTING: readonly ErrorCode[] = ['bad-request', 'forbidden', 'unauthorized', 'unsupported-version'];
+const PASSING_MS_MAX = 10_000;
+const FIRST_RECORD = { limit: 1, maxBytes: 64 * 1024, waitMs: 0 };
+
+export interface SenderParts {
+  readonly services: GatewayServices;
+  readonly log: CommandLog;
+  readonly cluster: ClusterAdmin;
+  readonly sinks: TopicSinks;
+}
+
+/** Begins one run of a topic's outlet after the other, and tells how they fare. */
+export class TopicSender implements RunOwner {
+  readonly services: GatewayServices;
+  readonly log: CommandLog;
+  readonly clusterId: string;
+  readonly sink: TopicSink;
+  stored: StoredState | null = null;
+  suspect: Suspect | null = null;
+  private readonly cluster: ClusterAdmin;
+  private readonly groups: readonly GroupId[];
+  private run: OutletRun | null = null;
+  private failure: PartitionBacklog['failure'] = null;
+  private failures = 0;
+  /** The log time of the oldest record that a failed run has left unpublished. */
+  private leftSince = Infinity;
+  private isClosed = false;
+  private endPause: () => void = () => undefined;
+
+  constructor(
+    readonly topic: LogTopic,
+    { services, log, cluster, sinks }: SenderParts,
+  ) {
+    const { clusterId, topics } = cluster.describe();
+    [this.services, this.log, this.cluster, this.clusterId] = [services, log, cluster, clusterId];
+    this.groups = topics.find(({ name }) => name === topic.name)?.partitions.map(({ group }) => group) ?? [];
+    // A restored cluster has the same id there, so it finds the positions of the one that it continues.
+    this.sink = sinks({ topic: topic.name, id: `tideline-${originOf(clusterId)}-${topic.name}` });
+    void this.keepRunning();
+  }
+
+  get problem(): string | null {
+    const dueMs = this.services.time.clock.monotonicMs() - PASSING_MS_MAX;
+    const failures = [this.failure, ...(this.run?.backlogs ?? []).map(({ failure }) => failure)];
+    const shown = failures.find((each) => each && (each.sinceMs <= dueMs || LASTING.includes(each.error.code)));
+    return shown?.error.message ?? null;
+  }
+
+  get status(): OutletStatus {
+    const { name } = this.topic;
+    const times = (this.run?.backlogs ?? []).map(({ pages }) => pages[0]?.logTime ?? Infinity);
+    const ageMs = Math.max(0, this.services.time.clock.wallMs() - Math.min(this.leftSince, ...times));
+    const state = this.problem === null ? 'following' : 'stopped';
+    return { topic: name, sink: 'kafka', target: name, state, lagMs: 1000 * Math.floor(ageMs / 1000) };
+  }
+
+  /** The offsets from which the logs must be kept. */
+  get needs(): { readonly group: GroupId; readonly from: Offset }[] {
+    const { copied } = this;
+    return this.groups.slice(0, copied.length).map((group, partition) => ({ group, from: copied[partition].next }));
+  }
+
+  succeeded(): void {
+    [this.failure, this.failures, this.leftSince] = [null, 0, Infinity];
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.run?.close();
+    this.sink.close();
+    this.endPause();
+  }
+
+  private get copied(): readonly OutletPosition[] {
+    return this.stored?.state.topicId === this.topic.id ? this.stored.state.positions : [];
+  }
+
+  private async keepRunning(): Promise<void> {
+    const { time, declared, rng } = this.services;
+    const { name } = this.topic;
+    let committed: readonly OutletPosition[] | null = null;
+    while (!this.isClosed) {
+      const { retention = 'state' } = this.cluster.describe().topics.find((each) => each.name === name) ?? {};
+      const hasEvents = declared.byName.get(name)?.kind === 'events';
+      const run = (this.run = new OutletRun(this, { ...this.topic, retention, hasEvents }));
+      const error = await run.run().then(() => null, toTidelineError);
+      run.close();
+      this.run = null;
+      if (run.positions.length > 0) committed = run.positions;
+      if (error === null || this.isClosed) continue;
+      this.failure = { error, sinceMs: this.failure?.sinceMs ?? time.clock.monotonicMs() };
+      if (this.leftSince === Infinity) this.leftSince = await this.oldestAfter(committed ?? this.copied);
+      const closed = new Promise<void>((resolve) => (this.endPause = resolve));
+      if (!this.isClosed) await waitAtMost(time.scheduler, retryDelayMs(this.failures++, { ...RETRY, rng }), closed);
+    }
+  }
+
+  /** Returns the log time of the oldest record that can be read at these positions. */
+  private async oldestAfter(positions: readonly OutletPosition[]): Promise<number> {
+    const { name: topic, id } = this.topic;
+    const times = positions.map(({ next: offset }, partition) =>
+      this.services.records.read(SYSTEM_USER, { topic, id, partition }, { kind: 'offset', offset }, FIRST_RECORD).then(
+        ({ records }) => records[0]?.logTime ?? Infinity,
+        () => Infinity,
+      ),
+    );
+    return Math.min(...(await Promise.all(times)));
+  }
+}

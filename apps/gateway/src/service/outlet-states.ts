@@ -1,0 +1,102 @@
+import { INTAKE_TOPIC, isTidelineError, topicSettingsOf, type Offset, type TopicSettings } from '#kernel';
+import type { ClusterAdmin } from '#command-log';
+import { LINEARIZABLE } from '#view-reads';
+import { SYSTEM_USER, type User } from '../access/user.js';
+import type { GatewayServices } from './gateway-services.js';
+
+/* The state of a topic's outlet to Kafka is the JSON of an OutletState, in the entry `outlet/TOPIC` of INTAKE_TOPIC. */
+
+/** How far one partition is published. */
+export interface OutletPosition {
+  /** Our offset before which Kafka has all records. */
+  readonly next: Offset;
+  /** The offset below which a compacted log was trimmed before it was published, so that the view stands in for it. */
+  readonly viewBelow: Offset;
+  /** The number of published records. It orders two positions, whereas `next` also moves over offsets without records. */
+  readonly count: number;
+  /** Kafka's offset after the last published record; 0 if none is known. */
+  readonly end: number;
+}
+
+/** A reason why records could be lost, repeated or out of order if the outlet went on. */
+export interface OutletGap {
+  /** The text also identifies the gap, so it has no figure that changes while the outlet stands. */
+  readonly reason: string;
+  /** True if a later attempt might not notice the gap, so that none is made until it is accepted. */
+  readonly isLasting?: true;
+  /** The change of a position that accepting the gap makes. */
+  readonly remedy?: { readonly partition: number } & Partial<OutletPosition>;
+  readonly isAccepted?: true;
+}
+
+export interface OutletState {
+  readonly clusterId: string;
+  readonly topicId: string;
+  /** The id of Kafka's topic; null until Kafka has positions. */
+  readonly targetId: string | null;
+  /** A copy of the positions in Kafka, which may be some seconds old. The logs are kept from here on. */
+  readonly positions: readonly OutletPosition[];
+  readonly gaps: readonly OutletGap[];
+}
+
+export interface StoredState {
+  readonly state: OutletState;
+  readonly offset: Offset;
+}
+
+const SETTINGS = topicSettingsOf({ retention: 'state' }) as TopicSettings;
+const ACCEPT_ATTEMPTS_MAX = 3;
+
+const keyOf = (topic: string): Buffer => Buffer.from(`outlet/${topic}`);
+
+export class OutletStates {
+  constructor(
+    private readonly services: Pick<GatewayServices, 'system' | 'topics'>,
+    private readonly cluster: ClusterAdmin | null,
+  ) {}
+
+  async read(topic: string): Promise<StoredState | null> {
+    try {
+      const { entry } = await this.services.system.reads.get(SYSTEM_USER, INTAKE_TOPIC, keyOf(topic), LINEARIZABLE);
+      return entry && { state: JSON.parse(String(entry.value)) as OutletState, offset: entry.offset };
+    } catch (error) {
+      if (isTidelineError(error, 'unknown-view') || isTidelineError(error, 'unknown-topic')) return null;
+      throw error;
+    }
+  }
+
+  /** @throws (rejects) `condition-failed` unless `before` is the present state */
+  async write(topic: string, state: OutletState, before: StoredState | null): Promise<StoredState> {
+    if (before === null) await this.cluster?.controller.ensureTopic({ name: INTAKE_TOPIC, ...SETTINGS });
+    const { offset } = await this.services.system.writes.put(
+      SYSTEM_USER,
+      INTAKE_TOPIC,
+      keyOf(topic),
+      {
+        value: Buffer.from(JSON.stringify(state)),
+        contentType: null,
+        ttlMs: null,
+        condition: before === null ? { kind: 'absent' } : { kind: 'offset', offset: before.offset },
+      },
+      { acks: 'applied', idempotencyKey: null },
+    );
+    return { state, offset };
+  }
+
+  /** Lets the outlet pass the gaps that it has reported, and returns their reasons. @throws (rejects) `forbidden` · `unknown-topic` … */
+  async acceptGaps(user: User, topic: string): Promise<string[]> {
+    user.allowAll('admin', topic);
+    await this.services.topics.topic(topic);
+    for (let attempt = 1; ; attempt++) {
+      const stored = await this.read(topic);
+      if (!stored?.state.gaps.length) return [];
+      const gaps = stored.state.gaps.map((gap): OutletGap => ({ ...gap, isAccepted: true }));
+      try {
+        await this.write(topic, { ...stored.state, gaps }, stored);
+        return gaps.map(({ reason }) => reason);
+      } catch (error) {
+        if (!isTidelineError(error, 'condition-failed') || attempt >= ACCEPT_ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+}
