@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import { openOrAwait, openCatalog, sqliteFileOf, type Catalog } from '#catalog';
-import type { LogPorts } from '#command-log';
+import type { LogPorts, TopicSource } from '#command-log';
 import { TidelineError, type IntakeSource, type OutletSink } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
@@ -46,6 +46,8 @@ export interface MaterializerModuleOptions {
   readonly views?: readonly unknown[];
   /** The files of `--views`, which add views and topics. */
   readonly viewFiles?: ViewFiles | null;
+  /** Opens the Kafka that the topics of `--kafka-follow` follow. */
+  readonly openKafka?: () => TopicSource;
   /** Makes a cluster-wide ViewQuery over this host. Without it, code in this process reads only local partitions. */
   readonly viewQuery?: (host: ViewHost, ports: LogPorts) => ViewQuery;
 }
@@ -63,7 +65,7 @@ interface HostedTopics {
 const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
-  { platform: { options, machine }, transport }: MaterializerModuleOptions,
+  { platform: { options, machine, stop }, openKafka, transport }: MaterializerModuleOptions,
   { declared, source, sink }: HostedTopics,
 ): ViewHost => {
   const { clock, scheduler, rng } = machine;
@@ -86,6 +88,8 @@ const makeViewHost = (
     peers.fetching.bytesPerSecond = moveRateBytes;
   });
   const warn = (line: string): void => new Logger('Outlet').warn(line);
+  const kafka = options.kafkaFollow.length > 0 ? openKafka?.() : undefined;
+  if (kafka) stop.at('logs', () => kafka.close());
   const host = new ViewHost({
     log,
     ...(cluster && { cluster }),
@@ -97,6 +101,7 @@ const makeViewHost = (
     intake: cluster &&
       beats && {
         source,
+        kafka: kafka ? { source: kafka, topics: options.kafkaFollow, isWritable: options.kafkaWrite } : null,
         node: beats.node,
         cluster,
         declared,
@@ -215,7 +220,15 @@ export class MaterializerModule {
             const warn = (line: string): void => new Logger('Topics').warn(line);
             const bindings =
               source && intake && new TopicBindings({ kind: source.kind, log, bookmarks: bookmarks!, cluster, intake });
-            const creation = new TopicCreation({ declared, cluster, options, scheduler, warn, bindings });
+            const creation = new TopicCreation({
+              declared,
+              cluster,
+              options,
+              scheduler,
+              warn,
+              bindings,
+              kafka: intake?.kafka ?? null,
+            });
             beats?.problemSources.add(() => creation.problems);
             return creation;
           },

@@ -1,5 +1,6 @@
 import type { ClusterAdmin } from '#command-log';
 import {
+  KAFKA_INTAKE,
   LEVEL_OF,
   TidelineError,
   assertLevel,
@@ -11,8 +12,9 @@ import {
   type TopicSettings,
 } from '#kernel';
 import type { TidelineOptions } from '#platform';
-import { followsPostgres, inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
+import { constraintsOf, followsPostgres, inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
 import type { NodeProblem } from '#wire';
+import type { KafkaIntake } from './intake/kafka/kafka-intake.js';
 import type { TopicBindings } from './intake/topic-bindings.js';
 
 /** The pause between two looks at the topics. It is shorter at the start, since the node's readiness waits. */
@@ -21,7 +23,7 @@ const FIRST_ROUND_MS = 20;
 
 const DELETED = 'it was deleted. Remove the declaration, or create it with: tideline apply FILE';
 
-type TopicOptions = Pick<TidelineOptions, 'topics' | 'kafkaTopics'>;
+type TopicOptions = Pick<TidelineOptions, 'topics' | 'kafkaTopics' | 'kafkaFollow'>;
 
 export interface TopicCreationParts {
   readonly declared: DeclaredTopics;
@@ -31,16 +33,23 @@ export interface TopicCreationParts {
   readonly warn: (line: string) => void;
   /** Null on a node without a source, to which topics with `postgres` are ordinary ones. */
   readonly bindings: TopicBindings | null;
+  readonly kafka: KafkaIntake | null;
 }
 
 /** @throws TidelineError `bad-option` if `--topics` would create a declared topic with other settings than the stated ones, or a topic has two sources */
 export const assertAgreement = (
   declared: ReadonlyMap<string, DeclaredTopic>,
-  { topics, kafkaTopics }: TopicOptions,
+  { topics, kafkaTopics, kafkaFollow }: TopicOptions,
 ): void => {
   const twice = kafkaTopics.find((name) => followsPostgres(declared.get(name)));
   if (twice !== undefined)
     throw new TidelineError('bad-option', `topic ${twice} follows PostgreSQL, so take it out of --kafka-topics`);
+  for (const { name } of kafkaFollow) {
+    const why = followsPostgres(declared.get(name))
+      ? 'follows PostgreSQL'
+      : constraintsOf(declared).has(name) && "takes part in unique or belongsTo, which Kafka's producers do not obey";
+    if (why) throw new TidelineError('bad-option', `topic ${name} ${why}, so take it out of --kafka-follow`);
+  }
   // The topic `default` is in the option even if nobody has named it.
   for (const option of topics.filter(({ name }) => name !== 'default' && declared.has(name))) {
     const differences = statedDifferences(
@@ -133,16 +142,18 @@ export class TopicCreation {
   }
 
   private async create(declared: DeclaredTopic): Promise<void> {
-    const { cluster, options, bindings } = this.parts;
+    const { cluster, options, bindings, kafka } = this.parts;
     const { name, settings } = declared;
     if (this.isClosed) return;
     // Where `--topics` names the topic too, it does not matter which of the two creates it.
     const option = options.topics.find((topic) => topic.name === name);
     try {
       assertLevel(cluster.describe(), LEVEL_OF.declaredTopics, 'declared topics');
+      const ofKafka = kafka?.names(name) ? await kafka.defaultsOf(declared) : null;
       const { exists } = await cluster.controller.ensureTopic({
         name,
-        ...(topicSettingsOf(option ?? settings) as TopicSettings),
+        ...(topicSettingsOf(option ?? { ...ofKafka, ...settings }) as TopicSettings),
+        ...(ofKafka && { intake: KAFKA_INTAKE }),
         ...(await bindings?.settingsOf(declared)),
       });
       if (exists) this.obstacles.delete(name);

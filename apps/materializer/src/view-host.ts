@@ -27,6 +27,7 @@ import {
   viewDefinitionOf,
   projectionMapOptions,
   type IntakeCalls,
+  type ViewQuery,
   type MapViewOptions,
   type ProjectionDefinition,
   type DeclaredTopics,
@@ -199,10 +200,21 @@ export class ViewHost implements VersionHost, ViewCopies {
     ));
     const intake = (this.intake =
       options.intake && bookmarks
-        ? new Intake({ ...options.intake, log, bookmarks, clock, scheduler, hosts, reader, fullHosts })
+        ? new Intake({
+            ...options.intake,
+            log,
+            bookmarks,
+            clock,
+            scheduler,
+            hosts,
+            reader,
+            fullHosts,
+            streams: () => this.streams,
+          })
         : null);
-    const intakeCalls: IntakeCalls = {
-      drainIntake: async (request) => intake?.drainIntake(request) ?? { before: 0 },
+    const intakeCalls: IntakeCalls & Pick<ViewQuery, 'kafkaWrites'> = {
+      kafkaWrites: intake?.kafkaWrites,
+      drainIntake: async (request) => intake?.drainIntake(request) ?? { isDecoded: false },
       changeIntake: async (request) => intake?.changeIntake(request) ?? [],
     };
     const maps = (this.reader = Object.assign(reader, { upkeep: this.upkeep, backups, memoryMax }, intakeCalls));

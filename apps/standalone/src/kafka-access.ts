@@ -1,5 +1,7 @@
-import { ClientProperties, type BrokerAccess } from '#kafka-log';
-import type { TidelineOptions } from '#platform';
+import { Logger } from '@nestjs/common';
+import type { TopicSource } from '#command-log';
+import { ClientProperties, KafkaTopicSource, type BrokerAccess } from '#kafka-log';
+import type { Platform, TidelineOptions } from '#platform';
 
 export interface KafkaAccess {
   readonly access: BrokerAccess;
@@ -19,6 +21,14 @@ export const kafkaAccessOf = (options: TidelineOptions): KafkaAccess => {
 export const closeKafkaAccess = (options: TidelineOptions): void => {
   const sasl = accesses.get(options)?.access.sasl;
   if (sasl?.mechanism === 'OAUTHBEARER') sasl.tokens.close();
+};
+
+/** Returns the function that opens the source of `--kafka-follow`. @throws TidelineError `bad-option` */
+export const kafkaSourceOf = ({ options, machine: { clock, scheduler } }: Platform): (() => TopicSource) => {
+  const topics = options.kafkaFollow.map(({ name }) => name);
+  const report = (message: string): void => new Logger('Intake').warn(message);
+  const given = { ...kafkaAccessOf(options), topics, isWritable: options.kafkaWrite, clock, scheduler, report };
+  return () => new KafkaTopicSource(given);
 };
 
 const readAccess = ({ kafka, kafkaConfig, kafkaToken }: TidelineOptions): KafkaAccess => {

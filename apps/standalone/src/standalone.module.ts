@@ -3,12 +3,12 @@ import type { Platform, Machine } from '#platform';
 import { GatewayModule, RoutingViewQuery } from '#apps/gateway';
 import { MaterializerModule, VIEW_QUERY, type ViewHost } from '#apps/materializer';
 import { COMMAND_LOG, RaftLogModule } from '#apps/raft-log';
-import type { LogPorts } from '#command-log';
+import type { LogPorts, TopicSource } from '#command-log';
 import type { TopicSinks } from '#kafka-log';
 import type { Transport } from '#net';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
-import { closeKafkaAccess } from './kafka-access.js';
+import { closeKafkaAccess, kafkaSourceOf } from './kafka-access.js';
 import { KafkaOutletsModule } from './kafka-outlets.module.js';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
@@ -34,7 +34,11 @@ export class StandaloneModule {
   /** @throws TidelineError `bad-option` for a view that cannot be hosted */
   static forRoot(
     platform: Platform,
-    parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null; readonly kafkaSinks?: TopicSinks } = {},
+    parts: StandaloneParts & {
+      readonly openKafka?: () => TopicSource;
+      readonly viewFiles?: ViewFiles | null;
+      readonly kafkaSinks?: TopicSinks;
+    } = {},
   ): DynamicModule {
     platform.stop.at('logs', () => closeKafkaAccess(platform.options));
     const transport = platform.peerTransport();
@@ -48,6 +52,7 @@ export class StandaloneModule {
       imports: [log],
       commandLog,
       viewQuery: viewsOfCluster(platform.machine, transport),
+      openKafka: kafkaSourceOf(platform),
       ...parts,
     });
     const gateway = GatewayModule.forRoot({

@@ -1,7 +1,7 @@
 /** The state of a topic in its intake. */
 export interface Followed {
-  readonly kind: 'table' | 'outbox' | 'messages';
-  /** The table, or the prefix of the messages. */
+  readonly kind: 'table' | 'outbox' | 'messages' | 'topic';
+  /** The table, the prefix of the messages, or Kafka's topic. */
   readonly origin: string;
   /** `waiting`: the topic waits for its source, or is to be copied after another one. */
   readonly state: 'following' | 'waiting' | 'copying' | 'stopped';

@@ -1,5 +1,6 @@
 import {
   INTAKE_TOPIC,
+  KAFKA_INTAKE,
   LEVEL_OF,
   MEMORY_REMEDY,
   allowsTrimming,
@@ -91,7 +92,7 @@ export const clusterStatus = ({
   }));
   const nodes = [...members.nodes.values()].filter(({ state }) => state !== 'gone').sort((a, b) => a.id - b.id);
   const partitions = topics.flatMap((topic) => topic.partitions.map((each) => ({ topic: topic.name, ...each })));
-  const intakes = runningIntakes(beats, partitions.find(({ topic }) => topic === INTAKE_TOPIC)?.leader);
+  const intakes = runningIntakes(beats, (name) => partitions.find(({ topic }) => topic === name)?.leader);
   const outlets = outletsOf(beats);
   return {
     id: clusterId,
@@ -146,14 +147,24 @@ export const clusterStatus = ({
   };
 };
 
-/** The last beat of a node that has died still reports its intake, so the report of the state topic's leader comes first. */
+/**
+ * The last beat of a node that has died still reports its intakes, so the report of the present leader counts. That is the leader of the
+ * state topic for PostgreSQL, and of its own first partition for a topic that follows Kafka.
+ */
 const runningIntakes = (
   beats: ReadonlyMap<NodeId, Beat>,
-  leader: NodeId | undefined,
+  leaderOf: (topic: string) => NodeId | undefined,
 ): NonNullable<ClusterStatus['intakes']> => {
   const all = [...beats].flatMap(([node, { intakes = [] }]) => intakes.map((status) => ({ node, status })));
-  const leaderLast = all.toSorted((a, b) => Number(a.node === leader) - Number(b.node === leader));
-  return [...new Map(leaderLast.map((report) => [report.status.source, report])).values()];
+  const runners = new Map<string, NodeId>();
+  const ledBy = (source: string, topic: string): string => (source === KAFKA_INTAKE ? topic : INTAKE_TOPIC);
+  for (const { node, status } of all)
+    for (const led of status.topics.map(({ name }) => ledBy(status.source, name)))
+      if (!runners.has(led) || leaderOf(led) === node) runners.set(led, node);
+  return all.flatMap(({ node, status }) => {
+    const topics = status.topics.filter(({ name }) => runners.get(ledBy(status.source, name)) === node);
+    return topics.length === 0 ? [] : { node, status: { ...status, topics } };
+  });
 };
 
 const OUTLET_STATES_WORST_FIRST = ['stopped', 'filling', 'following'] as const;

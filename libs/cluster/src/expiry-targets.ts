@@ -1,4 +1,4 @@
-import { LEVEL_OF, TidelineError, assertLevel } from '#kernel';
+import { sourceNameOf, LEVEL_OF, TidelineError, assertLevel } from '#kernel';
 import type { ClusterMetadata } from './metadata.js';
 
 /* The rules between a topic and the topic that its expired entries go to. Pure. */
@@ -16,7 +16,10 @@ export const checkExpiryTarget = (source: string, target: string, { topics, memb
   if (topics.get(target)?.growth !== undefined && members.level < LEVEL_OF.splitTargets)
     throw new TidelineError('bad-request', `topic ${target} is gaining partitions: name it in expiredTo afterwards`);
   if (topics.get(target)?.intake !== undefined)
-    throw new TidelineError('bad-request', `expiredTo names ${target}, which follows PostgreSQL and takes no writes`);
+    throw new TidelineError(
+      'bad-request',
+      `expiredTo names ${target}, which follows ${sourceNameOf(topics.get(target)!.intake!)} and takes no writes`,
+    );
   if (topics.has(target)) return;
   const message = `expiredTo names ${target}, which is no topic of this cluster: create it first`;
   throw new TidelineError('bad-request', message, { details: { topic: target } });

@@ -1,4 +1,5 @@
 import {
+  KAFKA_INTAKE,
   LEVEL_OF,
   PARTITIONS_MAX,
   TidelineError,
@@ -59,7 +60,9 @@ export const obstacleTo = (
   const { name, partitions, view } = topic;
   if (isReservedName(name)) return 'it belongs to the system';
   if (topic.intake !== undefined)
-    return 'it follows PostgreSQL. Declare a new topic with more partitions on the same source';
+    return topic.intake === KAFKA_INTAKE
+      ? 'it follows Kafka'
+      : 'it follows PostgreSQL. Declare a new topic with more partitions on the same source';
   if (isPublished(topic, beats))
     return 'it is published to Kafka, where keys that change their partition would lose their order';
   if (view.kind === 'map' && name.endsWith('-changelog'))

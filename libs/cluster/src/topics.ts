@@ -141,7 +141,7 @@ const checkCompaction = (
 /** Errors: `unsupported-version`, `not-ready`. */
 const assertIntakesKnown = ({ level, nodes }: Members): void => {
   const present = [...nodes.values()].filter(({ state }) => state !== 'gone');
-  assertLevel({ level, nodes: present }, LEVEL_OF.intakes, 'topics that follow PostgreSQL');
+  assertLevel({ level, nodes: present }, LEVEL_OF.intakes, 'topics that follow PostgreSQL or Kafka');
 };
 
 /** `configured`: voters and learners of group 0. Errors: `bad-request`, `topic-exists`, `no-room`. */

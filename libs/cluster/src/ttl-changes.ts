@@ -1,4 +1,4 @@
-import { CLEANUP_POLICY, LEVEL_OF, TidelineError, ttlOfConfigs } from '#kernel';
+import { sourceNameOf, CLEANUP_POLICY, LEVEL_OF, TidelineError, ttlOfConfigs } from '#kernel';
 import type { ClusterMetadata } from './metadata.js';
 import type { TopicEntry } from './records.js';
 
@@ -16,7 +16,7 @@ const orNull = (ms: number): number | null => (ms === Infinity ? null : ms);
 export const checkBoundTtl = (topic: TopicEntry): void => {
   const wantedMs = wantedTtlMs(topic);
   if (topic.intake === undefined || wantedMs === Infinity || wantedMs === topic.view.defaultTtlMs) return;
-  const message = `topic ${topic.name} follows PostgreSQL, and with ${CLEANUP_POLICY}=compact,delete its entries would expire: delete the rows there`;
+  const message = `topic ${topic.name} follows ${sourceNameOf(topic.intake)}, and with ${CLEANUP_POLICY}=compact,delete its entries would expire: delete the rows there`;
   throw new TidelineError('bad-request', message);
 };
 

@@ -63,7 +63,7 @@ export class Beats {
   /** Set where the process has declared topics. */
   declared: { readonly checkedNames: readonly string[]; readonly constraintNames: readonly string[] } | null = null;
   /** The intakes of this process. One has a status while it runs here. */
-  readonly intakes = new Set<{ readonly status: IntakeStatus | null }>();
+  readonly intakes = new Set<{ readonly statuses: readonly IntakeStatus[] }>();
   /** Set where the process runs outlets. */
   outlets: { readonly statuses: readonly OutletStatus[] } | null = null;
   /** Set where the process publishes topics to Kafka. */
@@ -143,8 +143,8 @@ export class Beats {
       .flatMap((source) => source())
       .slice(0, PROBLEMS_MAX)
       .map((problem) => ({ ...problem, detail: problem.detail.slice(0, DETAIL_CHARS_MAX) }));
-    const intakes = [...this.intakes].flatMap(({ status }) => status ?? []);
     const outlets = [this.outlets, this.publisher].flatMap((each) => each?.statuses ?? []);
+    const intakes = [...this.intakes].flatMap(({ statuses }) => statuses);
     return {
       ...identity,
       problems,

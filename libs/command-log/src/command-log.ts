@@ -70,9 +70,14 @@ export interface TailOptions {
   readonly creditBytes?: number;
   /**
    * For a shared topic: the term of the batch before the tail's start, and what was found up to there. If the log has lost that batch,
-   * the tail fails with `offset-out-of-range` and the detail `divergedAfter`.
+   * the tail fails with `offset-out-of-range` and the detail `divergedAfter`. It also fails if deletions may have left the log since
+   * `heardAtMs`.
    */
-  readonly resumed?: { readonly term: number; readonly findings: readonly SharedFinding[] };
+  readonly resumed?: {
+    readonly term: number;
+    readonly findings: readonly SharedFinding[];
+    readonly heardAtMs?: number;
+  };
 }
 
 export interface AppendOptions {

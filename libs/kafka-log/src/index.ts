@@ -3,3 +3,4 @@ export { ClientProperties } from './client-properties.js';
 export { KafkaCommandLog } from './kafka-command-log.js';
 export { BrokerSink } from './broker-sink.js';
 export type * from './topic-sink.js';
+export { KafkaTopicSource } from './kafka-topic-source.js';

@@ -56,10 +56,10 @@ const CREDIT_BYTES = 4 * 1024 * 1024;
  * for up to half a second, and an open transaction hides all records written after it began.
  */
 export class KafkaCommandLog implements CommandLog {
-  private readonly brokers: Brokers;
-  private readonly topicList: Topics;
-  private readonly offsets: PartitionOffsets;
-  private readonly tails: PartitionTails;
+  protected readonly brokers: Brokers;
+  protected readonly topicList: Topics;
+  protected readonly offsets: PartitionOffsets;
+  protected readonly tails: PartitionTails;
   private readonly deadlines: DeadlineWheel;
   /** Barrier gates by topic id and partition, so that a recreated topic gets new ones. */
   private readonly gates = new Map<string, BarrierGate>();
@@ -67,7 +67,7 @@ export class KafkaCommandLog implements CommandLog {
   private readonly producers = new Map<string, PartitionProducer>();
   private isClosed = false;
 
-  constructor(private readonly options: KafkaCommandLogOptions) {
+  constructor(protected readonly options: KafkaCommandLogOptions) {
     const { access, clock, scheduler, registry = null } = options;
     this.brokers = new Brokers(access, scheduler);
     this.topicList = new Topics(options, this.brokers, registry && new SchemaRegistry(registry));
@@ -176,7 +176,14 @@ export class KafkaCommandLog implements CommandLog {
     return defer(() => this.topicList.find(target)).pipe(
       switchMap((topic) => {
         for (const finding of resumed?.findings ?? []) topic.findings.add(finding);
-        return this.tails.open({ topic, partition: target.partition, from, leaderEpoch, creditBytes });
+        return this.tails.open({
+          topic,
+          partition: target.partition,
+          from,
+          leaderEpoch,
+          creditBytes,
+          heardAtMs: resumed?.heardAtMs,
+        });
       }),
       catchError((error: unknown) =>
         defer(async () => {

@@ -33,10 +33,18 @@ export class PartitionOffsets {
     const key = `${topic.logTopic.id}/${target.partition}`;
     // Over a quota, a broker answers a Fetch late and mutes its connection. The quota does not count ListOffsets.
     const known = this.brokers.isThrottled ? undefined : this.ends.get(key);
-    const end = (known && (await this.endFrom(topic, target.partition, known))) ?? (await this.ask(target, LATEST));
-    if (end.leaderEpoch !== this.ends.get(key)?.leaderEpoch) this.tails.checkEnd(key, end);
+    const end =
+      (known && (await this.endFrom(topic, target.partition, known))) ??
+      (await this.listedEnd({ ...target, id: topic.logTopic.id }));
     this.ends.set(key, end);
     return end.offset;
+  }
+
+  /** Returns the last stable offset by ListOffsets, and ends the tails that an earlier leader has led beyond it. */
+  async listedEnd(target: Required<Target>): Promise<LeaderOffset> {
+    const end = await this.ask(target, LATEST);
+    this.tails.checkEnd(`${target.id}/${target.partition}`, end);
+    return end;
   }
 
   /** Returns null if the leader has changed or the topic is gone. */

@@ -26,6 +26,8 @@ export interface TailRequest {
   /** The leader epoch of the record before `from`; −1: it is not known. */
   readonly leaderEpoch: number;
   readonly creditBytes: number;
+  /** The wall time at which an earlier reader last had all records. */
+  readonly heardAtMs?: number | undefined;
 }
 
 export interface TailOwner {
@@ -76,7 +78,7 @@ export class PartitionTail {
     this.position = request.from;
     this.leaderEpoch = request.leaderEpoch;
     this.creditBytes = request.creditBytes;
-    this.lastResponseAtMs = clock.wallMs();
+    this.lastResponseAtMs = request.heardAtMs ?? clock.wallMs();
     this.records = new CommittedRecords(clock, this.topic, this.partition);
     subscriber.add(() => this.cancelPause?.());
   }

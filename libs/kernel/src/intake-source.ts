@@ -9,6 +9,11 @@
 /** The topic that has the state record of each intake. Its leader runs them. */
 export const INTAKE_TOPIC = '__tideline.intake';
 
+/** The `intake` of a topic that follows Kafka. */
+export const KAFKA_INTAKE = 'kafka';
+
+export const sourceNameOf = (intake: string): string => (intake === KAFKA_INTAKE ? 'Kafka' : 'PostgreSQL');
+
 export interface FollowedField {
   readonly name: string;
   /** The column that the declaration names. With null, the column has the field's name, or that name in snake case. */

@@ -148,7 +148,7 @@ export class ReadPoints {
   /** Resolves when a bound topic has every change that its source had committed before the call. */
   async drainIntake(topic: string, deadlineMs: number): Promise<void> {
     const timeoutMs = this.remainingMs(deadlineMs);
-    await this.parts.views.drainIntake!({ topic, timeoutMs, wanted: null, isForwarded: false });
+    await this.parts.views.drainIntake!({ topic, timeoutMs, isForwarded: false });
   }
 
   private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {

@@ -66,7 +66,7 @@ export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
 export { Cell, STOPPABLE_FRAME, nextCallNumber, running, slowTicks, type Call } from './boundary/running-call.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
-export { Projection, isEventAt } from './projection/projection.js';
+export { Projection, isEventAt, isForViews } from './projection/projection.js';
 export { IndexedTable, projectionMapOptions } from './projection/indexed-table.js';
 export { PARKED_BYTES_MAX, PARKED_EVENTS_MAX } from './projection/parked-events.js';
 export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './projection/discard-command.js';
@@ -102,7 +102,7 @@ export type { FinalWindow, Session, StreamFoldOptions } from './streams/events.j
 export type { FinalWindowOptions, JoinOptions, TimeOptions } from './streams/folds.js';
 export type { Lookups, WantedRows } from './streams/stream-chain.js';
 export * from './streams/history-end.js';
-export { OLD_MS, clockNoteOf, type StreamClock } from './streams/stream-clock.js';
+export { AHEAD_MS_MAX, OLD_MS, clockNoteOf, type StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
 export { STATE_SIZES } from './streams/state-table.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';

@@ -66,6 +66,13 @@ const WRITER_MIN = 2 ** 50;
 export const streamWriterOf = (...parts: readonly (string | number)[]): number =>
   WRITER_MIN + keyDigest(Buffer.from(parts.join('/'))).readUIntLE(0, 6);
 
+const INTAKE_WRITER_MIN = 2 ** 51 - 2 ** 32;
+
+/** Returns the writer of one partition of Kafka. It counts as a stream, but its bookmark's time is the send time of the batch's first record. */
+export const intakeWriterOf = (partition: number): number => INTAKE_WRITER_MIN + partition;
+
+export const isIntakeWriter = (writer: number): boolean => writer >= INTAKE_WRITER_MIN;
+
 /** Returns the source's log time of the last event or timer whose records are in this batch, or null if no stream has sent it. */
 export const batchSourceTime = (header: Uint8Array): number | null =>
   batchHasBookmark(header) && !batchIsControl(header) && batchWriter(header) >= WRITER_MIN
@@ -91,8 +98,8 @@ export const streamPayloadOf = (form: number, stream: string): ByteWriter => {
   return payload;
 };
 
-export const encodeSkip = (writer: number, to: Bookmark): Buffer =>
-  encodeStreamBatch(Uint8Array.of(StreamForm.Skip), writer, to);
+export const encodeSkip = (writer: number, to: Bookmark, offsets = 1): Buffer =>
+  encodeStreamBatch(Uint8Array.of(StreamForm.Skip), writer, to, offsets);
 
 export const encodeTurn = (stream: string, { sequence, stage, version, from, firstOffset }: StreamTurn): Buffer => {
   const rank = (version * VERSIONS + from) * STAGE_VALUES + STAGES.indexOf(stage);

@@ -216,6 +216,10 @@ export class RoutingViewQuery implements ViewQuery {
     return pages.length === 1 ? pages[0] : mergeArchivePages(pages, { newestFirst, limit });
   }
 
+  get kafkaWrites(): ViewQuery['kafkaWrites'] {
+    return this.options.local?.views.kafkaWrites;
+  }
+
   /** Any host sends these two on to the node that runs the intake. */
   drainIntake(request: Request<'drainIntake'>): Promise<Response<'drainIntake'>> {
     const part = { view: request.topic, partition: 0, timeoutMs: request.timeoutMs };

@@ -1,5 +1,5 @@
 import type { TopicDescription } from '#command-log';
-import { TidelineError, VIEW_LIMIT_NAMES, type TopicSettings } from '#kernel';
+import { sourceNameOf, TidelineError, VIEW_LIMIT_NAMES, type TopicSettings } from '#kernel';
 import { ownWriterProblem, widthProblem, type ConstrainedTopics } from '#views';
 
 /** The settings of an existing topic on which constraints depend. They may differ from the declared ones. */
@@ -35,7 +35,7 @@ const problemOf = (
   const constraints = constrained.get(name);
   if (constraints === undefined) return null;
   if (intake !== undefined)
-    return `topic ${name} still follows PostgreSQL, whose changes are not checked: tideline intake remove ${name}`;
+    return `topic ${name} still follows ${sourceNameOf(intake)}, whose changes are not checked: tideline intake remove ${name}`;
   if (isExternal || view.kind === 'none')
     return `topic ${name} has constraints, which need a view and Tideline's own log: declare a new topic`;
   const limit = VIEW_LIMIT_NAMES.find((each) => view[each] !== null);

@@ -44,8 +44,8 @@ const inputValue =
   'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
 
 const followed = {
-  kind: Type.Enum(['table', 'outbox', 'messages']),
-  origin: { ...string, description: 'The table, or the prefix of the messages' },
+  kind: Type.Enum(['table', 'outbox', 'messages', 'topic']),
+  origin: { ...string, description: "The table, the prefix of the messages, or Kafka's topic" },
   state: Type.Enum(['following', 'waiting', 'copying', 'stopped']),
   rowsCopied: { ...integer, description: 'Rows that the present copy has read' },
   rowsEstimate: orNull(integer),

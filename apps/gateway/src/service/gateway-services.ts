@@ -29,6 +29,7 @@ import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
 import { RequestMemory } from './memory/request-memory.js';
 import { OpenStreams, type HeapMachine } from './streams/open-streams.js';
+import { ClientLog } from './writes/bound-topics.js';
 import { ProducerAppends } from './writes/producer-appends.js';
 import { ReadPath, type ReadPathParts } from './reads/read-path.js';
 import { CompactedReads } from './records/compacted-reads.js';
@@ -182,7 +183,9 @@ export class GatewayServices {
     const memoryParts = { limits: this.limits, time: this.time, warn };
     this.memory = new RequestMemory(memoryParts);
     this.arrivals = new ArrivingRequests(this.memory, memoryParts);
+    const clientLog = new ClientLog({ log, sessions, views, topics: this.topics, limits: this.limits });
     const basics = {
+      clientLog,
       memory: this.memory,
       log,
       outcomeLog,
@@ -202,7 +205,7 @@ export class GatewayServices {
       commits: this.commits,
       constrained: new ConstrainedAppends(this),
     };
-    this.producer = new GatewayProducer({ ...parts, cluster });
+    this.producer = new GatewayProducer({ ...parts, cluster, log: clientLog, sessions: clientLog });
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.scriptProducer = new GatewayProducer({ ...parts, cluster });
     this.scriptWrites = new WritePath({ ...parts, producer: this.scriptProducer });

@@ -1,5 +1,5 @@
 import type { ClusterAdmin } from '#command-log';
-import { TidelineError } from '#kernel';
+import { KAFKA_INTAKE, TidelineError } from '#kernel';
 import { LINEARIZABLE } from '#view-reads';
 import type { DeclaredTopics, ViewQuery } from '#views';
 import type { IntakeChangeRequest } from '#wire';
@@ -55,7 +55,7 @@ export class Intakes {
     const { topics, reads, writes } = this.parts;
     user.allowAll('admin', name);
     const { intake, view } = await topics.topic(name);
-    if (intake === undefined || view.kind === 'none' || (await this.hasEvents(name)))
+    if (intake === undefined || intake === KAFKA_INTAKE || view.kind === 'none' || (await this.hasEvents(name)))
       return writes.erase(user, name, key);
     const message = `topic ${name} follows a table of PostgreSQL that has this key: delete the row first`;
     const rowExists = new TidelineError('method-not-allowed', message, { details: { topic: name, intake } });

@@ -108,7 +108,7 @@ export class Transactor {
   ): Promise<void> {
     const bound = readsOf(request).filter(({ topic }) => topics.get(topic)!.intake !== undefined);
     const drains = [...new Set(bound.map(({ topic }) => topic))].map((topic) =>
-      this.parts.views.drainIntake!({ topic, timeoutMs, wanted: null, isForwarded: false }),
+      this.parts.views.drainIntake!({ topic, timeoutMs, isForwarded: false }),
     );
     await Promise.all(drains).catch((thrown: unknown) => Promise.reject(notRun(toTidelineError(thrown))));
   }
@@ -152,7 +152,7 @@ export class Transactor {
     const { parts } = planOf({ ...given, writes: planned, ...retries }, (name) => topics.get(name)!);
     const writes: { topic: string; record: Admitted }[] = [];
     const targets = [...parts.values()].map(({ place: { topic, partition }, records, indexes }) => {
-      const admit = admission.into(user, topics.get(topic)!, partition);
+      const admit = admission.into(user, topics.get(topic)!, partition, { throughKafka: false });
       for (const index of indexes) writes[index] = { topic, record: admit(planned[index].record) };
       return { topic, partition, records };
     });

@@ -95,7 +95,7 @@ export class Upstream {
     const drained =
       run.topics.get(topic) ??
       (this.isBound(topic)
-        ? this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), wanted: null, isForwarded: false })
+        ? this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), isForwarded: false })
         : Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))));
     run.topics.set(topic, drained);
     return drained;

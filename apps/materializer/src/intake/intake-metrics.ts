@@ -18,19 +18,20 @@ const OF_TOPIC = {
 /** Exports an intake's figures while this node runs it. Returns the function that ends this. */
 export const reportIntakeMetrics = (
   metrics: Metrics,
-  intake: { readonly status: IntakeStatus | null },
+  intake: { readonly statuses: readonly IntakeStatus[] },
 ): (() => void) => {
   const stops = [
     ...Object.entries(OF_SOURCE).map(([name, valueOf]) =>
       metrics.collect(name as keyof typeof OF_SOURCE, (gauge) => {
-        const { status } = intake;
-        const value = status && valueOf(status);
-        if (value !== null) gauge.set({ source: status!.source }, value);
+        for (const status of intake.statuses) {
+          const value = valueOf(status);
+          if (value !== null) gauge.set({ source: status.source }, value);
+        }
       }),
     ),
     ...Object.entries(OF_TOPIC).map(([name, valueOf]) =>
       metrics.collect(name as keyof typeof OF_TOPIC, (gauge) => {
-        for (const topic of intake.status?.topics ?? []) {
+        for (const topic of intake.statuses.flatMap(({ topics }) => topics)) {
           const value = valueOf(topic);
           if (value !== null) gauge.set({ topic: topic.name }, value);
         }

@@ -1,4 +1,4 @@
-import type { BookmarkedLog, LogTopic } from '#command-log';
+import type { BookmarkedLog, LogTopic, Target } from '#command-log';
 import { KEY_BYTES_MAX, TidelineError, confidential, partitionOf, pause } from '#kernel';
 import type { Clock, Scheduler } from '#kernel';
 import type { FullHosts } from '#views';
@@ -59,7 +59,8 @@ export const bytesOf = ({ key, value, type }: RecordInput): number =>
   (key?.length ?? 0) + (value?.length ?? 0) + (type?.length ?? 0);
 
 /**
- * The partitions of one topic, as one run of an intake appends to them. Each partition's bookmark tells which changes it has:
+ * The partitions of one topic, as one run of an intake appends to them. Each partition's bookmark tells which changes it has. For
+ * PostgreSQL that is:
  *
  *     rank 2P       all transactions before position P       time: the timestamp of its last record
  *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
@@ -83,14 +84,18 @@ export class IntakeTarget {
     this.sequences = writers.map(({ bookmark }) => bookmark!.sequence);
   }
 
-  static async read(parts: TargetParts, topic: LogTopic): Promise<IntakeTarget> {
+  static async read(parts: TargetParts, topic: LogTopic, writer = INTAKE_WRITER): Promise<IntakeTarget> {
+    return (await IntakeTarget.readAll(parts, topic, [writer]))[0];
+  }
+
+  /** Returns a target for each writer. */
+  static async readAll(parts: TargetParts, topic: LogTopic, numbers: readonly number[]): Promise<IntakeTarget[]> {
     const { name, id, partitions } = topic;
-    const identity = { writer: INTAKE_WRITER, hostsBefore: () => 0 };
-    const writers = Array.from(
-      { length: partitions },
-      (_, partition) => new BookmarkedWriter(parts, { topic: name, id, partition, partitions }, identity),
+    const targets = Array.from({ length: partitions }, (_, partition) => ({ topic: name, id, partition, partitions }));
+    const all = numbers.map((writer) =>
+      targets.map((target) => new BookmarkedWriter(parts, target, { writer, hostsBefore: () => 0 })),
     );
-    const read = async (writer: BookmarkedWriter, partition: number): Promise<void> => {
+    const read = async ({ partition }: Target): Promise<void> => {
       // A leader's bookmark is outdated while it is new or deposed, or its own disk lags. `isBehind` would take that for a loss.
       const target = { topic: name, id, partition };
       const { offset } = await parts.log.barrier(target, { isUntimed: true });
@@ -98,10 +103,10 @@ export class IntakeTarget {
         if (looks === DISK_LOOKS_MAX) throw new TidelineError('timeout', `the leader of topic ${name} has a slow disk`);
         await pause(parts.scheduler, POLL_MS);
       }
-      await writer.read();
+      for (const writers of all) await writers[partition].read();
     };
-    await Promise.all(writers.map(read));
-    return new IntakeTarget(parts, topic, writers);
+    await Promise.all(targets.map(read));
+    return all.map((writers) => new IntakeTarget(parts, topic, writers));
   }
 
   /** False while an append is under way, and for good after one has failed. */
@@ -120,7 +125,15 @@ export class IntakeTarget {
 
   /** Whether a partition lacks batches that it once had, as after the loss of a region. The numbers have 32 bits, and wrap. */
   isBehind(earlier: readonly number[] = []): boolean {
-    return earlier.some((sequence, partition) => ((this.sequences[partition] - sequence) | 0) < 0);
+    return earlier.some((sequence, partition) => this.lacks(partition, sequence));
+  }
+
+  lacks(partition: number, sequence: number | undefined): boolean {
+    return sequence !== undefined && ((this.sequences[partition] - sequence) | 0) < 0;
+  }
+
+  rankOf(partition: number): number {
+    return this.writers[partition].bookmark!.rank;
   }
 
   /** Events without a key keep their order in the first partition. */

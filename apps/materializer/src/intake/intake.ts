@@ -1,14 +1,28 @@
 import type { ClusterAdmin, ClusterDescription } from '#command-log';
-import { INTAKE_TOPIC, TidelineError, pause, retryDelayMs, toTidelineError, unknownTopic, withheld } from '#kernel';
+import {
+  INTAKE_TOPIC,
+  KAFKA_INTAKE,
+  TidelineError,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+  unknownTopic,
+  withheld,
+} from '#kernel';
 import type { FollowedTopic, IntakeSource, NodeId } from '#kernel';
 import { isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import { intakeServiceV1, type RequestCall } from '#wire';
 import type { IntakeChangeRequest, IntakeDrainAnswer, IntakeDrainRequest, IntakeFollowRequest } from '#wire';
-import type { IntakeStatus, NodeProblem } from '#wire';
+import type { IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
 import { Subscription, combineLatest } from 'rxjs';
+import type { IntakeRun } from './intake-run.js';
+import { runnerOf } from './intake-runner.js';
 import { IntakeRuns } from './intake-runs.js';
 import { IntakeState } from './intake-state.js';
-import type { TargetParts } from './intake-target.js';
+import { KafkaIntake, type KafkaIntakeOptions } from './kafka/kafka-intake.js';
+import { KafkaWrites } from './kafka/kafka-writes.js';
+import type { TopicIntake } from './kafka/topic-intake.js';
+import type { TopicRunParts } from './kafka/topic-run.js';
 import { copyingText } from './run-topic.js';
 
 const RETRY = { minMs: 2, maxMs: 100 };
@@ -23,74 +37,86 @@ const LOOKS_PER_PROGRESS = 5;
 export interface IntakeOptions {
   /** Null on a node without `--postgres`. */
   readonly source: IntakeSource | null;
+  /** Null on a node without `--kafka-follow`. */
+  readonly kafka: KafkaIntakeOptions | null;
   readonly node: NodeId;
-  readonly cluster: Pick<ClusterAdmin, 'changes' | 'describe' | 'controller' | 'untilApplied' | 'refresh'>;
+  readonly cluster: Pick<ClusterAdmin, 'changes' | 'describe' | 'controller' | 'untilApplied' | 'refresh' | 'catchUp'>;
   readonly declared: DeclaredTopics;
   readonly recordBytesMax: number;
   readonly logger: { log(line: string): void; warn(line: string): void };
 }
 
-/** Returns the node that runs the intakes: the leader of their topic, or its first living host if that leader hosts no views. */
-const runnerIn = ({ topics, nodes }: ClusterDescription): NodeId | null => {
-  const { leader, hosts = [] } = topics.find(({ name }) => name === INTAKE_TOPIC)?.partitions[0] ?? {};
-  const described = nodes.find(({ id }) => id === leader);
-  if (described === undefined || 'view' in described.addresses) return described?.id ?? null;
-  return hosts.find((host) => nodes.some(({ id, alive }) => id === host && alive)) ?? null;
-};
-
-/** The intake as every host has it. One node runs it, and the others send their calls there. Two that both run it fence each other. */
+/**
+ * The intakes as every host has them. One node runs that of PostgreSQL, and one that of each topic which follows Kafka. The others send
+ * their calls there. Two nodes that run the same intake fence each other.
+ */
 export class Intake {
+  readonly kafka: KafkaIntake | null;
+  readonly kafkaWrites: KafkaWrites | undefined;
   private readonly runs: IntakeRuns | null;
   private readonly subscription = new Subscription();
 
-  constructor(private readonly parts: IntakeOptions & TargetParts) {
-    const { source } = parts;
+  constructor(private readonly parts: IntakeOptions & Omit<TopicRunParts, 'source'>) {
+    const { source, kafka } = parts;
     this.runs = source && new IntakeRuns({ ...parts, source, say: (line) => parts.logger.log(line) });
+    this.kafka = kafka && new KafkaIntake({ ...parts, ...kafka });
+    this.kafkaWrites = kafka?.isWritable ? new KafkaWrites({ ...parts, ...kafka }, this) : undefined;
   }
 
   start(): void {
-    const { runs } = this;
+    const { runs, kafka } = this;
     const { cluster, declared, node } = this.parts;
-    if (runs === null) return;
+    if (runs === null && kafka === null) return;
+    const follow = (now: ClusterDescription | null): void => {
+      runs?.follow(now && runnerOf(now, INTAKE_TOPIC) === node ? now : null);
+      kafka?.follow(now);
+    };
     this.subscription.add(this.logProblems());
-    const changes = combineLatest([cluster.changes, declared.changes]);
-    this.subscription.add(changes.subscribe(([now]) => runs.follow(runnerIn(now) === node ? now : null)));
-    this.subscription.add(() => runs.follow(null));
+    this.subscription.add(combineLatest([cluster.changes, declared.changes]).subscribe(([now]) => follow(now)));
+    this.subscription.add(() => follow(null));
   }
 
   close(): void {
     this.subscription.unsubscribe();
   }
 
-  /** Null unless this node runs the intake. */
-  get status(): IntakeStatus | null {
-    return this.runs?.status ?? null;
+  /** One status for each source whose intake this node runs. */
+  get statuses(): IntakeStatus[] {
+    return [this.runs, this.kafka].flatMap((each) => each?.status ?? []);
   }
 
   get problems(): NodeProblem[] {
     const { cluster, node } = this.parts;
-    if (this.runs !== null) return this.runs.problems;
     const description = cluster.describe();
-    const isNeeded = runnerIn(description) === node && description.topics.some(({ intake }) => intake !== undefined);
-    return isNeeded ? [{ code: 'intake-stopped', view: '', detail: this.lackOfSource }] : [];
+    const lacks = description.topics.flatMap(({ name, intake }) => {
+      if (intake === undefined || runnerOf(description, intake === KAFKA_INTAKE ? name : INTAKE_TOPIC) !== node)
+        return [];
+      if (intake === KAFKA_INTAKE) return this.kafka?.names(name) ? [] : this.lackOfKafka(name);
+      return this.runs === null ? this.lackOfSource : [];
+    });
+    const stops = [...new Set(lacks)].map((detail) => ({ code: 'intake-stopped', view: '', detail }));
+    return [...stops, ...(this.runs?.problems ?? []), ...(this.kafka?.problems ?? [])];
   }
 
   /** See `intakeServiceV1.drainIntake`. */
   drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
-    const { topic, wanted } = request;
-    return this.atRunner(intakeServiceV1.drainIntake, request, async (timeoutMs) => {
-      const { runsHere, parts } = this;
-      const before = await runsHere
-        .within(timeoutMs, (run) => run.drain(topic, wanted))
-        .catch((thrown: unknown) => {
-          const { code, message, details } = toTidelineError(thrown);
-          throw new TidelineError(code, message, {
-            cause: thrown,
-            details: { ...details, source: parts.source!.kind },
-          });
-        });
-      return { before };
+    return this.atRunnerOfTopic(intakeServiceV1.drainIntake, request, {
+      kafka: (intake, timeoutMs) => intake.drain(timeoutMs),
+      postgres: (run) => run.drain(request.topic, null).then(() => ({ isDecoded: false })),
     });
+  }
+
+  /** See `intakeServiceV1.intakeTime`. */
+  intakeTime(request: IntakeTimeRequest): Promise<IntakeTimeAnswer> {
+    return this.atRunnerOfTopic(intakeServiceV1.intakeTime, request, {
+      kafka: (intake, timeoutMs) => intake.time(request, timeoutMs),
+      postgres: async (run) => ({ before: await run.drain(request.topic, request.wanted), partition: 0, reason: '' }),
+    });
+  }
+
+  /** See `intakeServiceV1.followsKafka`. */
+  async followsKafka({ topic }: { readonly topic: string }): Promise<boolean> {
+    return this.kafka?.names(topic) === true;
   }
 
   /** See `intakeServiceV1.followTopic`. */
@@ -109,8 +135,13 @@ export class Intake {
     if (topic !== null && !topics.some(({ name }) => name === topic)) throw unknownTopic(topic);
     if (!topics.some(({ name }) => name === INTAKE_TOPIC)) return [];
     const timed = { ...request, timeoutMs: CHANGE_TIMEOUT_MS };
+    if (topics.some(({ name, intake }) => name === topic && intake === KAFKA_INTAKE)) {
+      if (action === 'remove') return this.remove(topic);
+      const accept = async (): Promise<string[]> => ((await this.kafkaHere(topic!).acceptGap()) ? [topic!] : []);
+      return this.atRunner(intakeServiceV1.changeIntake, timed, accept, { attemptMs: CHANGE_TIMEOUT_MS, led: topic! });
+    }
     const change = (): Promise<readonly string[]> => (action === 'remove' ? this.remove(topic) : this.acceptGap(topic));
-    return this.atRunner(intakeServiceV1.changeIntake, timed, change, CHANGE_TIMEOUT_MS);
+    return this.atRunner(intakeServiceV1.changeIntake, timed, change, { attemptMs: CHANGE_TIMEOUT_MS });
   }
 
   /** Logs each problem when it appears, and the progress of a long copy. Returns the function that ends this. */
@@ -122,7 +153,7 @@ export class Intake {
       const problems = new Map(this.problems.map(({ detail }) => [detail.replace(/\d+/g, ''), withheld(detail)]));
       for (const [name, detail] of problems) if (!said.has(name)) logger.warn(detail);
       said = new Set(problems.keys());
-      const copied = this.status?.topics.find(({ state, rowsCopied }) => state === 'copying' && rowsCopied > 0);
+      const copied = this.runs?.status?.topics.find(({ state, rowsCopied }) => state === 'copying' && rowsCopied > 0);
       looks = copied === undefined ? 0 : looks + 1;
       if (copied !== undefined && looks % LOOKS_PER_PROGRESS === 0) logger.log(copyingText(copied));
       cancel = scheduler.after(LOOK_EVERY_MS, look);
@@ -133,6 +164,15 @@ export class Intake {
 
   private get lackOfSource(): string {
     return `topics follow PostgreSQL, and node ${this.parts.node}, which runs the intake, has no --postgres. Give it to all nodes, or end that with: tideline intake remove`;
+  }
+
+  private lackOfKafka(topic: string): string {
+    return `topic ${topic} follows Kafka, and node ${this.parts.node}, which runs its intake, lacks it in --kafka-follow. Give that to all nodes, or end it with: tideline intake remove ${topic}`;
+  }
+
+  private kafkaHere(topic: string): TopicIntake {
+    if (!this.kafka?.names(topic)) throw lastingRefusal(this.lackOfKafka(topic));
+    return this.kafka.of(topic);
   }
 
   private get runsHere(): IntakeRuns {
@@ -158,7 +198,9 @@ export class Intake {
       await cluster.controller.bindTopic({ group: partitions[0].group, intake: null });
     await cluster.untilApplied((await cluster.controller.describe()).metadataOffset);
     await cluster.refresh();
-    if (removed.length === bound.length)
+    const ofPostgres = bound.filter(({ intake }) => intake !== KAFKA_INTAKE);
+    const isOnlyKafka = removed.length > 0 && !removed.some((each) => ofPostgres.includes(each));
+    if (!isOnlyKafka && ofPostgres.every((each) => removed.includes(each)))
       await (this.runs?.release() ?? Promise.reject(new Error('this node has no --postgres'))).catch((cause: Error) => {
         const way =
           'A node with --postgres drops it as soon as it can; otherwise drop it with pg_drop_replication_slot';
@@ -167,18 +209,45 @@ export class Intake {
     return removed.map(({ name }) => name);
   }
 
+  private async atRunnerOfTopic<Request extends IntakeDrainRequest, Answer>(
+    call: RequestCall<Request, Answer, never>,
+    request: NoInfer<Request>,
+    here: {
+      kafka(intake: TopicIntake, timeoutMs: number): Promise<NoInfer<Answer>>;
+      postgres(run: IntakeRun): Promise<NoInfer<Answer>>;
+    },
+  ): Promise<Answer> {
+    const { log, cluster } = this.parts;
+    const { topic } = request;
+    const sourceOf = (): string | undefined => log.topics.find(({ name }) => name === topic)?.intake;
+    // The caller may have learnt of the binding first.
+    if (sourceOf() === undefined) await cluster.catchUp();
+    const source = sourceOf();
+    if (source === undefined) throw new TidelineError('not-ready', `topic ${topic} follows no source now`);
+    const isKafka = source === KAFKA_INTAKE;
+    const answer = (timeoutMs: number): Promise<Answer> =>
+      (isKafka ? here.kafka(this.kafkaHere(topic), timeoutMs) : this.runsHere.within(timeoutMs, here.postgres)).catch(
+        (cause: unknown) => {
+          const { code, message, details } = toTidelineError(cause);
+          throw new TidelineError(code, message, { cause, details: { ...details, source } });
+        },
+      );
+    return this.atRunner(call, request, answer, isKafka ? { led: topic } : {});
+  }
+
+  /** The runner is that of the topic `led`. */
   private async atRunner<Request extends { readonly isForwarded: boolean }, Answer>(
     call: RequestCall<Request, Answer, never>,
     request: NoInfer<Request> & { readonly timeoutMs: number },
     here: (timeoutMs: number) => Promise<NoInfer<Answer>>,
-    attemptMs = ATTEMPT_MS,
+    { attemptMs = ATTEMPT_MS, led = INTAKE_TOPIC }: { readonly attemptMs?: number; readonly led?: string } = {},
   ): Promise<Answer> {
     const { cluster, hosts, node, clock, scheduler } = this.parts;
     const untilMs = clock.monotonicMs() + request.timeoutMs;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonicMs()));
     let reason = 'no node runs the intake';
     for (let attempts = 0; ; attempts++) {
-      const runner = runnerIn(cluster.describe());
+      const runner = runnerOf(cluster.describe(), led);
       const timeoutMs = Math.min(leftMs(), attemptMs);
       try {
         if (runner === node) return await here(leftMs());

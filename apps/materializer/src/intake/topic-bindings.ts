@@ -3,6 +3,7 @@ import {
   type BookmarkedLog,
   type ClusterAdmin,
   type CommandLog,
+  type LogTopic,
   type TopicDescription,
 } from '#command-log';
 import { INTAKE_TOPIC, VIEW_LIMIT_NAMES, asOffset, toTidelineError, topicSettingsOf } from '#kernel';
@@ -27,6 +28,30 @@ export interface BindingParts {
   readonly intake: Pick<Intake, 'followTopic'>;
 }
 
+export const ensureStateTopic = async (cluster: Pick<ClusterAdmin, 'describe' | 'controller'>): Promise<void> => {
+  if (!cluster.describe().topics.some(({ name }) => name === INTAKE_TOPIC))
+    await cluster.controller.ensureTopic({ name: INTAKE_TOPIC, ...STATE_SETTINGS });
+};
+
+/** Whether the topic has a record, or may have had one. */
+export const hasRecords = async (
+  log: CommandLog,
+  { name: topic, id, partitions }: Pick<LogTopic, 'name' | 'id' | 'partitions'>,
+): Promise<boolean> => {
+  for (let partition = 0; partition < partitions; partition++) {
+    const target = { topic, id, partition };
+    const { offset: end } = await log.barrier(target, { isUntimed: true });
+    let isFound = (await log.extent(target)).firstOffset > 1;
+    for (let from = asOffset(1); from <= end && !isFound;) {
+      const { batches, nextOffset } = await log.fetch(target, from, { ...PAGE, isCommitted: true });
+      forEachBatch(batches, (at) => void (isFound ||= !batchIsControl(batches, at)));
+      from = nextOffset;
+    }
+    if (isFound) return true;
+  }
+  return false;
+};
+
 /** Binds the declared topics that follow a source, on a node that has the source. A topic that has had another writer is never bound. */
 export class TopicBindings {
   /** Why a topic is not bound, by the group of its first partition. */
@@ -39,7 +64,7 @@ export class TopicBindings {
   /** Returns what the topic is created with. The topic of the intake's state comes first. */
   async settingsOf(declared: DeclaredTopic): Promise<{ readonly intake?: string }> {
     if (!followsPostgres(declared)) return {};
-    await this.ensureStateTopic();
+    await ensureStateTopic(this.parts.cluster);
     return { intake: this.parts.kind };
   }
 
@@ -74,12 +99,6 @@ export class TopicBindings {
     });
   }
 
-  private async ensureStateTopic(): Promise<void> {
-    const { cluster } = this.parts;
-    if (!cluster.describe().topics.some(({ name }) => name === INTAKE_TOPIC))
-      await cluster.controller.ensureTopic({ name: INTAKE_TOPIC, ...STATE_SETTINGS });
-  }
-
   private async bindOne(follows: FollowedTopic, topic: TopicDescription): Promise<void> {
     const { cluster, kind } = this.parts;
     const [{ group }] = topic.partitions;
@@ -88,7 +107,7 @@ export class TopicBindings {
       const obstacle = await this.obstacleTo(follows, topic);
       if (obstacle !== null)
         return void this.obstacles.set(group, { reason: `${obstacle}. ${WAY_OUT}`, isFinal: true });
-      await this.ensureStateTopic();
+      await ensureStateTopic(this.parts.cluster);
       await cluster.controller.bindTopic({ group, intake: kind });
       await cluster.refresh();
     } catch (thrown) {
@@ -105,17 +124,10 @@ export class TopicBindings {
       return 'it has no view, or one with expiry or eviction';
     for (let partition = 0; partition < partitions; partition++) {
       const target = { topic, id, partition };
-      const { offset: end } = await log.barrier(target, { isUntimed: true });
+      await log.barrier(target, { isUntimed: true });
       if ((await bookmarks.bookmark(target, INTAKE_WRITER)).sequence !== NO_BOOKMARK.sequence)
         return 'it was removed from the intake';
-      let hasRecords = (await log.extent(target)).firstOffset > 1;
-      for (let from = asOffset(1); from <= end && !hasRecords;) {
-        const { batches, nextOffset } = await log.fetch(target, from, { ...PAGE, isCommitted: true });
-        forEachBatch(batches, (at) => void (hasRecords ||= !batchIsControl(batches, at)));
-        from = nextOffset;
-      }
-      if (hasRecords) return 'it has records of other writers';
     }
-    return null;
+    return (await hasRecords(log, { name: topic, id, partitions })) ? 'it has records of other writers' : null;
   }
 }

@@ -1,5 +1,12 @@
-import { UNCHANGED_HEADER, type CommandLog, type SharedFinding, type TailChunk, type Target } from '#command-log';
-import { exactJson, exactText, toTidelineError, type LogTime, type Offset } from '#kernel';
+import {
+  UNCHANGED_HEADER,
+  completedRow,
+  type CommandLog,
+  type SharedFinding,
+  type TailChunk,
+  type Target,
+} from '#command-log';
+import { toTidelineError, type LogTime, type Offset } from '#kernel';
 import type { MapView, SharedRecords } from '#views';
 import { batchFirstOffset, batchTerm, forEachBatch, type RecordCursor } from '#wire';
 import { Subject, tap, type Observable } from 'rxjs';
@@ -102,20 +109,9 @@ export class SharedOrigin implements SharedRecords {
   }
 
   completed(record: RecordCursor, time: LogTime): Buffer | null {
-    const names = record.headers.find(({ name }) => name === UNCHANGED_HEADER)?.value;
-    const former = names === undefined ? null : this.view.get(record.key!, time);
-    if (former === null) return null;
-    try {
-      const [before, after] = [former.value, record.value!].map(
-        (value) => exactJson(value.toString()) as Record<string, unknown>,
-      );
-      for (const name of JSON.parse(Buffer.from(names!).toString()) as string[])
-        if (Object.hasOwn(before, name)) after[name] = before[name];
-      return Buffer.from(exactText(after));
-    } catch {
-      // The former value is no JSON object, so it has nothing to give.
-      return null;
-    }
+    const { headers } = record;
+    const former = headers.some(({ name }) => name === UNCHANGED_HEADER) ? this.view.get(record.key!, time) : null;
+    return former && completedRow(record.value!, headers, former.value.toString());
   }
 
   /** Writes the notes for a snapshot that begins in this turn. */

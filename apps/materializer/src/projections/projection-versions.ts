@@ -1,4 +1,4 @@
-import { TidelineError, pause, ownerOfPartials, viewNameOf, viewVersionOf } from '#kernel';
+import { sourceNameOf, TidelineError, pause, ownerOfPartials, viewNameOf, viewVersionOf } from '#kernel';
 import { stableOffsetOf, type LogTopic } from '#command-log';
 import { StreamDefinition, type ProjectionDefinition } from '#views';
 import type { Subject } from 'rxjs';
@@ -276,8 +276,8 @@ const rejectionOf = (
     stream && topics.find(({ name, shared: origin }) => origin && [topic.name, stream.target].includes(name));
   if (shared)
     return `topic ${shared.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
-  if (topics.some(({ name, intake }) => name === stream?.target && intake !== undefined))
-    return `its target ${stream!.target} follows PostgreSQL and takes no writes`;
+  const intake = topics.find(({ name }) => name === stream?.target)?.intake;
+  if (intake !== undefined) return `its target ${stream!.target} follows ${sourceNameOf(intake)} and takes no writes`;
   const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
   if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;

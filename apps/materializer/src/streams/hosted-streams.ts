@@ -15,6 +15,8 @@ import {
   type DrainRequest,
   type IntakeDrainAnswer,
   type IntakeDrainRequest,
+  type IntakeTimeAnswer,
+  type IntakeTimeRequest,
   type TimeAnswer,
   type TimeRequest,
 } from '#wire';
@@ -27,7 +29,7 @@ import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
 import { FirstTopics } from './first-topics.js';
-import { Marks } from './marks.js';
+import { Marks, type LocalStreams } from './marks.js';
 import { SenderLead } from './sender-lead.js';
 import { StreamSender } from './stream-sender.js';
 import { TableRows } from './table-rows.js';
@@ -48,6 +50,7 @@ const TABLES_TIMEOUT_MS = 5_000;
 export interface StreamsHost {
   readonly hosted: HostedViews;
   readonly reader: ViewQuery & IntakeCalls;
+  readonly intake: Pick<LocalStreams, 'intakeTime'> | null;
   readonly fullHosts: FullHosts;
   readonly placement: HostPlacement;
   readonly derived: DerivedViews;
@@ -143,6 +146,10 @@ export class HostedStreams implements LocalWriters {
 
   drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
     return this.host.reader.drainIntake(request);
+  }
+
+  intakeTime(request: IntakeTimeRequest): Promise<IntakeTimeAnswer> {
+    return this.host.intake!.intakeTime(request);
   }
 
   /** See `feedServiceV1.drain`. */

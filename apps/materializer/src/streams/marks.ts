@@ -1,13 +1,23 @@
 import type { LogTopic, Target } from '#command-log';
-import { NO_OFFSET, isTidelineError, pause, toTidelineError, type Offset } from '#kernel';
+import { KAFKA_INTAKE, NO_OFFSET, isTidelineError, pause, toTidelineError, type Offset } from '#kernel';
 import type { TopicWriters } from '#views';
-import { MARK_WRITER, encodeMark, feedServiceV1, type TimeAnswer, type TimeRequest } from '#wire';
+import {
+  MARK_WRITER,
+  encodeMark,
+  feedServiceV1,
+  type IntakeTimeAnswer,
+  type IntakeTimeRequest,
+  type TimeAnswer,
+  type TimeRequest,
+} from '#wire';
 import { HERE, type SourceHosts } from '../derived/source-hosts.js';
 import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import type { AwaitedInput, PartitionHost } from '../partition/hosted-partition.js';
 
 /** The time after which another host of a stream is asked. */
 const HOST_MS = 1_000;
+/** The time that an intake's node gets to tell how far it is. */
+const INTAKE_MS = 500;
 
 /** The least time between the beginnings of two rounds for one topic, unless a read waits. */
 const ROUND_EVERY_MS = 25;
@@ -16,6 +26,7 @@ const ROUND_EVERY_MS = 25;
 export interface LocalStreams {
   readonly writers: TopicWriters;
   time(request: TimeRequest): Promise<TimeAnswer>;
+  intakeTime(request: IntakeTimeRequest): Promise<IntakeTimeAnswer>;
 }
 
 export type TimeNeed = Pick<TimeRequest, 'wanted' | 'isForRead'>;
@@ -38,6 +49,7 @@ interface Input {
  * Appends the *marks* of the topics that streams write. A mark says that all records before a send time have arrived in a partition. It is
  * the least answer of every partition of every stream that writes the topic, by this host's declarations. An answer stays true, so any host
  * may append a mark at any time. Hosts agree on a stream's results because they read the same marks, however their declarations differ.
+ * A topic that follows Kafka has its intake as its only input.
  */
 export class Marks {
   private readonly rounds = new Map<string, Promise<LeastTime>>();
@@ -50,6 +62,14 @@ export class Marks {
     private readonly hosts: SourceHosts,
     private readonly local: LocalStreams,
   ) {}
+
+  hasInputs(topic: string): boolean {
+    return this.local.writers.graph.into(topic).length > 0 || this.followsKafka(topic);
+  }
+
+  askIntake(topic: string, need: TimeNeed): Promise<IntakeTimeAnswer> {
+    return this.local.intakeTime({ topic, ...need, timeoutMs: INTAKE_MS, isForwarded: false });
+  }
 
   /** Asks the topic's writers. A caller shares the round that is under way, and so may get less than it wants. */
   least(topic: string, { wanted, isForRead }: TimeNeed): Promise<LeastTime> {
@@ -81,11 +101,23 @@ export class Marks {
     return appended;
   }
 
+  private followsKafka(topic: string): boolean {
+    return this.parts.log.topics.some(({ name, intake }) => intake === KAFKA_INTAKE && name === topic);
+  }
+
   private async askAll(topic: string, need: TimeNeed): Promise<LeastTime> {
     const { log, clock, scheduler } = this.parts;
     const restMs = (this.roundsAtMs.get(topic) ?? -Infinity) + ROUND_EVERY_MS - clock.monotonicMs();
     if (restMs > 0 && !need.isForRead) await pause(scheduler, restMs);
     this.roundsAtMs.set(topic, clock.monotonicMs());
+    if (this.followsKafka(topic)) {
+      const { before, ...holdup } = await this.askIntake(topic, need).catch((thrown: unknown) => ({
+        before: 0,
+        partition: 0,
+        reason: toTidelineError(thrown).message,
+      }));
+      return { before, input: { stream: topic, ...holdup, awaitsProducers: true } };
+    }
     const streams = new Map(
       this.local.writers.graph.into(topic).map((stream) => [`${stream.name} ${stream.topic}`, stream]),
     );

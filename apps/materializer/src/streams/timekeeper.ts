@@ -1,6 +1,6 @@
 import { viewOffsetOf, type Barrier } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, pause, retryDelayMs, toTidelineError, type Offset } from '#kernel';
-import type { IntakeCalls, StreamProjection, TopicWriters } from '#views';
+import type { StreamProjection, TopicWriters } from '#views';
 import type { TimeAnswer, TimeMode } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
@@ -20,8 +20,6 @@ const STUCK_READ = { minMs: 1, maxMs: 100 };
 const INPUT_KNOWN_MS = 5_000;
 /** A read has waited for the election already, so it waits only for the first of the appends that producers repeat afterwards. */
 const RETRIES_PASSED_BY_READS_MS = 2_500;
-/** The time that the intake's node gets to tell how far it is. */
-const INTAKE_TIMEOUT_MS = 500;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
 
@@ -30,7 +28,7 @@ export type Holdup = Pick<TimeAnswer, 'reason' | 'awaitsProducers'>;
 
 const NO_HOLDUP: Holdup = { reason: '', awaitsProducers: false };
 
-export interface TimekeeperParts extends Pick<IntakeCalls, 'drainIntake'> {
+export interface TimekeeperParts {
   readonly writers: TopicWriters;
   readonly marks: Marks;
   readonly firstTopics: FirstTopics;
@@ -68,10 +66,10 @@ export class Timekeeper implements StreamTime {
   }
 
   private get isBehindStreams(): boolean {
-    return this.stream.clock?.mode === 'marks' || this.parts.writers.graph.into(this.hosted.target.topic).length > 0;
+    return this.stream.clock?.mode === 'marks' || this.parts.marks.hasInputs(this.hosted.target.topic);
   }
 
-  /** The stream of a bound topic stays a history, since the intake's source goes on while the cluster is down. */
+  /** The stream of a topic that follows PostgreSQL stays a history, since the database goes on while the cluster is down. */
   get isBehindIntake(): boolean {
     return this.host.log.topics.some(({ id, intake }) => intake !== undefined && id === this.hosted.target.id);
   }
@@ -190,7 +188,7 @@ export class Timekeeper implements StreamTime {
   private async advanceWithIntake({ wanted }: TimeNeed): Promise<void> {
     const { hosted, stream, parts } = this;
     const { topic } = hosted.target;
-    const { before } = await parts.drainIntake({ topic, wanted, timeoutMs: INTAKE_TIMEOUT_MS, isForwarded: false });
+    const { before } = await parts.marks.askIntake(topic, { wanted, isForRead: false });
     if (before <= wanted) this.own = { reason: `the intake of topic ${topic} is behind`, awaitsProducers: true };
     if ((await this.untilEnd({ isUntimed: true })) !== null && before > stream.clock!.time)
       await this.note('history', before);

@@ -39,9 +39,9 @@ export function checkTogether(options: TidelineOptions): Conflict[] {
   if (options.kafkaToken !== null && options.kafkaConfig === null)
     reject('kafka-token', 'needs --kafka-config, with security.protocol and sasl.mechanism=OAUTHBEARER');
   const hasBrokers = options.kafka.length > 0 || options.kafkaConfig !== null;
-  const named = [options.kafkaTopics, options.kafkaFollow, options.kafkaPublish].flatMap((names) => [
-    ...new Set(names),
-  ]);
+  const named = [options.kafkaTopics, options.kafkaFollow.map(({ name }) => name), options.kafkaPublish].flatMap(
+    (names) => [...new Set(names)],
+  );
   const twice = named.find((name, i) => named.indexOf(name) < i);
   if (hasBrokers && named.length === 0)
     reject('kafka-topics', 'names the topics that are to be read, unless kafka-follow or kafka-publish names some');

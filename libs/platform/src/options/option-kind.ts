@@ -262,6 +262,24 @@ export const viewNames: OptionKind<readonly string[]> = list(
   [String],
 );
 
+interface FollowedName {
+  readonly name: string;
+  readonly start: 'earliest' | 'latest' | null;
+}
+
+const followedText = ({ name, start }: FollowedName): string => (start === null ? name : `${name}:${start}`);
+
+export const followedNames: OptionKind<readonly FollowedName[]> = list(
+  'TOPIC[:START],…',
+  'names of topics, each perhaps with :earliest or :latest, separated by commas',
+  (text) => {
+    const [, name, start = null] = /^(.*?)(?::(earliest|latest))?$/s.exec(text)!;
+    return TOPIC_NAME_PATTERN.test(name) ? ({ name, start } as FollowedName) : REJECTED;
+  },
+  followedText,
+  [({ name }) => name],
+);
+
 /** Origins as browsers write them: in lower case, without a path and without the port that the scheme implies. */
 export const origins: OptionKind<readonly string[]> = list(
   'ORIGIN,…',

@@ -127,9 +127,9 @@ export const OPTION_TABLE = {
   ),
   'kafka-follow': shared(
     ['standalone'],
-    kind.viewNames,
+    kind.followedNames,
     [],
-    'declared topics that get the records of the external Kafka topics of their names, exactly once',
+    'declared topics that get the records of the external Kafka topics of their names, exactly once. START is earliest or latest; a topic with records of its own needs it',
     { fallbackText: 'none' },
   ),
   'kafka-publish': shared(
@@ -157,7 +157,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.flag,
     false,
-    'allow plain writes (no conditions, commands or TTLs) to the external Kafka topics, which are otherwise read-only',
+    'allow plain writes (no conditions, commands or TTLs) to the topics of --kafka-topics and --kafka-follow, which are otherwise read-only',
   ),
 
   bind: net(

@@ -43,7 +43,7 @@ import { eventOf, type ViewEvent } from './view-event.js';
 const isCommandOrHidden = ({ opStart, bytes, keyStart, keyEnd }: RecordCursor): boolean =>
   opStart >= 0 || isHiddenKey(bytes, keyStart, keyEnd);
 
-const isForViews = (type: string | undefined): boolean =>
+export const isForViews = (type: string | undefined): boolean =>
   type === REPLAY_TYPE || type === ERASURE_TYPE || type === DISCARD_TYPE;
 
 /** Whether the record at the cursor is an event, and no command for a map view or a projection. */

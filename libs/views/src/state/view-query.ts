@@ -8,6 +8,7 @@ import type {
   Position,
   ReadPoint,
   RowChange,
+  Appended,
   intakeServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
@@ -139,6 +140,14 @@ export interface CopiedStates {
  */
 export type ViewUpkeep = Answers<Omit<typeof snapshotServiceV1, 'marks'>>;
 
+interface KafkaWriteCalls {
+  append(
+    target: { readonly topic: string; readonly partition: number },
+    batch: Buffer,
+    timeoutMs: number,
+  ): Promise<Omit<Appended, 'term' | 'node'>>;
+}
+
 /** The calls about the intake. They are absent where no topic can be bound. */
 export type IntakeCalls = Answers<Pick<typeof intakeServiceV1, 'drainIntake' | 'changeIntake'>>;
 
@@ -150,6 +159,8 @@ export type ViewBackups = Answers<typeof viewBackupServiceV1>;
  * They reject with the TidelineErrors `unknown-view`, `timeout` (the view did not reach the offset in time) and `not-ready`.
  */
 export interface ViewQuery extends Reads, Partial<IntakeCalls> {
+  /** Writes to a topic that follows Kafka. It is present on a node with `--kafka-follow` and `--kafka-write`. */
+  readonly kafkaWrites?: KafkaWriteCalls | undefined;
   /** The calls of operators; absent where they are not offered. */
   readonly upkeep?: ViewUpkeep;
   readonly backups?: ViewBackups;

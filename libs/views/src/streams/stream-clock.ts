@@ -1,6 +1,6 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
 import { ControlKind, RecordCursor, batchControlKind, batchIsControl } from '#wire';
-import { batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
+import { batchSourceTime, batchWriter, decodeSendTimes, isIntakeWriter, sendTimesIn } from '#wire';
 import type { Delays, Mark, TimeMode, TimeNote } from '#wire';
 import type { MapView } from '../map/map-view.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
@@ -207,17 +207,20 @@ export class StreamClock {
     return payload === undefined ? null : decodeSendTimes(payload, batch);
   }
 
-  /** Returns send times for a batch of a producer, or of a stream that did not lead to a state when it sent the batch. */
+  /** Returns send times for a batch of a producer, of Kafka's intake, or of a stream that did not lead to a state when it sent the batch. */
   estimatedTimesOf(batch: Buffer): number[] {
     const { cursor, note } = this;
     const sourceTime = batchSourceTime(batch);
     const writer = sourceTime === null ? PRODUCERS : batchWriter(batch);
     const times: number[] = [];
-    let last = note.estimates[writer] ?? 0;
+    const isOfIntake = isIntakeWriter(writer);
+    const latest = isOfIntake ? note.logTime : sourceTime;
+    let last = Math.max(note.estimates[writer] ?? 0, isOfIntake ? sourceTime! : 0);
     try {
       for (cursor.reset(batch); cursor.next(); times.push(last)) {
         const { timestamp } = cursor;
-        const own = sourceTime === null ? liveSendTimeOf(timestamp, note.logTime) : Math.min(timestamp, sourceTime);
+        if (isOfIntake && timestamp > note.logTime + AHEAD_MS_MAX) continue;
+        const own = latest === null ? liveSendTimeOf(timestamp, note.logTime) : Math.min(timestamp, latest);
         last = Math.max(last, own);
       }
     } catch (error) {

@@ -283,7 +283,7 @@ const clusterFigures = message({
   regions: since(LEVEL_OF.regions, list(regionStatus), []),
 });
 
-/** One report for each kind of source, with the node that runs its intake. */
+/** The reports of the nodes that run intakes. Each topic is in one of them. */
 const runningIntakes = optionalField(
   LEVEL_OF.intakes,
   'intakes',

@@ -6,13 +6,20 @@ import { requestCall } from '../service-call.js';
  * another node runs the intake. Hosts before 0.5.0 do not have them, and no topic is bound while there is one.
  */
 
-/** With `wanted`, the caller is a stream that needs all records up to that timestamp, and no read waits for the answer. */
-const drainRequest = message({ topic: text, timeoutMs: u32, wanted: optional(u64), isForwarded: bool });
+const drainRequest = message({ topic: text, timeoutMs: u32, isForwarded: bool });
 export type IntakeDrainRequest = Decoded<typeof drainRequest>;
 
-/** All records with a timestamp below `before` have been appended. */
-const drainAnswer = message({ before: u64 });
+/** `isDecoded`: the source has the topic's records in another form, such as Avro. */
+const drainAnswer = message({ isDecoded: bool });
 export type IntakeDrainAnswer = Decoded<typeof drainAnswer>;
+
+/** The caller is a stream that needs all records up to the time `wanted`. */
+const timeRequest = message({ topic: text, wanted: u64, isForRead: bool, timeoutMs: u32, isForwarded: bool });
+export type IntakeTimeRequest = Decoded<typeof timeRequest>;
+
+/** All records before that time are appended. The source's `partition` is furthest behind; the reason is empty if it is not known. */
+const timeAnswer = message({ before: u64, partition: u32, reason: text });
+export type IntakeTimeAnswer = Decoded<typeof timeAnswer>;
 
 /** `remove` without a topic unbinds all topics. When none is left, the source keeps nothing for the intake any more. */
 const changeRequest = message({ action: choice('accept-gap', 'remove'), topic: optional(text), isForwarded: bool });
@@ -24,7 +31,7 @@ export type IntakeFollowRequest = Decoded<typeof followRequest>;
 
 const followedStatus = message({
   name: text,
-  kind: choice('table', 'outbox', 'messages'),
+  kind: choice('table', 'outbox', 'messages', 'topic'),
   origin: text,
   /** `waiting`: the topic is to be copied after another one. */
   state: choice('following', 'waiting', 'copying', 'stopped'),
@@ -52,10 +59,14 @@ export const intakeStatus = message({
 export type IntakeStatus = Decoded<typeof intakeStatus>;
 
 export const intakeServiceV1 = {
-  /** Answers once the topic has every change that its source had committed before the call. With `wanted`, it answers after a moment. */
+  /** Answers once the topic has every change that its source had committed before the call. */
   drainIntake: requestCall(0x0370, drainRequest, drainAnswer),
   /** Answers with the names of the topics that it has changed. */
   changeIntake: requestCall(0x0371, changeRequest, list(text)),
   /** Tells the intake what a bound topic follows, in case its node lacks the declaration. Answers once it follows the source for that topic. */
   followTopic: requestCall(0x0372, followRequest, nothing),
+  /** Answers once the wanted time has passed, or after a moment. */
+  intakeTime: requestCall(0x0373, timeRequest, timeAnswer),
+  /** Answers whether the asked node has the topic in `--kafka-follow`. */
+  followsKafka: requestCall(0x0374, message({ topic: text }), bool),
 } as const;

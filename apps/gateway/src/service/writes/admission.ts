@@ -20,6 +20,7 @@ export type Admitted<Written = RecordInput> = Written & { readonly [passed]: 'ad
 type Rule =
   | 'rights'
   | 'intake'
+  | 'throughKafka'
   | 'reserved'
   | 'guards'
   | 'schema'
@@ -28,13 +29,13 @@ type Rule =
   | 'keys'
   | 'external'
   | 'memory';
-/** False waives a rule. `readRight` asks for that right to every key, and `keys: true` for keys in any topic. */
+/** False waives a rule. `readRight` asks for that right to every key, and `keys: true` for keys in any topic. `throughKafka: false` refuses a followed topic even with `--kafka-write`. */
 export type Exception = Readonly<Partial<Record<Rule | 'readRight', boolean>>>;
 
 const NONE: Exception = {};
 export const EXCEPTIONS = {
   /** The gateway has made the guard, and the results reveal the entries. */
-  transaction: { guards: false, readRight: true, constraints: false },
+  transaction: { guards: false, readRight: true, constraints: false, throughKafka: false },
   /** The caller gives a round to the records that `unique` or `belongsTo` concern. */
   rounds: { constraints: false },
   /** The right to delete a parent covers its rows, whose deletion only frees memory. */
@@ -44,7 +45,7 @@ export const EXCEPTIONS = {
   /** Its rights may have ended since then, and EXEC may have added a guard. */
   executedCommand: { guards: false, schema: false },
   /** Scripts have had each command judged as a planned one, write receipts, and judge their own growth. */
-  script: { rights: false, reserved: false, schema: false, memory: false },
+  script: { throughKafka: false, rights: false, reserved: false, schema: false, memory: false },
   /** Replays and discards need the right `admin` instead, and store no entry. */
   deadLetters: { rights: false, intake: false, reserved: false, schema: false, keys: false, memory: false },
   /** An erasure needs the right `admin` instead, and only frees memory. The caller makes sure that a followed table lacks the row. */
@@ -84,7 +85,7 @@ export class Admission {
   allow(user: User, topic: string, records: readonly RecordInput[], except = NONE): readonly Allowed[] {
     if (except.rights !== false && !user.mayWriteAnything(topic))
       for (const record of records) rules.checkRights(user, topic, record, except.readRight);
-    if (except.intake !== false) checkUnbound(topic, this.parts.topics.intakeOf(topic));
+    if (this.needsUnbound(topic, except)) checkUnbound(topic, this.parts.topics.intakeOf(topic));
     if (except.reserved !== false) rules.checkNotReserved(topic, records, except.guards !== false);
     if (except.schema !== false) this.schemas.check(topic, records, except.constraints === false);
     return records as readonly Allowed[];
@@ -99,14 +100,20 @@ export class Admission {
     };
   }
 
+  private needsUnbound(topic: string, { intake, throughKafka }: Exception): boolean {
+    return intake !== false && (throughKafka === false || !this.parts.clientLog.passesOn(topic));
+  }
+
   /** Returns the check of one record, or null if no rule asks for the records. */
   private rulesOf(topic: LogTopic, partition: number, except: Exception): ((record: RecordInput) => void) | null {
     const { level, hostMemory } = this.parts;
-    if (topic.intake !== undefined && except.intake !== false) return () => checkUnbound(topic.name, topic.intake);
+    if (topic.intake !== undefined && this.needsUnbound(topic.name, except))
+      return () => checkUnbound(topic.name, topic.intake);
     const hasOlderNodes = !level.supportsAllFeatures;
     const lacksView = except.view ?? topic.view.kind === 'none';
     const needsKeys = except.keys ?? topic.compaction?.needsKeys;
-    const isExternal = except.external ?? topic.shared !== undefined;
+    const isExternal =
+      (topic.intake !== undefined && except.intake !== false) || (except.external ?? topic.shared !== undefined);
     const full = except.memory === false ? null : hostMemory.refusalOf({ topic: topic.name, partition });
     if (!hasOlderNodes && !lacksView && !needsKeys && !isExternal && full === null) return null;
     return (record) => {
@@ -127,7 +134,7 @@ export class Admission {
 
   /** Admits the records of a Kafka producer. As in Kafka, the policy `compact` asks for keys at once, even without a view. */
   admitProduced(user: User, topic: LogTopic, partition: number, records: readonly RecordInput[], id = ''): Admitted[] {
-    const allowed = this.allow(user, topic.name, records);
+    const allowed = this.allow(user, topic.name, records, { throughKafka: false });
     this.parts.misplacedKeys?.checkProduced(topic, partition, records, id);
     this.schemas.checkPlaces(topic, partition, records);
     return allowed.map(this.into(user, topic, partition, hasCompactPolicy(topic.configs) ? { keys: true } : NONE));
@@ -139,7 +146,7 @@ export class Admission {
     const { topic: name, partition } = target;
     rules.checkEncoded(user, name, batch, limits);
     if (!user.mayWriteAnything(name)) this.allow(user, name, decodeRecords(batch), { reserved: false, schema: false });
-    checkUnbound(name, topics.intakeOf(name));
+    if (this.needsUnbound(name, NONE)) checkUnbound(name, topics.intakeOf(name));
     rules.checkNativeSender(batch);
     this.schemas.checkBatch(target, batch);
     const topic = await (needsView ? topics.view(name) : topics.topic(name));

@@ -41,7 +41,7 @@ export class GatewayProducer {
     time,
     keepsPartition = false,
   }: {
-    readonly log: CommandLog;
+    readonly log: Pick<CommandLog, 'topics' | 'append'>;
     readonly sessions: ProducerSessions;
     /** Null if the log is not a Tideline cluster. */
     readonly cluster: Pick<ClusterAdmin, 'describe'> | null;

@@ -67,7 +67,7 @@ export class RecordAppends {
   /** Appends the records of each partition as a batch of their own, which the log deduplicates by the idempotency key. */
   once(topic: string, records: readonly Admitted[], idempotencyKey: string, place: Place): Promise<ProducedPart[]> {
     this.assertRepeatable();
-    const { log, limits, time } = this.parts;
+    const { clientLog: log, limits, time } = this.parts;
     return this.byEachCount(topic, records, place, (target, part, partitions) => {
       const batch = encodeIdempotentBatch(part, idempotencyKey, time.clock.wallMs());
       return appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
@@ -79,7 +79,7 @@ export class RecordAppends {
   /** Appends a native client's batch as it is. */
   encoded(target: Target, batch: Admitted<Buffer>, options: () => AppendOptions): Promise<AppendResult> {
     if (isIdempotencyKey(batchSessionHigh(batch))) this.assertRepeatable();
-    const { log, limits } = this.parts;
+    const { clientLog: log, limits } = this.parts;
     return appendRepeatedBatch(batch, limits.recordBytesMax, (sent) => log.append(target, sent, options()));
   }
 
@@ -89,9 +89,9 @@ export class RecordAppends {
     records: readonly Admitted[],
     { acks, idempotencyKey, usesReserve }: WriteOptions & Pick<AppendOptions, 'usesReserve'>,
   ): Promise<ProducedRecords> {
-    if (usesReserve) return this.inReserve(target, records);
+    if (usesReserve) return this.alone(target, records, { usesReserve });
     const { longTransactions } = this;
-    const isLong = longTransactions.isLong(records);
+    const isLong = longTransactions.isLong(records) && !this.parts.clientLog.passesOn(target.topic);
     if (!isLong && idempotencyKey === null) return this.parts.producer.append(target, records, acks);
     const keyed = records.flatMap(keysOfRecord).map((key) => ({ key }));
     const place = placeTogether((partitions) =>
@@ -107,11 +107,21 @@ export class RecordAppends {
     return parts.then((all) => allProduced(all)[0]);
   }
 
-  /** The records get a batch of their own, so that no other write uses the reserve of a full disk. */
-  private async inReserve(target: Target, records: readonly Admitted[]): Promise<ProducedRecords> {
+  /** Appends records for the cluster's own views, which never go through Kafka. */
+  own(target: Target, records: readonly Admitted[]): Promise<ProducedRecords> {
+    const { clientLog, producer } = this.parts;
+    return clientLog.passesOn(target.topic) ? this.alone(target, records) : producer.append(target, records, 'quorum');
+  }
+
+  /** The records get a batch of their own, so that no other write shares their way, or the reserve of a full disk. */
+  private async alone(
+    target: Target,
+    records: readonly Admitted[],
+    options: AppendOptions = {},
+  ): Promise<ProducedRecords> {
     const { log, limits, time } = this.parts;
     const batch = encodeBatch(records, { createTime: time.clock.wallMs() });
-    const appended = await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, usesReserve: true });
+    const appended = await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, ...options });
     return { ...appended, partition: target.partition };
   }
 

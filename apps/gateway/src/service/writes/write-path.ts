@@ -35,6 +35,7 @@ import {
 } from '#views';
 import { EXCEPTIONS, type Admission, type Admitted, type Exception } from './admission.js';
 import { AwaitedResults } from './awaited-results.js';
+import type { ClientLog } from './bound-topics.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
@@ -112,6 +113,7 @@ export interface WriteOptions {
 
 export interface WritePathParts {
   readonly log: CommandLog;
+  readonly clientLog: ClientLog;
   readonly sessions: ProducerSessions;
   readonly views: ViewQuery;
   readonly topics: TopicDirectory;
@@ -387,7 +389,7 @@ export class WritePath {
     key: Buffer,
     ifPresent?: TidelineError,
   ): Promise<{ readonly partition: number; readonly offset: Offset }> {
-    const { topics, level, limits, admission, producer, constrained } = this.parts;
+    const { topics, level, limits, admission, constrained } = this.parts;
     user.allowAll('admin', name);
     checkKey(key, limits);
     if (isHiddenKey(key)) throw new TidelineError('bad-request', 'a hidden key cannot be erased');
@@ -408,7 +410,7 @@ export class WritePath {
       if (!results[0].ok) throw ifPresent;
       return { partition, offset: lastOffset };
     }
-    const plain = (): Promise<ProducedRecords> => producer.append({ topic: name, partition: own }, admitted, 'quorum');
+    const plain = (): Promise<ProducedRecords> => this.appends.own({ topic: name, partition: own }, admitted);
     const append = { user, idempotencyKey: null, deadlineMs: this.deadlineMs(), plain };
     const { partition, lastOffset } = await (constrained.has(name)
       ? constrained.step(topic, admitted, append)
@@ -439,10 +441,10 @@ export class WritePath {
   }
 
   private async appendCommand(user: User, topic: LogTopic, partition: number, record: RecordInput): Promise<Offset> {
-    const { admission, producer } = this.parts;
+    const { admission } = this.parts;
     const allowed = admission.allow(user, topic.name, [record], EXCEPTIONS.deadLetters);
     const admitted = allowed.map(admission.into(user, topic, partition, EXCEPTIONS.deadLetters));
-    return (await producer.append({ topic: topic.name, partition }, admitted, 'quorum')).lastOffset;
+    return (await this.appends.own({ topic: topic.name, partition }, admitted)).lastOffset;
   }
 
   /**
@@ -493,7 +495,7 @@ export class WritePath {
     user.allowSome('write', target.topic);
     checkPartition(await this.parts.topics.topic(target.topic), target.partition);
     this.parts.constrained.refuseSession(target.topic, 'method-not-allowed');
-    return this.parts.sessions.openSession(target);
+    return this.parts.clientLog.openSession(target);
   }
 
   private async writeEntry(

@@ -1,0 +1,53 @@
+import { KEY_BYTES_MAX, isHiddenKey, type TidelineError } from '#kernel';
+import type { LogRecord } from '#wire';
+import type { Gap } from './followed-state.js';
+import type { Lane } from './lane.js';
+import { recordBytesOf } from './round.js';
+
+/** Ends a run whose gap is yet to be stored. The offsets in a reason are Kafka's. */
+export class GapFound extends Error {
+  constructor(readonly gap: Gap) {
+    super(gap.reason);
+  }
+}
+
+export const lostAfter = (partition: number, offset: number): GapFound =>
+  new GapFound({
+    reason: `Kafka has lost the records of partition ${partition} from offset ${offset} on, which this topic has`,
+    resume: { partition, next: offset + 1, goesBack: true },
+  });
+
+/** Returns the gap that has ended a lane's tail, or else the error. */
+export const endOfTail = ({ partition, fetched, next }: Lane, error: TidelineError): Error => {
+  if (error.code !== 'offset-out-of-range') return error;
+  const { divergedAfter, logStartOffset = 0 } = error.details as Record<string, number | undefined>;
+  // Records that were only fetched are no loss to the topic, and the next run fetches what Kafka has now.
+  if (divergedAfter !== undefined)
+    return divergedAfter + 1 >= next && fetched > next ? error : lostAfter(partition, divergedAfter);
+  return new GapFound({
+    reason:
+      logStartOffset > fetched
+        ? `Kafka has deleted the offsets ${next - 1} to ${logStartOffset - 2} of partition ${partition} before they were read`
+        : `Kafka has compacted partition ${partition}, which was not read for longer than delete.retention.ms, so deletions may be missing`,
+  });
+};
+
+/** Returns why no topic can have the record, or null. */
+const refusalOf = (record: LogRecord, recordBytesMax: number): string | null => {
+  const { key } = record;
+  if (key !== null && key.length > KEY_BYTES_MAX) return `has a key of more than ${KEY_BYTES_MAX} bytes`;
+  if (key !== null && isHiddenKey(key)) return 'has a key that Tideline keeps for itself';
+  const bytes = recordBytesOf(record);
+  return bytes > recordBytesMax ? `has ${bytes} bytes, and the limit is ${recordBytesMax} (--record-bytes-max)` : null;
+};
+
+/** Returns the gap that a lane's next record shows, or null. */
+export const gapAt = (lane: Lane, record: LogRecord, recordBytesMax: number): GapFound | null => {
+  const { partition } = lane;
+  const { offset } = record;
+  if (offset <= lane.replayedTo && lane.headTerm > lane.progress.termMax) return lostAfter(partition, offset - 1);
+  const refusal = refusalOf(record, recordBytesMax);
+  if (refusal === null) return null;
+  const reason = `the record at offset ${offset - 1} of Kafka's partition ${partition} ${refusal}`;
+  return new GapFound({ reason, resume: { partition, next: offset + 1, goesBack: false }, recordBytesMax });
+};
