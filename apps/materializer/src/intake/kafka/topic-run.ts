@@ -154,7 +154,8 @@ export class TopicRun {
     const isBehind = ({ partition, next, end }: Lane): boolean =>
       next <= Math.min(end!.stable, due.ends[partition]?.stable ?? 0);
     const hides = ({ partition, end }: Lane): boolean => end!.stable < (due.ends[partition]?.written ?? 0);
-    if (due.askedAt - state.grownAt < GROWTH_MS && lanes.some(isBehind))
+    const hasRecords = lanes.some(isBehind);
+    if (hasRecords && due.askedAt - state.grownAt < GROWTH_MS)
       for (let pauses = 0; pauses === 0 || (pauses < MOVE.pausesMax && lanes.some(hides)); pauses++) {
         await pause(scheduler, MOVE.pauseMs);
         await this.ask();
@@ -168,8 +169,9 @@ export class TopicRun {
     state.heardAt = due.askedAt;
     this.time.advance(0);
     this.passes++;
-    if (clock.monotonicMs() - this.saved.atMs >= (this.saved.isOutdated ? BUSY_SAVE_MS : IDLE_SAVE_MS))
-      this.saveAside();
+    // A topic that has come to rest is saved soon. Otherwise, a later run could take Kafka's deletion of appended records for a gap.
+    const saveMs = !this.saved.isOutdated ? IDLE_SAVE_MS : hasRecords ? BUSY_SAVE_MS : 0;
+    if (clock.monotonicMs() - this.saved.atMs >= saveMs) this.saveAside();
   }
 
   /** Asks until Kafka answers. */
@@ -258,8 +260,8 @@ export class TopicRun {
     for (;;) {
       this.assertRuns();
       const { isUrgent, isWanted } = this.nextPass;
-      const isBusy = isWanted || this.lanes.some(({ fetched, next }) => fetched > next);
-      const restMs = isBusy ? BUSY_PASS_MS : this.saved.isOutdated ? BUSY_SAVE_MS : IDLE_PASS_MS;
+      const isBusy = isWanted || this.saved.isOutdated || this.lanes.some(({ fetched, next }) => fetched > next);
+      const restMs = isBusy ? BUSY_PASS_MS : IDLE_PASS_MS;
       const leftMs = beganMs + restMs - this.parts.clock.monotonicMs();
       if (isUrgent || leftMs <= 0) return;
       await this.untilWoken(Math.ceil(leftMs));
