@@ -331,6 +331,9 @@ export class ProducerLane<Receipt extends AppendReceipt> {
         batch.bytes,
         session ? { low: session.id, high: 0, sequence: ++session.lastSequence } : idempotencySession(randomUUID()),
       );
+    } else if (batch.sessionsTried > 0) {
+      // The topic has moved to Kafka, and has no sessions any more.
+      setBatchSession((batch.bytes = Buffer.from(batch.bytes)), { low: 0, high: 0, sequence: 0 });
     }
     batch.order = this.sent++;
     this.inflight++;
