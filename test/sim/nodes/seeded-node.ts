@@ -25,6 +25,7 @@ import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
 import type { SimulatedProcess } from './simulated-process.js';
+import { TeamSource } from './follow/team-kafka.js';
 import type { Simulation } from './simulation.js';
 import { exportsOf } from './views-text.js';
 
@@ -127,7 +128,8 @@ export class SeededNode {
     };
     const logger = new TidelineLogger({ ...options, logFormat: 'json', sink: { write } });
     const platform = openPlatform(options, { logger, machine: this.machineOf(process, port) });
-    const app = await createApp(platform, StandaloneModule.forRoot(platform, { views: exportsOf(views) }));
+    const openKafka = (): TeamSource => new TeamSource(this.simulation.teamKafka, process.io, this.simulation);
+    const app = await createApp(platform, StandaloneModule.forRoot(platform, { views: exportsOf(views), openKafka }));
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,
       process: port,

@@ -4,6 +4,7 @@ import { MemoryNetwork } from '../../../libs/net/src/testing/index.js';
 import { EventQueue } from '../event-queue.js';
 import { Trace } from '../trace.js';
 import { replaceGlobals } from './process-globals.js';
+import { TeamKafka } from './follow/team-kafka.js';
 import { SimulatedHttp } from './simulated-http.js';
 import { SimulatedProcess } from './simulated-process.js';
 
@@ -34,6 +35,8 @@ export class Simulation {
   private failure: Error | null = null;
   /** The tables that the outlets of every `--postgres` write. */
   readonly tables = new MemoryTables();
+  /** The Kafka of every `--kafka-follow`. */
+  readonly teamKafka = new TeamKafka();
   private postgres: MemoryDatabase | null = null;
 
   constructor(
