@@ -101,7 +101,9 @@ const makeViewHost = (
     intake: cluster &&
       beats && {
         source,
-        kafka: kafka ? { source: kafka, topics: options.kafkaFollow, isWritable: options.kafkaWrite } : null,
+        kafka: kafka
+          ? { source: kafka, topics: options.kafkaFollow, isWritable: options.kafkaWrite, snapshots: store }
+          : null,
         node: beats.node,
         cluster,
         declared,

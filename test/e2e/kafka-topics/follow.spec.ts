@@ -1,9 +1,13 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { z } from 'zod';
-import { count, events, table, topic } from '#views';
+import { count, events, fold, table, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
+import { untilTrue } from '../../support/until-true.js';
 
 const customers = topic('customers', { value: z.any(), partitions: 2 });
 const rows = topic('rows', { value: z.object({ id: z.number(), text: z.string(), n: z.number() }) });
@@ -120,4 +124,28 @@ test("Debezium's large columns are filled in, its truncation clears every partit
   change('c', { id: 3, text: 'long', n: 0 });
   expect(await read('sizes', 'long')).toMatchObject({ n: 1 });
   await expect(node.client.topic(rows).set('1', { id: 1, text: '', n: 0 })).rejects.toThrow('Kafka Connect');
+});
+
+test('a topic that was read directly is followed only with a stated start, since its totals begin anew', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'tideline-follow-'));
+  const sum = fold(clicks, { name: 'sum', version: 1, initial: 0, on: { click: (all, n) => all + n } });
+  const within = async (options: object, use: (url: string) => Promise<void>) => {
+    const other = await startTestNode({
+      views: [sum],
+      options: { kafka: `127.0.0.1:${broker.address.port}`, 'data-dir': dataDir, ...options },
+    });
+    await use(other.url).finally(() => other.stop());
+  };
+  const expectSum = async (url: string) =>
+    expect(await (await fetch(`${url}/v1/views/sum/entries/z`)).text()).toBe('5');
+  produce('clicks', 0, 'z', 5);
+  await within({ 'kafka-topics': 'clicks' }, async (url) => {
+    await expectSum(url);
+    await fetch(`${url}/v1/views/sum/snapshots`, { method: 'POST' });
+  });
+  await within({ 'kafka-follow': 'clicks' }, (url) =>
+    untilTrue('the report', async () => (await (await fetch(`${url}/v1/cluster`)).text()).includes('clicks:earliest')),
+  );
+  await within({ 'kafka-follow': 'clicks:earliest' }, expectSum);
+  rmSync(dataDir, { recursive: true });
 });

@@ -2,6 +2,7 @@ import type { ClusterDescription, TopicSource } from '#command-log';
 import { KAFKA_INTAKE, TidelineError, toTidelineError, type GivenTopicSettings } from '#kernel';
 import type { DeclaredTopic, DeclaredTopics } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
+import type { SnapshotStore } from '../../snapshots/snapshot-store.js';
 import { runnerOf } from '../intake-runner.js';
 import type { Start } from './followed-state.js';
 import { TopicIntake, type TopicIntakeParts } from './topic-intake.js';
@@ -11,6 +12,7 @@ export interface KafkaIntakeOptions {
   /** The topics of `--kafka-follow`. */
   readonly topics: readonly { readonly name: string; readonly start: Start | null }[];
   readonly isWritable: boolean;
+  readonly snapshots: Pick<SnapshotStore, 'sources'>;
 }
 
 /** The intakes of the topics that follow Kafka. Each topic has a node of its own that runs it, so the topics spread over the nodes. */
@@ -81,16 +83,20 @@ export class KafkaIntake {
 
   /** Returns the settings that a new topic has unless its declaration states others. @throws (rejects) TidelineError `bad-request` */
   async defaultsOf({ name, kind, settings }: DeclaredTopic): Promise<GivenTopicSettings> {
-    const { source } = this.parts;
-    try {
-      const { partitions } = await source.topic(name);
-      if (settings.retention !== undefined || settings.compact !== undefined) return { partitions };
-      if (kind === 'values' && settings.view?.kind !== 'none') return { partitions, compact: true };
-      return { partitions, retention: { ms: await source.retentionMsOf(name) } };
-    } catch (cause) {
+    const { source, snapshots, topics } = this.parts;
+    const waits = (cause: unknown): never => {
       throw new TidelineError('bad-request', `it waits for Kafka's topic: ${toTidelineError(cause).message}`, {
         cause,
       });
+    };
+    const { id, partitions } = await source.topic(name).catch(waits);
+    const hasStart = topics.some((topic) => topic.name === name && topic.start !== null);
+    if (!hasStart && snapshots.sources(id).some(({ view }) => view !== name)) {
+      const message = `this node has read it by --kafka-topics, and its views may count records that Kafka no longer has. To compute them anew from what Kafka has, name it as ${name}:earliest`;
+      throw new TidelineError('bad-request', message);
     }
+    if (settings.retention !== undefined || settings.compact !== undefined) return { partitions };
+    if (kind === 'values' && settings.view?.kind !== 'none') return { partitions, compact: true };
+    return { partitions, retention: { ms: await source.retentionMsOf(name).catch(waits) } };
   }
 }
