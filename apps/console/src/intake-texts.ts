@@ -1,7 +1,7 @@
 import type { Followed } from '#api';
 import { countText } from './counts';
 
-const SOURCE_NAMES: Readonly<Record<string, string>> = { postgres: 'PostgreSQL' };
+const SOURCE_NAMES: Readonly<Record<string, string>> = { postgres: 'PostgreSQL', kafka: 'Kafka' };
 
 export const sourceName = (source: string): string => SOURCE_NAMES[source] ?? source;
 

@@ -10,11 +10,14 @@ import { terminalText } from '../terminal-text.js';
 const GAP_NOTES = `
 Events cannot be copied again. So after a lost slot, a failover or a restore, a
 topic of an outbox or of messages may lack some, and the status has intake-gap.
-Send those events again if you need them. It needs the right admin on the topic.`;
+Send those events again if you need them. A topic that follows Kafka stops at a
+gap, and then goes on with the next record that Kafka has.
+It needs the right admin on the topic.`;
 
 const REMOVE_NOTES = `
 The topics keep their entries and take writes, and are not bound again. Take
-postgres out of their declarations. With the last topic, the slot is dropped,
+them out of --kafka-follow, or take postgres out of their declarations.
+With the last topic of PostgreSQL, the slot is dropped,
 so that PostgreSQL retains nothing more for the cluster. So is the publication,
 unless another role owns it. Outlets go on until their declarations lack into.
 Run it while the nodes still have --postgres. It needs the right admin, and
@@ -45,7 +48,7 @@ const list = async (command: Command): Promise<void> => {
 
 const confirmRemoval = async (command: Command, topic: string | undefined): Promise<void> => {
   if (topic === undefined) {
-    console.error('No topic will follow PostgreSQL any more, and the slot will be dropped.');
+    console.error('No topic will follow PostgreSQL or Kafka any more, and a slot will be dropped.');
     return confirmClusterId('intake remove', (await restJson<Cluster>(command, 'GET', '/v1/cluster')).id);
   }
   return confirmByTyping({
@@ -58,7 +61,9 @@ const confirmRemoval = async (command: Command, topic: string | undefined): Prom
 
 /** `tideline intake list|accept-gap|remove`. */
 export const registerIntakeCommands = (program: Command): void => {
-  const intake = program.command('intake').description('the topics that follow PostgreSQL: list, accept-gap, remove');
+  const intake = program
+    .command('intake')
+    .description('the topics that follow PostgreSQL or Kafka: list, accept-gap, remove');
 
   intake
     .command('list')
@@ -86,10 +91,12 @@ export const registerIntakeCommands = (program: Command): void => {
     .action(async (topic: string | undefined, { yes = false }: { yes?: boolean }, command: Command) => {
       const format = formatOf(command);
       if (!yes) await confirmRemoval(command, topic);
+      const before = await withClient(command, ({ client }) => client.describe());
+      const dropsSlot = topic === undefined && before.topics.some(({ intake: source }) => source === 'postgres');
       const path = topic === undefined ? '/v1/cluster/intake' : pathOf(topic);
       const { topics } = await asWrite(restJson<IntakeChange>(command, 'DELETE', path));
       if (format === 'json') printObject(format, { topics });
       else console.log(topics.length > 0 ? `ordinary topics from now on: ${topics.join(', ')}` : 'no topic was bound');
-      if (format !== 'json' && topic === undefined && topics.length > 0) console.log(LEFTOVERS);
+      if (format !== 'json' && dropsSlot) console.log(LEFTOVERS);
     });
 };

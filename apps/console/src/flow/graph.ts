@@ -84,7 +84,8 @@ const topicBox = (topic: Topic, view: View | undefined, { topics, problems }: Su
 });
 
 const sourceBox = (source: string, { topics, problems, intakes }: Lists): Box => {
-  const intake = intakes?.find((each) => each.source === source);
+  // Several nodes may run the intakes of one Kafka.
+  const intake = intakes?.filter((each) => each.source === source).sort((a, b) => (b.lagMs ?? 0) - (a.lagMs ?? 0))[0];
   const bound = topics.filter((topic) => topic.intake === source);
   const troubles = troublesOfSource(intake, bound, problems);
   return {

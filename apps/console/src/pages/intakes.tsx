@@ -24,7 +24,7 @@ export const Intakes = ({ of: intakes }: { of: readonly Intake[] | undefined }):
         ]}
       >
         {intakes.map(({ source, label, state, node, lagMs, lagBytes, retainedBytes }) => (
-          <tr key={source}>
+          <tr key={`${source} ${node}`}>
             <th>
               {sourceName(source)} <code>{label}</code>
             </th>

@@ -7,7 +7,7 @@ const changed = (description: string) => ({ 200: json(description, object({ topi
 
 const REMOVAL =
   'It needs the right `admin` on the whole cluster. A topic keeps its entries, takes writes, and is not bound again. ' +
-  'With the last topic, the slot is dropped in PostgreSQL, and so is a publication that the role owns.';
+  'With the last topic of PostgreSQL, its slot is dropped, and so is a publication that the role owns.';
 
 /** Operations that change what an intake follows, or let an outlet go on. `GET /v1/cluster` and the topics' descriptions show its state. */
 export const intakeOperations = ({ intakes, outletStates }: GatewayServices) => [
@@ -15,7 +15,7 @@ export const intakeOperations = ({ intakes, outletStates }: GatewayServices) => 
     id: 'acceptGap',
     route: 'POST /v1/topics/:topic/intake/accept-gap',
     summary: 'Accepts that a followed topic may lack events, which ends the problem `intake-gap`',
-    description: 'It needs the right `admin` on the topic.',
+    description: 'A topic that follows Kafka then goes on after the gap. It needs the right `admin` on the topic.',
     answers: changed('The topic, if it had a gap'),
     run: async ({ topic }, { user }) => ({
       json: { topics: await intakes.acceptGap(user, topic) } satisfies IntakeChange,
