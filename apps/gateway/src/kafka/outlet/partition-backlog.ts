@@ -20,7 +20,7 @@ interface ReadPage extends OutletPage {
   readonly logTime: number;
 }
 
-/** Reads one partition ahead of its outlet. A partition that cannot be read holds up no other one. */
+/** Reads one partition ahead of its outlet. A partition that cannot be read does not end the run. */
 export class PartitionBacklog {
   /** The pages that have unpublished records. */
   pages: ReadPage[] = [];

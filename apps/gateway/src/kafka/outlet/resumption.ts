@@ -85,7 +85,9 @@ export const resumption = (
   for (const gap of isBegun ? state.gaps : []) {
     if (!gap.isAccepted || !(gap.isLasting || isAhead(gap, positions))) continue;
     const { partition, ...change } = gap.remedy!;
-    positions[partition] = { ...positions[partition], ...change };
+    // A run that has stood still may know an acceptance that another run has used already.
+    if (positions[partition].count === state.positions[partition].count)
+      positions[partition] = { ...positions[partition], ...change };
   }
   const hasParents = topic.splits?.some(({ fences }) => fences.some((fence, i) => positions[i].next < fence));
   if (isBegun ? state.positions.length < topic.partitions : hasParents) reasons.add(SPLIT);
