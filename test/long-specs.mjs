@@ -37,6 +37,7 @@ export const SHARES = {
     'test/sim/nodes/intake/stream-time.',
     'test/sim/nodes/membership.',
     'test/sim/nodes/outlet/',
+    'test/sim/nodes/publish/',
     'test/sim/nodes/stream-status.',
   ],
   operations: ['test/processes/'],

@@ -10,6 +10,7 @@
  *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
  *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
  *     npm run sim -- --outlet --seeds 50 [--only split]        whole nodes that fill a table in memory
+ *     npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -20,6 +21,7 @@ import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mu
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
+import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
 import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
@@ -45,6 +47,7 @@ const { values: options } = parseArgs({
     'whole-nodes': { type: 'boolean', default: false },
     intake: { type: 'boolean', default: false },
     outlet: { type: 'boolean', default: false },
+    publish: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -66,16 +69,19 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
-const kind = options.intake ? 'intake' : options.outlet ? 'outlet' : options['whole-nodes'] ? 'nodes' : null;
+const kind =
+  (['intake', 'outlet', 'publish'] as const).find((name) => options[name]) ?? (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
 const mutants: Readonly<Record<string, readonly Replacement[]>> =
-  kind === null ? MUTANTS : { nodes: NODE_MUTANTS, intake: INTAKE_MUTANTS, outlet: OUTLET_MUTANTS }[kind];
+  kind === null
+    ? MUTANTS
+    : { nodes: NODE_MUTANTS, intake: INTAKE_MUTANTS, outlet: OUTLET_MUTANTS, publish: PUBLISH_MUTANTS }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes, --intake or --outlet');
+  reject('--only and --verbose need --nodes, --intake, --outlet or --publish');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -116,8 +122,11 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const { FAULT_NAMES: ofOutlet, runOutlet } = (await import(
     join(program, 'nodes', 'outlet', 'run.js')
   )) as typeof import('./nodes/outlet/run.js');
-  const names = { nodes: CHORE_NAMES, intake: FAULT_NAMES, outlet: ofOutlet }[kind!];
-  const runOne = { nodes: runLife, intake: runIntake, outlet: runOutlet }[kind!];
+  const publish = (await import(
+    join(program, 'nodes', 'publish', 'run.js')
+  )) as typeof import('./nodes/publish/run.js');
+  const names = { nodes: CHORE_NAMES, intake: FAULT_NAMES, outlet: ofOutlet, publish: publish.FAULT_NAMES }[kind!];
+  const runOne = { nodes: runLife, intake: runIntake, outlet: runOutlet, publish: publish.runPublish }[kind!];
   const { only, verbose } = options;
   if (only !== undefined && !names.includes(only))
     reject(`${kind === 'nodes' ? 'chores' : 'faults'}: ${names.join(', ')}`);

@@ -4,15 +4,22 @@ import { MUTANTS, SCENARIO_MUTANTS, replaceTexts } from './mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
+import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
 
 const DIST = join(import.meta.dirname, '..', '..', 'dist');
 
-test.each(Object.entries({ ...MUTANTS, ...SCENARIO_MUTANTS, ...NODE_MUTANTS, ...INTAKE_MUTANTS, ...OUTLET_MUTANTS }))(
-  'the mutant %s applies to the compiled program',
-  (_name, replacements) => {
-    expect(() => replaceTexts(replacements, DIST)).not.toThrow();
-  },
-);
+test.each(
+  Object.entries({
+    ...MUTANTS,
+    ...SCENARIO_MUTANTS,
+    ...NODE_MUTANTS,
+    ...INTAKE_MUTANTS,
+    ...OUTLET_MUTANTS,
+    ...PUBLISH_MUTANTS,
+  }),
+)('the mutant %s applies to the compiled program', (_name, replacements) => {
+  expect(() => replaceTexts(replacements, DIST)).not.toThrow();
+});
 
 test.each([
   ['a text that is not there', 'no such text', 0],

@@ -7,6 +7,8 @@ import { EventEmitter } from 'node:events';
 import { LogProcess } from '#apps/raft-log';
 import { StandaloneModule } from '#apps/standalone';
 import type { Catalog } from '#catalog';
+import type { ClusterAdmin } from '#command-log';
+import type { TopicSinks } from '#kafka-log';
 import { META_GROUP } from '#kernel';
 import {
   TidelineLogger,
@@ -88,6 +90,11 @@ export class SeededNode {
     return this.running && this.log?.node.group(META_GROUP)?.isLeader === true;
   }
 
+  /** The running process's own way to change the cluster, for what no seeded door offers. */
+  get admin(): ClusterAdmin {
+    return this.log!.commandLog.ports.cluster!;
+  }
+
   isReady(): Promise<boolean> {
     return fetch(`${this.url}/readyz`).then(
       ({ ok }) => ok,
@@ -129,7 +136,12 @@ export class SeededNode {
     const logger = new TidelineLogger({ ...options, logFormat: 'json', sink: { write } });
     const platform = openPlatform(options, { logger, machine: this.machineOf(process, port) });
     const openKafka = (): TeamSource => new TeamSource(this.simulation.teamKafka, process.io, this.simulation);
-    const app = await createApp(platform, StandaloneModule.forRoot(platform, { views: exportsOf(views), openKafka }));
+    const kafkaSinks: TopicSinks = (names) =>
+      this.simulation.kafkaTarget.sink(names, { server: this.simulation.test.io, client: process.io });
+    const app = await createApp(
+      platform,
+      StandaloneModule.forRoot(platform, { views: exportsOf(views), openKafka, kafkaSinks }),
+    );
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,
       process: port,

@@ -1,4 +1,5 @@
 import { SeededRng, randomBelow, type Clock } from '#kernel';
+import { MemoryKafka } from '../../../libs/kafka-log/src/testing/index.js';
 import { MemoryDatabase, MemoryTables } from '../../../libs/kernel/src/testing/index.js';
 import { MemoryNetwork } from '../../../libs/net/src/testing/index.js';
 import { EventQueue } from '../event-queue.js';
@@ -37,6 +38,8 @@ export class Simulation {
   readonly tables = new MemoryTables();
   /** The Kafka of every `--kafka-follow`. */
   readonly teamKafka = new TeamKafka();
+  /** The Kafka that every `--kafka-publish` writes. */
+  readonly kafkaTarget = new MemoryKafka();
   private postgres: MemoryDatabase | null = null;
 
   constructor(
