@@ -14,6 +14,8 @@ export const SHARES = {
     'test/e2e/kafka/transactional-clients.',
     'test/e2e/kafka-topics/oauth.',
     'test/e2e/kafka-topics/real-broker.',
+    'test/e2e/kafka-topics/round-trip/',
+    'test/e2e/kafka-topics/same-application.',
     'test/e2e/postgres/',
     'test/e2e/redis/other-languages.',
     'test/e2e/redis/python.',

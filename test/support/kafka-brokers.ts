@@ -141,7 +141,9 @@ export class KafkaBrokers {
   }
 
   async remove(): Promise<void> {
-    await this.stop();
+    // Their data are deleted, so an orderly end would only take time.
+    for (const node of this.state.nodes) if (runs(node)) this.signal(node.id, 'SIGKILL');
+    await untilTrue('the brokers to end', async () => !this.state.nodes.some(runs));
     rmSync(this.state.folder, { recursive: true, force: true });
   }
 

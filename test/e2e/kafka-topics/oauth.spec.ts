@@ -2,11 +2,14 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { z } from 'zod';
+import { events, topic } from '#views/package';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
-import { TokenServer, createAnew } from '../../../libs/kafka-log/src/testing/index.js';
+import { TokenServer } from '../../../libs/kafka-log/src/testing/index.js';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { KafkaBrokers, SHORT_LIVED, hasKafkaBroker } from '../../support/kafka-brokers.js';
+import { KafkaTopics } from '../../support/kafka-topics.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const LISTENER = 'listener.name.sasl_plaintext.oauthbearer';
@@ -35,12 +38,14 @@ if (hasKafkaBroker) {
   let ports: ReservedPorts;
   let server: TokenServer;
   let brokers: KafkaBrokers;
+  let topics: KafkaTopics;
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'tideline-test-'));
     [ports, server] = await Promise.all([reservePorts(1), TokenServer.start()]);
     const extra = {
       'sasl.enabled.mechanisms': 'OAUTHBEARER',
+      'offsets.topic.num.partitions': 1,
       'connections.max.reauth.ms': 2_000,
       'sasl.oauthbearer.jwks.endpoint.url': `${server.origin}/keys`,
       'sasl.oauthbearer.expected.audience': 'kafka',
@@ -49,14 +54,15 @@ if (hasKafkaBroker) {
     };
     const javaOptions = [...SHORT_LIVED, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${server.origin}/keys`];
     brokers = await KafkaBrokers.start(ports.basePort, { extra, javaOptions });
-    await createAnew({ host: '127.0.0.1', port: ports.basePort }, 'customers', 1, {});
+    topics = new KafkaTopics(brokers.addresses);
+    await topics.create(['customers', 'clicks'], 1);
   });
   beforeEach(() => {
     Object.assign(server, { lifetimeSeconds: 3, audience: 'kafka', failure: null });
     server.issued.length = 0;
   });
   afterAll(async () => {
-    await Promise.all([brokers?.remove(), server.close()]);
+    await Promise.all([topics?.close(), brokers?.remove(), server.close()]);
     ports.release();
     rmSync(folder, { recursive: true });
   });
@@ -65,7 +71,7 @@ if (hasKafkaBroker) {
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   };
-  const start = async (more: Readonly<Record<string, string>> = {}): Promise<TestNode> => {
+  const start = async (more: Readonly<Record<string, string>>, views: readonly unknown[] = []): Promise<TestNode> => {
     const login = exampleIn('properties')
       .replace('https://login.example', server.origin)
       .replace('=line', `=${TokenServer.SECRET}`);
@@ -75,7 +81,7 @@ if (hasKafkaBroker) {
     );
     const kafka = `127.0.0.1:${ports.basePort + 20}`;
     const options = { kafka, 'kafka-config': config, 'kafka-topics': 'customers', 'kafka-write': 'true', ...more };
-    const node = await startTestNode({ options });
+    const node = await startTestNode({ options, views });
     cleanups.push(() => node.stop());
     return node;
   };
@@ -86,18 +92,33 @@ if (hasKafkaBroker) {
   };
 
   test('no write or read fails while tokens and logins expire, and a failing token server is reported until it heals', async () => {
-    const node = await start();
+    const [clicks, copies] = ['clicks', 'copies'].map((name) => topic(name, { events: { click: z.int() } }));
+    const copying = events(clicks).to(copies, { name: 'copies', version: 1 });
+    const node = await start({ 'kafka-follow': 'clicks', 'kafka-publish': 'copies' }, [copying]);
+    const sent: string[] = [];
+    const writeBoth = async (): Promise<void> => {
+      const value = String(sent.length);
+      sent.push(value);
+      await writeAndRead(node, value);
+      await node.client.append('clicks', [{ key: 'ann', type: 'click', value }]);
+    };
     await untilHealthy(node);
-    let count = 0;
-    await untilTrue('five tokens', async () => {
-      await writeAndRead(node, String(count++));
-      return server.issued.length >= 5;
+    const tokens = server.issued.length + 4;
+    await untilTrue('four further tokens', async () => {
+      await writeBoth();
+      return server.issued.length >= tokens;
     });
     server.failure = [503, TokenServer.SECRET];
     await untilReported(node, /the token server \S+ gives no token for Kafka: status 503/);
     server.failure = null;
     await untilHealthy(node);
-    await writeAndRead(node, 'healed');
+    await writeBoth();
+    const copied: string[] = [];
+    await untilTrue(
+      'the copies',
+      async () => copied.push(...(await topics.take('copies')).map(({ value }) => String(value))) >= sent.length,
+    );
+    expect(copied).toEqual(sent);
   });
 
   test("a module's token that the broker refuses is reported until the module gives another", async () => {
