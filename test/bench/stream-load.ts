@@ -15,8 +15,8 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
 };
 /** Kafka's default with `exactly_once_v2`. */
 export const COMMIT_INTERVAL_MS = 100;
+export const CLICKS_PER_VISIT = 10;
 
-const CLICKS_PER_VISIT = 10;
 const PAGES = 1009;
 const BATCH_RECORDS = 4000;
 const PROBES = 30;

@@ -12,6 +12,7 @@ import { getRest } from './get-rest.js';
 import { growth } from './growth.js';
 import { idle } from './idle.js';
 import { kafkaConsume, kafkaLatency } from './kafka-consume.js';
+import { kafkaFollow } from './kafka-follow.js';
 import { kafkaProduce } from './kafka-produce.js';
 import { kafkaCommits, kafkaExactlyOnce } from './kafka-transactions.js';
 import { kafkaGet, kafkaLoad } from './kafka-views.js';
@@ -75,6 +76,7 @@ export const benchmarks: readonly Benchmark[] = [
   backup,
   kafkaLoad,
   kafkaGet,
+  kafkaFollow,
   leaderKill,
   regions,
   farCopy,

@@ -51,7 +51,7 @@ const NO_STREAMS =
 
 type Run = () => Promise<Sample>;
 
-const underLoad = (
+export const underLoad = (
   { launcher }: TidelineCluster,
   client: TidelineClient,
   [source, ...targets]: readonly string[],
@@ -88,7 +88,7 @@ const underLoad = (
 };
 
 /** `plain` takes the same load without a stream. */
-const runOf = (which: string, events: number, system: StreamsUnderLoad, plain?: StreamsUnderLoad): Run => {
+export const runOf = (which: string, events: number, system: StreamsUnderLoad, plain?: StreamsUnderLoad): Run => {
   let runs = 0;
   if (which === 'latency') return () => writeToRead(system, ++runs);
   const [rounds, plainRounds] = [new Rounds(system, events), plain && new Rounds(plain, events)];
@@ -115,7 +115,7 @@ const growthOf = (system: StreamsUnderLoad, events: number): Run => {
   };
 };
 
-const contender = (run: Run, warmUps: number, parts: Pick<Contender, 'description' | 'stop'>): Contender => ({
+export const contender = (run: Run, warmUps: number, parts: Pick<Contender, 'description' | 'stop'>): Contender => ({
   ...parts,
   run,
   warmUp: async () => {
@@ -123,7 +123,7 @@ const contender = (run: Run, warmUps: number, parts: Pick<Contender, 'descriptio
   },
 });
 
-const sizeOf = (which: string, seconds: number): { readonly events: number; readonly warmUps: number } => ({
+export const sizeOf = (which: string, seconds: number): { readonly events: number; readonly warmUps: number } => ({
   events: seconds >= FULL_SIZE_SECONDS ? EVENTS : EVENTS_OF_A_SHORT_RUN,
   warmUps: seconds >= FULL_SIZE_SECONDS && which !== 'memory' && which !== 'latency' ? WARM_UP_ROUNDS : 1,
 });
@@ -135,7 +135,7 @@ interface StreamNode {
   readonly stop: () => Promise<void>;
 }
 
-const writeViews = (directory: string): string =>
+export const writeViews = (directory: string): string =>
   copyViewsFile(new URL('../stream-views.js', import.meta.url), directory);
 
 /** Starts a node that has these topics. The streams of other cases are not hosted, since their sources are missing. */

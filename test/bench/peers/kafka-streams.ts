@@ -34,17 +34,18 @@ interface Application extends Pick<ViewUnderLoad, 'pids' | 'append'> {
 
 type Started<System> = Promise<(System & Pick<Application, 'stop'>) | null>;
 
-/** Starts one broker and a Kafka Streams application. Returns null if there is no broker to start. */
-const start = async (directory: string, { file, args, topics }: Program): Promise<Application | null> => {
-  if (!hasKafkaBroker) return null;
-  const classPath = kafkaClassPath(directory, join(PEERS, 'kafka-streams.pom.xml'));
-  const brokers = await KafkaBrokers.start(await freeBasePort(1), { extra: BROKER });
-  const kafka = new Kafka({ brokers: [brokers.addresses], logLevel: logLevel.NOTHING, retry: { retries: 10 } });
+export interface LoadedBrokers extends Omit<Application, 'ask'> {
+  readonly addresses: string;
+}
+
+/** Starts brokers with these topics, and a producer for the first one. */
+export const startBrokers = async (count: number, topics: Program['topics']): Promise<LoadedBrokers> => {
+  const brokers = await KafkaBrokers.start(await freeBasePort(1), { brokers: count, extra: BROKER });
+  const { addresses, pids } = brokers;
+  const kafka = new Kafka({ brokers: addresses.split(','), logLevel: logLevel.NOTHING, retry: { retries: 10 } });
   const [admin, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })];
-  const program = [join(PEERS, file), brokers.addresses, join(directory, 'streams'), ...args];
-  const children: ReturnType<typeof spawn>[] = [];
   const stop = async (): Promise<void> => {
-    await Promise.all([admin.disconnect(), producer.disconnect(), stopAll(children)]);
+    await Promise.all([admin.disconnect(), producer.disconnect()]);
     await brokers.remove();
   };
   try {
@@ -53,6 +54,31 @@ const start = async (directory: string, { file, args, topics }: Program): Promis
     // kafkajs gives up if the broker does not know a new topic yet.
     await untilTrue('the topics', async () => (await admin.listTopics()).length >= topics.length, 60_000);
     for (const { topic, rows } of topics) if (rows) await producer.send({ topic, messages: rows });
+    const [{ topic }] = topics;
+    const append = (rows: readonly Row[]): Promise<unknown> => producer.send({ topic, messages: [...rows] });
+    return { addresses, pids, append, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+};
+
+/** Starts brokers and a Kafka Streams application. Returns null if there is no broker to start. */
+const start = async (
+  directory: string,
+  { file, args, topics }: Program,
+  brokerCount = 1,
+): Promise<Application | null> => {
+  if (!hasKafkaBroker) return null;
+  const classPath = kafkaClassPath(directory, join(PEERS, 'kafka-streams.pom.xml'));
+  const brokers = await startBrokers(brokerCount, topics);
+  const program = [join(PEERS, file), brokers.addresses, join(directory, 'streams'), ...args];
+  const children: ReturnType<typeof spawn>[] = [];
+  const stop = async (): Promise<void> => {
+    await stopAll(children);
+    await brokers.stop();
+  };
+  try {
     const child = spawn('java', ['-Xmx2g', '-cp', classPath, ...program], { stdio: ['pipe', 'pipe', 'inherit'] });
     children.push(child);
     const answers = createInterface(child.stdout)[Symbol.asyncIterator]();
@@ -66,9 +92,7 @@ const start = async (directory: string, { file, args, topics }: Program): Promis
       }
     };
     await ask('running');
-    const [{ topic }] = topics;
-    const append = (rows: readonly Row[]): Promise<unknown> => producer.send({ topic, messages: [...rows] });
-    return { pids: [child.pid!, ...brokers.pids], append, ask, stop };
+    return { pids: [child.pid!, ...brokers.pids], append: brokers.append, ask, stop };
   } catch (error) {
     await stop();
     throw error;
@@ -92,9 +116,17 @@ export const startFlightViews = async (directory: string, topic: string): Starte
 };
 
 /** Starts ClickStreams.java with one of its cases. */
-export const startClickStreams = async (directory: string, which: string): Started<StreamsUnderLoad> => {
+export const startClickStreams = async (
+  directory: string,
+  which: string,
+  brokerCount = 1,
+): Started<StreamsUnderLoad> => {
   const topics = TOPICS[which].map((topic) => ({ topic, numPartitions: PARTITIONS }));
-  const app = await start(directory, { file: 'ClickStreams.java', args: [which, String(COMMIT_INTERVAL_MS)], topics });
+  const app = await start(
+    directory,
+    { file: 'ClickStreams.java', args: [which, String(COMMIT_INTERVAL_MS)], topics },
+    brokerCount,
+  );
   return (
     app && {
       ...app,
