@@ -7,7 +7,6 @@ import { count, events, fold, table, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
-import { untilTrue } from '../../support/until-true.js';
 
 const customers = topic('customers', { value: z.any(), partitions: 2 });
 const rows = topic('rows', { value: z.object({ id: z.number(), text: z.string(), n: z.number() }) });
@@ -143,9 +142,7 @@ test('a topic that was read directly is followed only with a stated start, since
     await expectSum(url);
     await fetch(`${url}/v1/views/sum/snapshots`, { method: 'POST' });
   });
-  await within({ 'kafka-follow': 'clicks' }, (url) =>
-    untilTrue('the report', async () => (await (await fetch(`${url}/v1/cluster`)).text()).includes('clicks:earliest')),
-  );
+  await expect(within({ 'kafka-follow': 'clicks' }, expectSum)).rejects.toThrow('name it as clicks:earliest');
   await within({ 'kafka-follow': 'clicks:earliest' }, expectSum);
   rmSync(dataDir, { recursive: true });
 });
