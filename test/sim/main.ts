@@ -10,6 +10,7 @@
  *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
  *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
  *     npm run sim -- --outlet --seeds 50 [--only split]        whole nodes that fill a table in memory
+ *     npm run sim -- --follow --seeds 50                       whole nodes that follow a Kafka in memory
  *     npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
  */
 import { execFileSync } from 'node:child_process';
@@ -18,6 +19,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { differenceOfTraces } from './checkers/same-trace.js';
 import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
+import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
@@ -47,6 +49,7 @@ const { values: options } = parseArgs({
     'whole-nodes': { type: 'boolean', default: false },
     intake: { type: 'boolean', default: false },
     outlet: { type: 'boolean', default: false },
+    follow: { type: 'boolean', default: false },
     publish: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
@@ -70,18 +73,25 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
 const kind =
-  (['intake', 'outlet', 'publish'] as const).find((name) => options[name]) ?? (options['whole-nodes'] ? 'nodes' : null);
+  (['intake', 'outlet', 'follow', 'publish'] as const).find((name) => options[name]) ??
+  (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
 const mutants: Readonly<Record<string, readonly Replacement[]>> =
   kind === null
     ? MUTANTS
-    : { nodes: NODE_MUTANTS, intake: INTAKE_MUTANTS, outlet: OUTLET_MUTANTS, publish: PUBLISH_MUTANTS }[kind];
+    : {
+        nodes: NODE_MUTANTS,
+        intake: INTAKE_MUTANTS,
+        outlet: OUTLET_MUTANTS,
+        follow: FOLLOW_MUTANTS,
+        publish: PUBLISH_MUTANTS,
+      }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes, --intake, --outlet or --publish');
+  reject('--only and --verbose need --nodes, --intake, --outlet, --follow or --publish');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -122,11 +132,24 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const { FAULT_NAMES: ofOutlet, runOutlet } = (await import(
     join(program, 'nodes', 'outlet', 'run.js')
   )) as typeof import('./nodes/outlet/run.js');
+  const follow = (await import(join(program, 'nodes', 'follow', 'run.js'))) as typeof import('./nodes/follow/run.js');
   const publish = (await import(
     join(program, 'nodes', 'publish', 'run.js')
   )) as typeof import('./nodes/publish/run.js');
-  const names = { nodes: CHORE_NAMES, intake: FAULT_NAMES, outlet: ofOutlet, publish: publish.FAULT_NAMES }[kind!];
-  const runOne = { nodes: runLife, intake: runIntake, outlet: runOutlet, publish: publish.runPublish }[kind!];
+  const names = {
+    nodes: CHORE_NAMES,
+    intake: FAULT_NAMES,
+    outlet: ofOutlet,
+    follow: follow.FAULT_NAMES,
+    publish: publish.FAULT_NAMES,
+  }[kind!];
+  const runOne = {
+    nodes: runLife,
+    intake: runIntake,
+    outlet: runOutlet,
+    follow: follow.runFollow,
+    publish: publish.runPublish,
+  }[kind!];
   const { only, verbose } = options;
   if (only !== undefined && !names.includes(only))
     reject(`${kind === 'nodes' ? 'chores' : 'faults'}: ${names.join(', ')}`);

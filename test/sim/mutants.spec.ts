@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { MUTANTS, SCENARIO_MUTANTS, replaceTexts } from './mutants.js';
+import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
@@ -15,6 +16,7 @@ test.each(
     ...NODE_MUTANTS,
     ...INTAKE_MUTANTS,
     ...OUTLET_MUTANTS,
+    ...FOLLOW_MUTANTS,
     ...PUBLISH_MUTANTS,
   }),
 )('the mutant %s applies to the compiled program', (_name, replacements) => {
