@@ -409,7 +409,10 @@ export const components = {
       description: 'Time of the last complete backup; null if there is none, absent if it is not known',
     }),
     intakes: Type.Optional({ ...array(intake), description: 'The sources that topics follow' }),
-    outlets: Type.Optional({ ...array(outlet), description: 'The tables that topics fill' }),
+    outlets: Type.Optional({
+      ...array(outlet),
+      description: 'The tables that topics fill, and the topics that are published to Kafka',
+    }),
     problems: array(
       object(all(string, 'code', 'detail'), {
         isWarning: { ...boolean, description: 'The problem names a danger, while everything works' },
