@@ -42,7 +42,7 @@ test.each([
   [{ 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '5000' }, { ms: 5000 }, { kind: 'map' }],
   [{ 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '7200000' }, { ms: 7_200_000 }, { kind: 'map' }],
   [{ 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' }, HOUR, { defaultTtlMs: 86_400_000 }],
-  [{ 'retention.bytes': '1000' }, { ms: null, bytes: 8000 }, { kind: 'none' }],
+  [{ 'retention.ms': '-1', 'retention.bytes': '1000' }, { ms: null, bytes: 8000 }, { kind: 'none' }],
   [{ 'retention.ms': '0' }, { ms: 1, bytes: null }, { kind: 'none' }],
   [{ 'retention.ms': '9223372036854775807', 'retention.bytes': '9007199254740991' }, ALL, { kind: 'none' }],
 ])('the configs %j give the retention %j and the view %j, and read back', (configs, retention, view) => {
@@ -55,7 +55,8 @@ test.each([
 test('a topic without configs is described as compacted alone only if its log is never trimmed', () => {
   expect(promised(native(ALL))).toBe('compact -1 -1');
   expect(promised(native({ ms: 5000, bytes: 8000 }))).toBe('compact,delete 5000 1000');
-  expect(promised(native('state'))).toBe('delete 0 -1');
+  expect(promised(native('state'))).toBe('compact 0 -1');
+  expect(alteration(native('state'), edits({ 'retention.ms': '3600000' })).retention).toEqual(HOUR);
 });
 
 test('a change of the policy starts or stops the retention that was given earlier', () => {
@@ -110,4 +111,34 @@ test('a topic that was compacted by its settings is described by its TTL and its
   expect(promised(topic)).toBe('compact -1 -1');
   expect(configsOf(topic)).toContainEqual({ name: 'max.compaction.lag.ms', value: '5000', isSet: true });
   expect(promised({ ...topic, view: { kind: 'map', defaultTtlMs: 9000 } })).toBe('compact,delete 9000 -1');
+});
+
+const NEVER = { 'min.compaction.lag.ms': String(Number.MAX_SAFE_INTEGER) };
+const BY_SIZE = { ms: null, bytes: 8000 };
+const SIZE_ALONE = { 'retention.ms': '-1', 'retention.bytes': '1000' };
+
+test.each<[Partial<ConfiguredTopic>, Record<string, string>]>([
+  [{}, { 'cleanup.policy': 'compact', ...NEVER }],
+  [{ configs: { 'cleanup.policy': 'compact' } }, { 'cleanup.policy': 'compact', ...NEVER }],
+  [{ configs: { 'cleanup.policy': 'delete' } }, { 'cleanup.policy': 'delete', 'retention.ms': '-1' }],
+  [{ retention: HOUR }, { 'cleanup.policy': 'compact,delete', 'retention.ms': '3600000', ...NEVER }],
+  [{ retention: BY_SIZE }, { 'cleanup.policy': 'compact,delete', ...SIZE_ALONE, ...NEVER }],
+  [{ hasEvents: true }, { 'retention.ms': '-1' }],
+  [{ hasEvents: true, retention: HOUR }, { 'retention.ms': '3600000' }],
+  [{ view: { kind: 'none' } }, { 'retention.ms': '-1' }],
+  [created({ 'retention.bytes': '1000' }), SIZE_ALONE],
+  [{ view: { kind: 'none' }, retention: BY_SIZE }, SIZE_ALONE],
+  [{ view: { kind: 'none' }, retention: 'state' }, { 'retention.ms': '0' }],
+  [{ retention: 'state' }, { 'cleanup.policy': 'compact', 'retention.ms': '0' }],
+  [{ compact: true, retention: HOUR }, { 'cleanup.policy': 'compact' }],
+  [{ compact: true }, { 'cleanup.policy': 'compact', ...NEVER }],
+  [
+    { compact: true, configs: { 'cleanup.policy': 'delete' } },
+    { 'cleanup.policy': 'delete', 'retention.ms': '-1' },
+  ],
+])('a Kafka topic keeps what one with %j does, given the set configs %j', (settings, configs) => {
+  const topic = { ...native(ALL), ...settings };
+  const set = configsOf(topic).filter(({ isSet }) => isSet);
+  expect(Object.fromEntries(set.map(({ name, value }) => [name, value]))).toEqual(configs);
+  expect(alteration(topic, replacingAll(topic, set)).retention).toBeNull();
 });

@@ -25,6 +25,8 @@ import { CONFIG_TABLE, IN_SYNC_MIN, UNLIMITED, checkedValue, definitionOf, isLis
 export interface ConfiguredTopic extends WithConfigs {
   readonly view: { readonly kind: 'map' | 'none'; readonly defaultTtlMs?: number | null };
   readonly compact?: boolean;
+  /** True if the topic is declared with events. They may lack keys, which a compacted topic of Kafka refuses. */
+  readonly hasEvents?: boolean;
   readonly retention: Retention;
   readonly partitions: number;
   /** The copies that each partition is to have. */
@@ -60,12 +62,14 @@ const majorityOf = (copies: number): number => Math.floor(copies / 2) + 1;
 /** Returns the configs that say what a consumer can expect of a topic with these settings. Defaults are left out. */
 const impliedConfigs = (topic: ConfiguredTopic): TopicConfigs => {
   const { view, retention, partitions } = topic;
-  // The log of a topic with this retention keeps no record for any certain time.
-  if (retention === 'state') return { [RETENTION_MS]: '0' };
+  // The log of a topic with this retention keeps no record for any certain time. Its view keeps every key.
+  if (retention === 'state')
+    return { ...(view.kind === 'map' && { [CLEANUP_POLICY]: 'compact' }), [RETENTION_MS]: '0' };
   const { ms, bytes } = retention;
   if (topic.compact) return impliedByCompaction(topic, ms);
   return {
-    ...(view.kind === 'map' && { [CLEANUP_POLICY]: allowsTrimming(retention) ? 'compact,delete' : 'compact' }),
+    ...(view.kind === 'map' &&
+      !topic.hasEvents && { [CLEANUP_POLICY]: allowsTrimming(retention) ? 'compact,delete' : 'compact' }),
     ...(ms !== null && { [RETENTION_MS]: String(ms) }),
     ...(bytes !== null && { [RETENTION_BYTES]: String(Math.floor(bytes / partitions)) }),
   };
@@ -84,8 +88,19 @@ const impliedByCompaction = (topic: ConfiguredTopic, historyMs: number | null): 
   return { ...policy, [lagMs > HISTORY_DEFAULT.ms ? COMPACTION_LAG_MS_MIN : COMPACTION_LAG_MS_MAX]: String(lagMs) };
 };
 
-/** The configs that were given, and those that follow from settings which were made in other ways. */
-const setConfigsOf = (topic: ConfiguredTopic): TopicConfigs => ({ ...impliedConfigs(topic), ...topic.configs });
+/**
+ * The configs that were given, and those that follow from settings which were made in other ways. MirrorMaker copies only these. So they
+ * also say where the topic keeps more than Kafka's defaults would: records beyond seven days, and the earlier records of a key.
+ */
+const setConfigsOf = (topic: ConfiguredTopic): TopicConfigs => {
+  const set = { ...impliedConfigs(topic), ...topic.configs };
+  const keepsReplaced = !topic.compact && topic.retention !== 'state' && !(COMPACTION_LAG_MS_MAX in set);
+  return {
+    ...(!keepsEveryKey(set) && { [RETENTION_MS]: UNLIMITED }),
+    ...(hasCompactPolicy(set) && keepsReplaced && { [COMPACTION_LAG_MS_MIN]: String(Number.MAX_SAFE_INTEGER) }),
+    ...set,
+  };
+};
 
 /** Returns all configs of a topic with their current values. */
 export const configsOf = (topic: ConfiguredTopic): readonly DescribedConfig[] => {
@@ -191,11 +206,15 @@ export const alteration = (
     return { configs: { ...changes, ...(isTtlImplied && { [RETENTION_MS]: set[RETENTION_MS] }) }, retention: null };
   }
   // Without a policy of its own, a topic with a view would be described by the policy that the view implies.
-  const policy = after[CLEANUP_POLICY] ?? (topic.view.kind === 'map' ? 'delete' : null);
+  // The policy that `state` implies ends with that retention.
+  const stated = topic.retention === 'state' ? changedConfigs(topic.configs, changes) : after;
+  const policy = stated[CLEANUP_POLICY] ?? (topic.view.kind === 'map' ? 'delete' : null);
   const limits = { [RETENTION_MS]: after[RETENTION_MS] ?? null, [RETENTION_BYTES]: after[RETENTION_BYTES] ?? null };
   return {
     configs: { ...changes, ...limits, [CLEANUP_POLICY]: policy },
-    retention: topic.compact ? historyOf(after, topic) : retentionOf(after, topic.partitions),
+    retention: topic.compact
+      ? historyOf(after, topic)
+      : retentionOf(changedConfigs(after, { [CLEANUP_POLICY]: policy }), topic.partitions),
   };
 };
 

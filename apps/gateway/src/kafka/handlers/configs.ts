@@ -46,7 +46,8 @@ export const topicOf = async (name: string, { server, client }: KafkaCall): Prom
   const { topics } = await server.services.topics.describe(client.user);
   const found = topics.find((topic) => topic.name === name);
   if (found === undefined) throw new TidelineError('unknown-topic', `there is no topic ${name}`);
-  return { ...found, partitions: found.partitions.length, replicas: found.partitions[0].replicas.length };
+  const hasEvents = server.services.declared.byName.get(name)?.kind === 'events';
+  return { ...found, hasEvents, partitions: found.partitions.length, replicas: found.partitions[0].replicas.length };
 };
 
 const configsOfResource = async (
