@@ -6,6 +6,7 @@ import type { HostedPartition, PartitionHost } from './partition/hosted-partitio
 import type { HostedView } from './partition/hosted-view.js';
 import { replayOptionsOf, type ReplayParts } from './partition/replay.js';
 import { StartSources, type StartSourcesOptions } from './partition/start-sources.js';
+import { ExternalBeginning } from './projections/external-beginning.js';
 import type { HeldVersions } from './projections/held-versions.js';
 import { StateMigration } from './projections/state-migration.js';
 import { VersionBeginning } from './projections/version-beginning.js';
@@ -45,7 +46,7 @@ export class SourceFactory implements ReplayParts {
     const version =
       definition instanceof StreamDefinition
         ? new StreamBeginning({ ...beginning, replays: this, streams })
-        : definition && new VersionBeginning(beginning);
+        : definition && (shared === null ? new VersionBeginning(beginning) : new ExternalBeginning(beginning));
     const source = { topicId, view: name, partition: asPartitionId(partition) };
     const { loads } = this;
     return new StartSources({

@@ -80,8 +80,11 @@ export class TopicCreation {
   start(): void {
     const { declared, options, warn } = this.parts;
     for (const { name, settings } of declared.byName.values()) {
-      if (options.kafkaTopics.includes(name) && Object.keys(settings).length > 0)
-        warn(`topic ${name} is one of Kafka: it is created and changed there, and its declared settings do not apply`);
+      const ignored = Object.keys(settings).filter((key) => key !== 'view' || settings.view?.kind !== 'none');
+      if (options.kafkaTopics.includes(name) && ignored.length > 0)
+        warn(
+          `topic ${name} is one of Kafka: it is created and changed there, and its declared settings do not apply: ${ignored.join(', ')}`,
+        );
     }
     void this.round();
   }

@@ -2,7 +2,7 @@ import { Logger } from '@nestjs/common';
 import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
-import { toTidelineError } from '#kernel';
+import { toTidelineError, shownViewOf } from '#kernel';
 import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry, type Machine } from '#platform';
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
@@ -24,11 +24,11 @@ const LOG_EVERY_MS = 1_000;
 const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
   if (problem !== null) return problem;
   const how = restoring === null ? 'is being built' : `${restoring.percent} % restored, from ${restoring.source}`;
-  return `view ${view}, partition ${partition}: ${how}`;
+  return `view ${shownViewOf(view)}, partition ${partition}: ${how}`;
 };
 
 const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy): string => {
-  const lacks = `the archive of view ${view}, partition ${partition} lacks entries of other hosts`;
+  const lacks = `the archive of view ${shownViewOf(view)}, partition ${partition} lacks entries of other hosts`;
   return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
 };
 

@@ -72,6 +72,7 @@ import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './
 import { HostedStreams } from './streams/hosted-streams.js';
 import { SourceFactory } from './source-factory.js';
 import { followStartRecords } from './maintenance/start-upkeep.js';
+import { MovedKeys } from './projections/moved-keys.js';
 import { HeldVersions } from './projections/held-versions.js';
 import { SourceHosts, type SourceHostsOptions } from './derived/source-hosts.js';
 import { HostPlacement } from './partition/placement.js';
@@ -153,6 +154,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   /** Pages of archives are copied one after the other. */
   private readonly pages = new ConcurrencyLimit(1);
   private readonly forwardings = new WeakMap<PartitionStart, ExpiryForwarding>();
+  private readonly movedKeys = new WeakMap<HostedView, MovedKeys>();
 
   constructor(private readonly options: ViewHostOptions) {
     const { log, cluster, bookmarks, archive, snapshots, clock, scheduler, declared } = options;
@@ -241,7 +243,7 @@ export class ViewHost implements VersionHost, ViewCopies {
         events.next({ type: 'code-changed', view: source.view, text: codeChangeText(source, codeChange) });
       expiry.follow(partition);
       sortKeysAhead(partition.view, partition, parts);
-      if (partition.origin !== null)
+      if (partition.origin !== null && partition.projection === null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);
       // `named` would throw for a version that another partition has rejected.
@@ -294,7 +296,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     }
     for (const view of views.values()) {
       const topic = topics.find(({ id }) => id === view.topicId);
-      if (topic !== undefined && (view.definition === null || view.shared === null)) this.addPartitions(view, topic);
+      if (topic !== undefined) this.addPartitions(view, topic);
     }
     this.projected.follow(topics);
     this.derived.follow(topics);
@@ -346,6 +348,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       starts: new Map(),
       shares: new Map(),
     };
+    if (MovedKeys.concerns(view)) this.movedKeys.set(view, new MovedKeys(this.parts));
     this.hosted.set(name, view);
     this.place(view);
     return view;
@@ -387,7 +390,10 @@ export class ViewHost implements VersionHost, ViewCopies {
       events.next({ type: 'snapshot-failed', view: name, partition, error });
     const sources = this.sources.of(hosted, partition, parts, { mapOptions, report });
     const { archive, ...rest } = parts;
-    const hosts = (): string[] => this.placement.otherHostsOf(this.placement.described(source.topicId, partition)!);
+    const hosts = (): string[] =>
+      hosted.shared !== null
+        ? this.placement.peers
+        : this.placement.otherHostsOf(this.placement.described(source.topicId, partition)!);
     const copy =
       settings.archive === true && archive && store && peers
         ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })
@@ -400,6 +406,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     crossFences(start, hosted, parts);
     start.opened.subscribe((opened) => this.streams.follow(opened, this.rounds));
     start.opened.subscribe((opened) => this.outlets?.follow(opened));
+    start.opened.subscribe((opened) => this.movedKeys.get(hosted)?.follow(opened));
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.placement.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);

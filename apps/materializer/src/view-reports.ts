@@ -1,5 +1,5 @@
 import { Logger } from '@nestjs/common';
-import { LATE_COMPACTION_NOTICE, confidential, viewNameOf, type Clock } from '#kernel';
+import { LATE_COMPACTION_NOTICE, confidential, shownViewOf, viewNameOf, type Clock } from '#kernel';
 import { reportOutletMetrics, type GaugeName, type Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import type { DigestMismatch, HostEvent } from './host-events.js';
@@ -33,10 +33,14 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
   const changed = new Set<string>();
   const handedOver = new Set<string>();
   return (event) => {
-    const where = 'partition' in event ? `view ${event.view}, partition ${event.partition}` : `view ${event.view}`;
+    const where =
+      'partition' in event
+        ? `view ${shownViewOf(event.view)}, partition ${event.partition}`
+        : `view ${shownViewOf(event.view)}`;
     switch (event.type) {
       case 'version-served':
-        new Logger('Projections').log(`${where}: version ${event.version} is served`);
+        if (shownViewOf(event.view) === event.view)
+          new Logger('Projections').log(`${where}: version ${event.version} is served`);
         break;
       case 'version-rejected':
         new Logger('Projections').error(`${where} is rejected: ${event.reason}`);

@@ -10,7 +10,7 @@ import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
 import { closeKafkaAccess, kafkaSourceOf } from './kafka-access.js';
 import { KafkaOutletsModule } from './kafka-outlets.module.js';
-import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
+import { DECLARED_KAFKA_VIEWS, KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
 export interface StandaloneParts {
   /** Views and declared topics. Other values are skipped, so the list may be `Object.values(views)` of a module. */
@@ -62,9 +62,10 @@ export class StandaloneModule {
       viewQuery: { useExisting: VIEW_QUERY },
       declared: { useExisting: DeclaredTopics },
     });
-    const imports = [raftLog, materializer, gateway];
+    const imports = [raftLog, log, materializer, gateway];
     if (platform.options.kafkaPublish.length > 0)
       imports.push(KafkaOutletsModule.forRoot(platform, [raftLog, gateway], parts.kafkaSinks));
-    return { module: StandaloneModule, imports, exports: [materializer] };
+    const providers = hasKafka ? [DECLARED_KAFKA_VIEWS] : [];
+    return { module: StandaloneModule, imports, providers, exports: [materializer] };
   }
 }

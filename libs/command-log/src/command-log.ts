@@ -49,22 +49,25 @@ export interface LogTopic extends WithConfigs, WithSplits {
 }
 
 /**
- * A topic that other programs write. Its log may begin at any offset and still counts as complete: the missing records were replaced,
+ * A topic that other programs write. Its log may begin at any offset, and for its map view it is still complete: the missing records were replaced,
  * deleted or too old. Its log time advances only with writes.
  */
 export interface SharedTopic {
   /** Time after which tombstones leave the log, so that an older snapshot may hold deleted entries; null if they never leave. */
   readonly snapshotAgeMsMax: number | null;
+  /** True if records leave the log once their keys have later ones. */
+  readonly compacts?: boolean;
   /** True if a key may be in any partition; else it is where `partitionOf` says. */
   readonly hasKeysInAnyPartition: boolean;
   readonly findings: readonly SharedFinding[];
 }
 
 /**
- * What a shared topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, or a change
- * whose key is JSON without a schema. A log learns this only from the records that it reads, so snapshots keep it.
+ * What a shared topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
+ * whose key is JSON without a schema, any change of a table, or a timestamp ahead of the clock, after which nodes have different log times.
+ * A log learns this only from the records that it reads, so snapshots keep it.
  */
-export type SharedFinding = 'misplaced-keys' | 'decoded' | 'bare-keys';
+export type SharedFinding = 'misplaced-keys' | 'decoded' | 'bare-keys' | 'changes' | 'early-times';
 
 export interface TailOptions {
   readonly creditBytes?: number;
@@ -78,6 +81,8 @@ export interface TailOptions {
     readonly findings: readonly SharedFinding[];
     readonly heardAtMs?: number;
   };
+  /** For a shared topic: the tail goes on even if compaction may have removed unread deletions. */
+  readonly passesGaps?: boolean;
 }
 
 export interface AppendOptions {
@@ -92,7 +97,7 @@ export interface AppendOptions {
   readonly usesReserve?: boolean;
 }
 
-export interface LogPage extends FetchResult {
+export interface LogPage extends FetchResult, Pick<TailChunk, 'hasGaps'> {
   /** Present if some of the batches are stored compressed. */
   readonly wasPacked?: true;
 }
@@ -121,6 +126,8 @@ export interface BarrierOptions {
 
 /** A piece of a tail. The source sends no more than the credit allows until chunks are released. */
 export interface TailChunk extends Tailed {
+  /** True if a shared topic's compaction has removed records of this range. */
+  readonly hasGaps?: boolean;
   /** Returns the chunk's bytes as credit. Call it once the chunk is processed. */
   release(): void;
 }

@@ -128,6 +128,7 @@ export class CommittedRecords {
         begin = offset;
       }
       if (timestamp > this.logTime) this.logTime = Math.min(timestamp, latest);
+      if (timestamp > latest) this.topic.findings.add('early-times');
       if (timestamp > TIMESTAMP_MAX) cursor.timestamp = TIMESTAMP_MAX;
       const { bytes, keyStart } = cursor;
       if (cursor.headerCount === 0 && staysUnchanged(bytes, keyStart, cursor.valueStart)) {

@@ -4,8 +4,8 @@ import {
   type AppendResult,
   type Barrier,
   type CommandLog,
-  type FetchResult,
   type LogExtent,
+  type LogPage,
   type LogTopic,
   type TailChunk,
   type TailOptions,
@@ -101,6 +101,16 @@ export class KafkaCommandLog implements CommandLog {
     return [...this.tails.hidden, ...this.topicList.warnings];
   }
 
+  /** The names of the topics whose views hold a table's rows, although Kafka deletes their records by age or size. */
+  get expiringTables(): readonly string[] {
+    return this.topicList.expiringTables;
+  }
+
+  /** Names the topics that have no map view from now on. */
+  omitViews(names: readonly string[]): void {
+    this.topicList.omitViews(names);
+  }
+
   async topic(name: string): Promise<LogTopic> {
     return (await this.topicList.find({ topic: name, partition: 0 })).logTopic;
   }
@@ -128,16 +138,17 @@ export class KafkaCommandLog implements CommandLog {
     target: Target,
     from: Offset,
     { maxBytes, maxWaitMs }: { readonly maxBytes: number; readonly maxWaitMs: number },
-  ): Promise<FetchResult> {
+  ): Promise<LogPage> {
     const topic = await this.topicList.find(target);
     const answer = await this.page(topic, target.partition, from, maxBytes);
     if (answer.errorCode === KafkaError.offsetOutOfRange) throw await this.outOfRange(target, from);
     if (answer.errorCode !== KafkaError.none) throw errorOfPartition(answer.errorCode, nameOf(target));
     const records = new CommittedRecords(this.options.clock, topic, target.partition);
-    const { batches, nextOffset } = await records.take(answer, from);
+    const { batches, nextOffset, hasGaps } = await records.take(answer, from);
     const found = {
       batches,
       nextOffset,
+      hasGaps,
       commitOffset: asOffset(answer.lastStableOffset),
       logStartOffset: offsetOfKafka(answer.logStartOffset),
     };
@@ -171,7 +182,11 @@ export class KafkaCommandLog implements CommandLog {
     }
   }
 
-  tail(target: Target, from: Offset, { creditBytes = CREDIT_BYTES, resumed }: TailOptions = {}): Observable<TailChunk> {
+  tail(
+    target: Target,
+    from: Offset,
+    { creditBytes = CREDIT_BYTES, resumed, passesGaps = false }: TailOptions = {},
+  ): Observable<TailChunk> {
     const leaderEpoch = (resumed?.term ?? 0) - 1;
     return defer(() => this.topicList.find(target)).pipe(
       switchMap((topic) => {
@@ -182,6 +197,7 @@ export class KafkaCommandLog implements CommandLog {
           from,
           leaderEpoch,
           creditBytes,
+          passesGaps,
           heardAtMs: resumed?.heardAtMs,
         });
       }),

@@ -15,6 +15,8 @@ const PASSING_ERRORS: readonly string[] = ['no-leader', 'connection-lost', 'unkn
 const RETRY_AFTER_MS_MAX = 60_000;
 /** A load finds the gaps of earlier compactions, and loading again would not help. So only a long silence counts during a load. */
 const LOAD_SILENCE_MS_MIN = 60_000;
+/** A tail counts as being at the end of its log for this long after an answer that said so. */
+const AT_END_MS = 5_000;
 const NO_BYTES = Buffer.alloc(0);
 
 export type PartitionAnswer = ResponseOf<typeof fetch>['topics'][number]['partitions'][number];
@@ -26,6 +28,7 @@ export interface TailRequest {
   /** The leader epoch of the record before `from`; −1: it is not known. */
   readonly leaderEpoch: number;
   readonly creditBytes: number;
+  readonly passesGaps: boolean;
   /** The wall time at which an earlier reader last had all records. */
   readonly heardAtMs?: number | undefined;
 }
@@ -65,6 +68,7 @@ export class PartitionTail {
   private failingSinceMs = 0;
   private cancelPause: (() => void) | null = null;
   private readonly creditBytes: number;
+  private readonly passesGaps: boolean;
   private readonly records: CommittedRecords;
 
   constructor(
@@ -78,6 +82,7 @@ export class PartitionTail {
     this.position = request.from;
     this.leaderEpoch = request.leaderEpoch;
     this.creditBytes = request.creditBytes;
+    this.passesGaps = request.passesGaps;
     this.lastResponseAtMs = request.heardAtMs ?? clock.wallMs();
     this.records = new CommittedRecords(clock, this.topic, this.partition);
     subscriber.add(() => this.cancelPause?.());
@@ -109,11 +114,14 @@ export class PartitionTail {
     if (nowMs - this.lastResponseAtMs > silentMsMax) this.doubtfulTo = end;
     this.hiddenRecords = Math.max(0, answer.highWatermark - answer.lastStableOffset);
     const { batches, nextOffset, leaderEpoch, hasGaps } = await this.records.take(answer, this.position);
-    if (hasGaps && this.position <= this.doubtfulTo) {
+    if (hasGaps && !this.passesGaps && this.position <= this.doubtfulTo) {
       const message = `deletions of topic ${name} may have disappeared while nothing was heard of it`;
       this.fail(new TidelineError('offset-out-of-range', message));
       return;
     }
+    // Kafka does not compact the end of a log. A gap there comes from a server whose own entries take offsets.
+    const wasAtEnd = !this.isBehind && nowMs - this.lastResponseAtMs < AT_END_MS;
+    const isCompacted = hasGaps && shared?.compacts === true && !wasAtEnd;
     this.lastResponseAtMs = nowMs;
     this.failures = 0;
     this.problem = null;
@@ -131,7 +139,7 @@ export class PartitionTail {
       this.heldBytes -= batches.length;
       this.owner.wake(this);
     };
-    this.subscriber.next({ batches, nextOffset, commitOffset: end, release });
+    this.subscriber.next({ batches, nextOffset, commitOffset: end, hasGaps: isCompacted, release });
   }
 
   /** Tells the reader where the log ends while its records cannot be delivered, so that it knows its lag. */

@@ -9,12 +9,22 @@ const DENIED_KEPT_MS = 300_000;
 
 export interface TopicSettings {
   readonly isCompacted: boolean;
+  /** False for a compacted topic whose lag is so long that no record is ever removed. */
+  readonly compacts: boolean;
+  /** Whether records are deleted by age or size. */
+  readonly isTrimmed: boolean;
   readonly retentionMs: number | null;
   readonly deletionsKeptMs: number;
 }
 
 /** For topics whose settings this node may not read. A day is Kafka's default of `delete.retention.ms`. */
-const UNKNOWN_SETTINGS: TopicSettings = { isCompacted: true, retentionMs: null, deletionsKeptMs: 24 * 3_600_000 };
+const UNKNOWN_SETTINGS: TopicSettings = {
+  isCompacted: true,
+  compacts: true,
+  isTrimmed: false,
+  retentionMs: null,
+  deletionsKeptMs: 24 * 3_600_000,
+};
 
 /** The settings of topics that matter to a view. They can change at any time. Reading them needs the right DESCRIBE_CONFIGS. */
 export class KnownSettings {
@@ -30,7 +40,13 @@ export class KnownSettings {
     const known = this.byTopicId.get(id);
     const nowMs = this.clock.monotonicMs();
     if (known !== undefined && nowMs < known.untilMs) return known.settings;
-    const configurationKeys = ['cleanup.policy', 'retention.ms', 'delete.retention.ms'];
+    const configurationKeys = [
+      'cleanup.policy',
+      'retention.ms',
+      'retention.bytes',
+      'delete.retention.ms',
+      'min.compaction.lag.ms',
+    ];
     const { results } = await this.brokers.askAny(describeConfigs, {
       resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys }],
     });
@@ -49,6 +65,10 @@ const settingsOf = (valueOf: (key: string) => string): TopicSettings => {
   const retentionMs = Number(valueOf('retention.ms'));
   return {
     isCompacted: policies.includes('compact'),
+    compacts: policies.includes('compact') && Number(valueOf('min.compaction.lag.ms')) < LIFETIME_MS_MAX,
+    isTrimmed:
+      policies.includes('delete') &&
+      ((retentionMs > 0 && retentionMs < LIFETIME_MS_MAX) || Number(valueOf('retention.bytes')) > 0),
     retentionMs: policies.includes('delete') && retentionMs > 0 ? Math.min(retentionMs, LIFETIME_MS_MAX) : null,
     deletionsKeptMs: Number(valueOf('delete.retention.ms')),
   };

@@ -28,6 +28,7 @@ export interface KafkaTopic {
   readonly uuid: Buffer;
   /** The broker that leads each partition, or NO_LEADER. */
   readonly leaders: readonly number[];
+  readonly settings: TopicSettings;
   readonly findings: TopicFindings;
   readonly documents: Documents;
 }
@@ -51,6 +52,7 @@ export class Topics implements FindingsListener {
   private asking: Promise<void> | null = null;
   private stopPolling: () => void = () => undefined;
   private closed = false;
+  private viewless: readonly string[] = [];
   /** The reason why a topic is unavailable, by its name. The empty name stands for all topics. */
   readonly problems = new Map<string, string>();
   /** True once the brokers have said which topics there are. */
@@ -109,7 +111,8 @@ export class Topics implements FindingsListener {
     this.isDescribed = true;
   }
 
-  private describe(topic: TopicMetadata, { isCompacted, retentionMs, deletionsKeptMs }: TopicSettings): KafkaTopic {
+  private describe(topic: TopicMetadata, settings: TopicSettings): KafkaTopic {
+    const { isCompacted, compacts, deletionsKeptMs } = settings;
     const { topicId, partitions } = topic;
     const name = topic.name!;
     const id = idOf(topic);
@@ -121,10 +124,28 @@ export class Topics implements FindingsListener {
     if (before !== undefined && before.leaders.length < partitions.length) findings.add('misplaced-keys');
     const leaders = Array.from(partitions, () => NO_LEADER);
     for (const { partition, leaderId } of partitions) leaders[partition] = leaderId;
-    const view = { kind: 'map', ...VIEW_DEFAULTS, defaultTtlMs: retentionMs } as const;
-    const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, ...sharedOf(findings) };
+    const view = this.viewOf(name, settings);
+    const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, compacts, ...sharedOf(findings) };
     const logTopic = { name, id, partitions: partitions.length, view, shared };
-    return { logTopic, uuid: Buffer.from(topicId), leaders, findings, documents };
+    return { logTopic, uuid: Buffer.from(topicId), leaders, settings, findings, documents };
+  }
+
+  private viewOf(name: string, { retentionMs }: TopicSettings): LogTopic['view'] {
+    return this.viewless.includes(name)
+      ? { kind: 'none', ...VIEW_DEFAULTS }
+      : { kind: 'map', ...VIEW_DEFAULTS, defaultTtlMs: retentionMs };
+  }
+
+  omitViews(names: readonly string[]): void {
+    this.viewless = names;
+    this.findingsChanged();
+  }
+
+  get expiringTables(): readonly string[] {
+    return [...this.known.values()]
+      .filter(({ settings, logTopic }) => settings.isTrimmed && logTopic.view.kind === 'map')
+      .filter(({ findings }) => findings.has('changes') || findings.has('bare-keys'))
+      .map(({ logTopic }) => logTopic.name);
   }
 
   private publish(): void {
@@ -136,7 +157,7 @@ export class Topics implements FindingsListener {
     this.known = new Map(
       [...this.known].map(([name, topic]) => {
         const shared = { ...topic.logTopic.shared!, ...sharedOf(topic.findings) };
-        return [name, { ...topic, logTopic: { ...topic.logTopic, shared } }];
+        return [name, { ...topic, logTopic: { ...topic.logTopic, view: this.viewOf(name, topic.settings), shared } }];
       }),
     );
     this.publish();

@@ -27,6 +27,9 @@ export const ownerOfPartials = (name: string): { readonly view: string; readonly
 /** Returns the name by which users know a hosted view, whose id may have a version, as totals@2, or be that of a hidden projection. */
 export const viewNameOf = (id: string): string => ownerOfPartials(id)?.view ?? id.split('@', 1)[0];
 
+/** Returns a hosted view's id for a message, in which a hidden projection has the name of its derived view. */
+export const shownViewOf = (id: string): string => ownerOfPartials(id)?.view ?? id;
+
 /** Returns the name that a stream has among the views. The prefix lets a stream have the name of its topic. */
 export const viewOfStream = (name: string): string => `stream.${name}`;
 

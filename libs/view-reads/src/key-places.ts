@@ -31,6 +31,8 @@ export class KeyPlaces {
     consistency: Consistency = LINEARIZABLE,
     deadlineMs: number = this.points.deadlineMs(undefined),
   ): Promise<PlaceOf> {
+    // Without a view, nothing knows where other producers have put a key.
+    if (view === topic.name && topic.view.kind === 'none') return (key) => partitionOf(key, topic.partitions);
     const wanted = withoutOffset(topic, consistency);
     const points = await Promise.all(
       partitionsOf(topic).map((partition) => this.points.pointFor(topic, partition, wanted, deadlineMs)),

@@ -56,7 +56,7 @@ export class ReadRounds implements StallCause {
     const errors = barriers.map((barrier, i) => {
       const { problem, input } = this.feeds[i];
       if (problem?.code === 'transaction-open') return problem;
-      return this.watches[i].errorFor({ reached: input.offset, awaited: viewOffsetOf(barrier) });
+      return this.feeds[i].stall ?? this.watches[i].errorFor({ reached: input.offset, awaited: viewOffsetOf(barrier) });
     });
     return errors.find((error) => error !== null) ?? null;
   }

@@ -4,6 +4,7 @@ import {
   Dataflow,
   Drift,
   InPlacePartition,
+  isLasting,
   isRejection,
   slowTicks,
   type DataflowLayout,
@@ -226,6 +227,10 @@ export class RunningView {
     const { dataflow, haltedSource, rejectedSource } = this;
     if (haltedSource !== null) this.rounds.waiters.failAll(this.haltedError!);
     if (rejectedSource !== null) this.rounds.waiters.failAll(rejectedSource);
+    // Readers would wait in vain for a source that cannot be built, or has stopped before the end of its log.
+    for (const { stall, problem, input, commitOffset } of this.feeds)
+      if (stall !== null && (isLasting(stall) || (problem === null && input.offset < commitOffset)))
+        this.rounds.waiters.failAll(stall);
     if (!this.isLive || dataflow.nextExpiries.some((time) => time <= this.host.clock.wallMs())) this.askItself();
     for (const feed of this.feeds) feed.maintain();
     if (this.feeds.some((feed) => feed.hasWork)) this.wake();

@@ -1,5 +1,5 @@
 import type { LogTopic, Target } from '#command-log';
-import { NO_OFFSET, TidelineError, asOffset, type Offset, type Scheduler } from '#kernel';
+import { NO_OFFSET, TidelineError, asOffset, toTidelineError, type Offset, type Scheduler } from '#kernel';
 import type { SourcePartition, Work } from '#views';
 import type { FeedRequest } from '#wire';
 import type { Observable } from 'rxjs';
@@ -45,6 +45,16 @@ export abstract class SourceReader<Input extends SourcePartition = SourcePartiti
   /** Whether the changes up to the offset are applied. An interrupted feed of a shared topic may have delivered records that are lost. */
   hasReached(offset: Offset): boolean {
     return this.input.offset >= offset && !(this.isShared && this.problem !== null);
+  }
+
+  /** Why the source of an external topic gets no further, or null if no cause is known. */
+  get stall(): TidelineError | null {
+    if (!this.isShared) return null;
+    try {
+      return this.parts.hosts.local.derived.sourceOf(this.requestFrom(NO_OFFSET)).haltedError;
+    } catch (error) {
+      return toTidelineError(error);
+    }
   }
 
   committed(offset: Offset): void {

@@ -1,4 +1,4 @@
-import { SLOTS, asOffset, type Clock, type TurnBudget, type Offset, type Scheduler } from '#kernel';
+import { LEVEL_OF, SLOTS, asOffset, type Clock, type TurnBudget, type Offset, type Scheduler } from '#kernel';
 import { snapshotServiceV1, type ViewPart } from '#wire';
 import type { Subject } from 'rxjs';
 import type { HostDifferences } from '../partition/host-differences.js';
@@ -117,8 +117,8 @@ export class DigestCheck {
   private async compareAll(): Promise<void> {
     const answers = await this.options.peers!.askAll(snapshotServiceV1.marks, undefined);
     for (const [hosted, start] of this.served()) {
-      // Two hosts of a shared topic have different log times, and so different digests.
-      if (hosted.shared !== null) continue;
+      // Hosts of 0.4.0 also give digests of external topics that cannot be compared.
+      if (hosted.shared !== null && hosted.level < LEVEL_OF.boundary) continue;
       const theirs = answers.flatMap(({ answer }) =>
         answer.parts.filter((part) => isSamePart(part, hosted.source)).map(({ marks }) => marks),
       );
@@ -143,7 +143,8 @@ export class DigestCheck {
     comparison.agreedOffset = asOffset(Math.max(comparison.agreedOffset, agreed));
     if (agreed > offset) comparison.differences = 0;
     if (agreed !== offset) this.options.differences.note(start, { ...hosted.source, agrees: agreed > offset });
-    if (agreed >= offset) return;
+    // On an external topic the minority may have the only complete states, so a difference is only reported.
+    if (agreed >= offset || hosted.shared !== null) return;
     if (comparison.differences === 0 && !(await this.checkMemory(hosted, start))) return;
     comparison.differences++;
     const digests = [own.get(offset)!, ...common.filter((mark) => mark.offset === offset).map(({ digest }) => digest)];
@@ -186,8 +187,8 @@ export const isSamePart = (a: ViewPart, b: ViewPart): boolean =>
   a.view === b.view && a.partition === b.partition && a.topicId === b.topicId;
 
 /** Returns the view's digest marks and its current digest. */
-export const marksOf = ({ view, stream }: HostedPartition): Digest[] => {
-  if (view.offset === 0) return [];
+export const marksOf = ({ view, stream, origin }: HostedPartition): Digest[] => {
+  if (view.offset === 0 || origin?.isComparable === false) return [];
   const isBetweenOffsets = view.isClearing || stream?.isWithinTimers === true;
   return [...view.marks.list(), ...(isBetweenOffsets ? [] : [{ offset: view.offset, digest: view.digest }])];
 };

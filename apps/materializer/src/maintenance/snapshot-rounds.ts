@@ -10,7 +10,7 @@ import {
   type Scheduler,
 } from '#kernel';
 import { RESULT_AWAITED_MS, snapshotVersionAt } from '#views';
-import { filter, type Subject } from 'rxjs';
+import { filter, startWith, take, type Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -188,6 +188,15 @@ export class SnapshotRounds {
     });
     // The view began elsewhere than at a snapshot of this host, or replaced one whose snapshots may be wrong.
     if (hosted.snapshotOffset < hosted.startOffset) this.request(hosted);
+    // Only a snapshot tells the next start that a projection of an external topic has begun.
+    else if (hosted.shared !== null && hosted.projection !== null && hosted.snapshotOffset === 0)
+      hosted.applied
+        .pipe(
+          startWith(hosted.view.offset),
+          filter((offset) => offset > 0),
+          take(1),
+        )
+        .subscribe(() => this.request(hosted));
   }
 
   private isDue({ backlog, snapshotLogBytes, snapshotViewBytes }: HostedPartition): boolean {

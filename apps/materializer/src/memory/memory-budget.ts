@@ -100,7 +100,7 @@ export class MemoryBudget {
     if (bytesMax === Infinity || this.recent.bytes < bytesMax) return null;
     const message =
       `the views take ${roughByteSize(this.recent.bytes)}, and --memory allows ${formatByteSize(bytesMax)}: nothing more is loaded until there is room. ` +
-      'Delete entries or topics of this cluster, raise --memory if the machine has more, or name fewer topics in --kafka-topics';
+      "Delete entries or topics of this cluster, raise --memory if the machine has more, name fewer topics in --kafka-topics, or declare them with view: { kind: 'none' }";
     return new TidelineError('not-ready', message);
   }
 

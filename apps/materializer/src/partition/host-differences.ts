@@ -34,7 +34,7 @@ export class HostDifferences {
         view,
         detail:
           `view ${view} differs between nodes, so reads depend on the node that answers. Its functions use something besides their ` +
-          'arguments, such as a variable, randomUUID or the time zone, or the nodes run different code: mend that, and raise its version',
+          'arguments, such as a variable, randomUUID or the time zone, or the nodes run different code, or have read different parts of an external topic: mend that, and raise its version',
       }));
   }
 }

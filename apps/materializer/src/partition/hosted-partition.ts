@@ -4,6 +4,7 @@ import {
   LEVEL_OF,
   THIS_PROGRAM,
   TidelineError,
+  shownViewOf,
   type Clock,
   type LogTime,
   type TurnBudget,
@@ -188,7 +189,7 @@ export class HostedPartition implements LogReader {
     this.lateEvents = new LateEvents(this, clock);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;
-    this.origin = shared && new SharedOrigin(host.log, target, view);
+    this.origin = shared && new SharedOrigin(host.log, target, view, projection !== null);
     this.snapshotViewBytes = view.bytes;
     this.evictedCount = view.evictedCount;
     this.lastTime = { logTime: this.logTime, atMs: clock.monotonicMs() };
@@ -381,9 +382,13 @@ export class HostedPartition implements LogReader {
       );
     }
     const { offset, reason } = halt;
-    return new TidelineError('view-halted', `view ${this.source.view} stopped before offset ${offset}: ${reason}`, {
-      details: { offset },
-    });
+    return new TidelineError(
+      'view-halted',
+      `view ${shownViewOf(this.source.view)} stopped before offset ${offset}: ${reason}`,
+      {
+        details: { offset },
+      },
+    );
   }
 
   /** Entries that have expired by this node's clock are not counted, since log time follows a moment later. */

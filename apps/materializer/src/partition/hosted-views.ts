@@ -1,5 +1,5 @@
 import type { CommandLog } from '#command-log';
-import { TidelineError, viewNameOf, type Clock } from '#kernel';
+import { TidelineError, viewNameOf, shownViewOf, type Clock } from '#kernel';
 import { lastingRefusal, type PartitionHealth } from '#views';
 import type { NodeProblem, PartitionPlace } from '#wire';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
@@ -80,24 +80,30 @@ export class HostedViews extends Map<string, HostedView> {
       assertVersion(name, { served: versions.serving?.definition!.version, versionMin, refusal: versions.refusal });
     const view = this.named(name);
     if (mayBeReplaced(view, partition))
-      throw new TidelineError('not-ready', `view ${name}, partition ${partition} waits to learn which version serves`);
+      throw new TidelineError(
+        'not-ready',
+        `view ${shownViewOf(name)}, partition ${partition} waits to learn which version serves`,
+      );
     const hosted = view.partitions[partition];
     if (hosted && !this.isLoaded(view)) return this.partition(name, view.partitions.indexOf(null));
     if (hosted) return hosted;
     if (hosted === undefined) {
-      throw new TidelineError('unknown-partition', `view ${name} has no partition ${partition}`, {
+      throw new TidelineError('unknown-partition', `view ${shownViewOf(name)} has no partition ${partition}`, {
         details: { view: name, partition },
       });
     }
     const start = view.starts.get(partition);
     if (start === undefined) {
-      throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
+      throw new TidelineError('not-ready', `view ${shownViewOf(name)}, partition ${partition} is on other nodes`);
     }
     if (start.memoryHalt !== null) throw start.memoryHalt.error;
     if (start.heldBy !== null) throw start.heldBy;
     const problem = start.health?.problem;
     if (start.lacksSource) throw lastingRefusal(problem!);
-    throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
+    throw new TidelineError(
+      'not-ready',
+      problem ?? `view ${shownViewOf(name)}, partition ${partition} is being restored`,
+    );
   }
 
   /** With the reason REPLACED, reads that wait on the view move to its successor. */
@@ -156,8 +162,10 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** The views that do not answer as they should, each with its first fault. */
   get problems(): NodeProblem[] {
-    const ofStarts = this.unrefusedStarts.flatMap(({ fault, source }) =>
-      fault === null ? [] : { ...fault, view: viewNameOf(source.view) },
+    const ofStarts = this.unrefusedStarts.flatMap(({ fault, source, served, sources }) =>
+      [fault ?? [], served?.origin?.problemsOf(sources.name) ?? []]
+        .flat()
+        .map((each) => ({ ...each, view: viewNameOf(source.view) })),
     );
     const hosted = (): object[] => [...this.starts, ...this.declared.values()];
     const differing = this.differences.problems((owner) => hosted().includes(owner));

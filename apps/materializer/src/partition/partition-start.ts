@@ -5,6 +5,7 @@ import {
   pause,
   repeatWithin,
   toTidelineError,
+  shownViewOf,
   type Offset,
   type Scheduler,
 } from '#kernel';
@@ -381,7 +382,10 @@ export class PartitionStart {
     const { view, partition } = this.source;
     const memoryError = (this.build?.partition ?? this.served)?.memoryError ?? null;
     const loaded = restoring === null ? '' : ` (${restoring.percent} % loaded)`;
-    const full = memoryError === null ? null : `view ${view}, partition ${partition}${loaded}: ${memoryError.message}`;
+    const full =
+      memoryError === null
+        ? null
+        : `view ${shownViewOf(view)}, partition ${partition}${loaded}: ${memoryError.message}`;
     const problem = this.problem?.message ?? full;
     return restoring === null && problem === null ? null : { view, partition, restoring, problem };
   }

@@ -75,6 +75,9 @@ export class HostPlacement {
 
   /** The addresses of the other hosts of this node's partitions, and of their ancestors, from which a child of a split is built. */
   get peers(): string[] {
+    // Every node reads the external topics.
+    if ([...this.topics.values()].some(({ sharedId }) => sharedId !== undefined))
+      return this.otherNodes.map(({ address }) => address);
     const needed = [...this.topics.values()].flatMap((topic) =>
       topic.partitions.flatMap((place, partition) =>
         this.isHostOf(place)
@@ -83,6 +86,13 @@ export class HostPlacement {
       ),
     );
     return this.othersAmong(needed);
+  }
+
+  /** The other nodes that host views. */
+  get otherNodes(): { readonly address: string; readonly alive: boolean }[] {
+    return this.nodes.flatMap(({ id, alive, addresses: { view: address } }) =>
+      id === this.node || address === undefined ? [] : { address, alive },
+    );
   }
 
   /** Returns the addresses of the partition's other hosts, if this node hosts it too. */

@@ -24,7 +24,11 @@ interface Origin {
   /** The retention that the entries' expiry was computed with. */
   readonly ttlMs: number | null;
   readonly findings: readonly SharedFinding[];
+  /** Absent before 0.5.0. */
+  readonly flaws?: readonly Flaw[];
 }
+/** Why a projection's states may be wrong: events were compacted before it read them, or one key has events in two partitions. */
+export type Flaw = 'compacted' | 'moved-keys';
 const ORIGIN_NOTE = 'shared';
 const DELETED_NOTE = 'shared-deleted-';
 const DELETIONS_PER_NOTE = 500;
@@ -33,6 +37,8 @@ const DELETIONS_MAX = 2_000_000;
 
 const originOf = ({ notes }: MapView): Origin | null =>
   JSON.parse(notes.get(ORIGIN_NOTE)?.toString() ?? 'null') as Origin | null;
+
+export const flawsOf = (snapshot: MapView): readonly Flaw[] => originOf(snapshot)?.flaws ?? [];
 
 /** Returns why a snapshot is not the map view that the topic's records would give now, or null if it is. */
 export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | null => {
@@ -51,20 +57,34 @@ export class SharedOrigin implements SharedRecords {
   readonly deletionChanges = new Subject<Buffer>();
   /** The offsets at which the term changes, rising. */
   private terms: { readonly from: number; readonly term: number }[];
-  private readonly findings: readonly SharedFinding[];
+  /** The findings of the snapshot that the view has started from. */
+  readonly findings: readonly SharedFinding[];
+  readonly flaws: Set<Flaw>;
+  lackedState?: NonNullable<SharedRecords['lackedState']>;
+  /** False during a first load, which finds the gaps of earlier compactions. */
+  private isLoaded: boolean;
   private readonly hasOnePartition: boolean;
 
   constructor(
     private readonly log: CommandLog,
     private readonly target: Target,
     private readonly view: MapView,
+    private readonly isProjection: boolean,
   ) {
     const origin = originOf(view);
     const partitions = log.topics.find(({ id }) => id === target.id)?.partitions ?? 1;
     this.terms = [{ from: 0, term: origin?.term ?? 0 }];
     // Keys stay where they were when partitions are added. A snapshot of 0.2.0 does not say where its keys are.
     const mayHaveMoved = origin === null ? view.entries > 0 && partitions > 1 : origin.partitions !== partitions;
-    this.findings = [...(origin?.findings ?? []), ...(mayHaveMoved ? (['misplaced-keys'] as const) : [])];
+    // Earlier releases have not noted timestamps ahead of the clock, on which the expiry of states depends.
+    const mayBeEarly = origin?.flaws === undefined && view.nextExpiry() !== null;
+    this.flaws = new Set(origin?.flaws);
+    this.isLoaded = origin !== null;
+    this.findings = [
+      ...(origin?.findings ?? []),
+      ...(mayBeEarly ? (['early-times'] as const) : []),
+      ...(mayHaveMoved ? (['misplaced-keys'] as const) : []),
+    ];
     this.hasOnePartition = partitions === 1;
     for (const [name, note] of view.notes) {
       if (!name.startsWith(DELETED_NOTE)) continue;
@@ -77,7 +97,12 @@ export class SharedOrigin implements SharedRecords {
   tail(target: Target, from: Offset, options: { readonly creditBytes?: number } = {}): Observable<TailChunk> {
     const term = this.appliedTerm;
     this.terms = [{ from: 0, term }];
-    return this.log.tail(target, from, { ...options, resumed: { term, findings: this.findings } }).pipe(
+    const resumed = { term, findings: this.findings };
+    return this.log.tail(target, from, { ...options, resumed, passesGaps: this.isProjection }).pipe(
+      tap(({ hasGaps, nextOffset, commitOffset }) => {
+        if (hasGaps === true && this.isLoaded && this.isProjection) this.flaws.add('compacted');
+        this.isLoaded ||= nextOffset > commitOffset;
+      }),
       tap({
         next: ({ batches }) =>
           forEachBatch(batches, (at) => {
@@ -89,6 +114,32 @@ export class SharedOrigin implements SharedRecords {
           if (divergedAfter !== undefined) this.diverged.next(divergedAfter as Offset);
         },
       }),
+    );
+  }
+
+  /** Whether other nodes must have the same digests. A map view depends on when it was loaded, and early timestamps on the node's clock. */
+  get isComparable(): boolean {
+    const { shared } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
+    return this.isProjection && shared?.findings.includes('early-times') === false;
+  }
+
+  /** Returns a problem for each flaw. `name` is that of the view's partition. */
+  problemsOf(name: string): { readonly code: string; readonly detail: string }[] {
+    const { topic } = this.target;
+    return [...this.flaws].map((flaw) =>
+      flaw === 'compacted'
+        ? {
+            code: 'view-incomplete',
+            detail:
+              `${name} may lack events, since Kafka has compacted topic ${topic} before this node read them. Raise the topic's min.compaction.lag.ms. ` +
+              "A restart takes another node's complete states; a higher version with from: 'retained' begins with what Kafka has",
+          }
+        : {
+            code: 'view-keys-moved',
+            detail:
+              `${name} has a key whose events are also in another partition of topic ${topic}, as after added partitions or with two partitioners. ` +
+              'A read of such a key gets the state of one partition alone. Use an aggregate, or --kafka-follow, which gives each key one partition',
+          },
     );
   }
 
@@ -121,7 +172,13 @@ export class SharedOrigin implements SharedRecords {
     const findings = [...new Set([...this.findings, ...(shared?.findings ?? [])])];
     const write = (name: string, value: unknown): unknown => notes.set(name, Buffer.from(JSON.stringify(value)));
     for (const name of notes.keys()) if (name.startsWith(DELETED_NOTE)) notes.delete(name);
-    write(ORIGIN_NOTE, { term: this.appliedTerm, partitions, ttlMs, findings } satisfies Origin);
+    write(ORIGIN_NOTE, {
+      term: this.appliedTerm,
+      partitions,
+      ttlMs,
+      findings,
+      flaws: [...this.flaws],
+    } satisfies Origin);
     const deletions = [...this.deletions];
     for (let at = 0; at < deletions.length; at += DELETIONS_PER_NOTE)
       write(`${DELETED_NOTE}${at}`, deletions.slice(at, at + DELETIONS_PER_NOTE));

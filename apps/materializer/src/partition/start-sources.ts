@@ -6,6 +6,7 @@ import {
   asOffset,
   toTidelineError,
   pause,
+  shownViewOf,
   type Clock,
   type ConcurrencyLimit,
   type Offset,
@@ -14,7 +15,8 @@ import {
   type TurnBudget,
 } from '#kernel';
 import { isLasting, lastingRefusal, MapView, orderUses, ViewState, type MapViewOptions } from '#views';
-import type { PeerHosts } from '../other-hosts/peer-hosts.js';
+import { snapshotServiceV1 } from '#wire';
+import type { PeerHosts, PeerSnapshot } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { StartRecords } from './start-records.js';
@@ -74,6 +76,15 @@ interface Candidate extends ChosenSnapshot {
   open(): SnapshotBytes;
 }
 
+const candidateOf = ({ info: { offset, host, bytes }, open }: PeerSnapshot): Candidate => ({
+  name: `snapshot at offset ${offset} on ${host}`,
+  offset,
+  host,
+  bytes,
+  own: null,
+  open,
+});
+
 /** The way of a child to its share of its parent's view. Inheritance implements it. */
 export interface ParentShare {
   readonly birth: { readonly fence: number };
@@ -84,7 +95,7 @@ export interface ParentShare {
   computed(request: StartRequest, wanted?: Wanted): Promise<ViewState>;
 }
 
-export type PartitionHistory = Pick<StartSources, 'whole' | 'logHas'>;
+export type PartitionHistory = Pick<StartSources, 'whole' | 'logHas' | 'snapshotElsewhere'>;
 
 /** The place where a version without a snapshot begins. VersionBeginning implements it. */
 export interface Beginning {
@@ -94,6 +105,8 @@ export interface Beginning {
   readonly wayOn: string;
   whole(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null>;
   find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null>;
+  /** Returns the start to take, given that of a snapshot. */
+  insteadOf?(own: Start, history: PartitionHistory, request: StartRequest): Promise<Start>;
 }
 
 export interface StartSourcesOptions {
@@ -127,7 +140,7 @@ export class StartSources {
 
   get name(): string {
     const { view, partition } = this.options.source;
-    return `view ${view}, partition ${partition}`;
+    return `view ${shownViewOf(view)}, partition ${partition}`;
   }
 
   empty(): Start {
@@ -166,6 +179,7 @@ export class StartSources {
     const start = this.empty();
     if (this.options.shared === null) return start;
     const { firstOffset } = await this.options.log.extent(this.target);
+    this.logStartOffset = firstOffset;
     start.view.advance({ offset: asOffset(firstOffset - 1), logTime: asLogTime(0) }, null);
     return start;
   }
@@ -181,9 +195,9 @@ export class StartSources {
       if (whole !== null) return whole;
     }
     const candidates = await this.candidates();
-    const start =
-      (await this.snapshot(wanted, request, candidates)) ??
-      (await (version?.find(this, wanted, request) ?? this.whole(wanted, request)));
+    const snapshot = await this.snapshot(wanted, request, candidates);
+    if (snapshot !== null) return version?.insteadOf?.(snapshot, this, request) ?? snapshot;
+    const start = await (version?.find(this, wanted, request) ?? this.whole(wanted, request));
     if (start !== null) return start;
     throw this.cannotBeBuilt(candidates);
   }
@@ -203,6 +217,15 @@ export class StartSources {
     if (whole !== null) return whole;
     const ofOthers = (await this.candidates()).filter(({ own }) => own === null);
     return this.snapshot(wanted, request, ofOthers);
+  }
+
+  /** Returns the newest snapshot of another host. Each takes one first, since an external log may not go on from its last one. */
+  async snapshotElsewhere(wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    const { peers, source } = this.options;
+    if (peers === null) return null;
+    await peers.tried(PEERS_WAIT_MS);
+    await peers.askAll(snapshotServiceV1.createSnapshots, source);
+    return this.snapshot(wanted, request, (await peers.snapshots(source)).map(candidateOf));
   }
 
   /** Returns the best snapshot; null: none is good. */
@@ -264,9 +287,10 @@ export class StartSources {
   private async candidates(): Promise<Candidate[]> {
     const { store, peers, source, shared, clock } = this.options;
     if (store === null) return [];
-    const notBefore = clock.wallMs() - (shared?.snapshotAgeMsMax ?? Infinity);
+    // A map view can be loaded again, but a projection's snapshot may be all that is left of its events.
+    const notBefore = this.version === null ? clock.wallMs() - (shared?.snapshotAgeMsMax ?? Infinity) : -Infinity;
     const own = (await store.list(source)).filter(({ verified, createdAt }) => verified && createdAt >= notBefore);
-    // Each host reads a shared topic independently, so other hosts' snapshots are not used.
+    // Each host reads a shared topic independently, and uses another's snapshot only if Kafka lacks events.
     const others = shared === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
     const theirs = (await others?.snapshots(source)) ?? [];
@@ -279,14 +303,7 @@ export class StartSources {
         own: entry,
         open: () => store.open(entry),
       })),
-      ...theirs.map(({ info, open }): Candidate => ({
-        name: `snapshot at offset ${info.offset} on ${info.host}`,
-        offset: info.offset,
-        host: info.host,
-        bytes: info.bytes,
-        own: null,
-        open,
-      })),
+      ...theirs.map(candidateOf),
     ]);
   }
 

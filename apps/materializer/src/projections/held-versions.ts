@@ -1,7 +1,9 @@
 import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
+import type { MapViewOptions, ViewState } from '#views';
 import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';
+import { loadSnapshot } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostPlacement } from '../partition/placement.js';
 
@@ -43,6 +45,28 @@ export class HeldVersions {
     return sources.filter(({ view }) => viewNameOf(view) === viewNameOf(name) && !views.has(view));
   }
 
+  /** Returns the state in this host's newest snapshot; null if there is none that can be read. */
+  async newestState(source: SnapshotSource, options: MapViewOptions): Promise<ViewState | null> {
+    const { store } = this.options;
+    const entry = (await store?.list(source))?.find(({ verified }) => verified);
+    if (entry === undefined) return null;
+    const bytes = store!.open(entry);
+    return loadSnapshot(bytes, options)
+      .catch(() => null)
+      .finally(() => bytes.close());
+  }
+
+  /** Like `anywhere`, for an external topic. Most nodes must answer, and all that are alive, since new nodes have nothing. */
+  async onAnyNode(part: ViewPart): Promise<HeldVersion[]> {
+    const answers = (await this.options.peers?.askAll(versionServiceV1.heldVersions, part)) ?? [];
+    const { otherNodes } = this.options.placement;
+    const silent = otherNodes.filter(({ address }) => !answers.some((answer) => answer.address === address));
+    const count = otherNodes.length + 1;
+    if (2 * silent.length >= count || silent.some(({ alive }) => alive))
+      throw tooFew(part, count - silent.length, count);
+    return [...(await this.here(part)), ...answers.flatMap(({ answer }) => answer)];
+  }
+
   /**
    * Asks all hosts. A log is trimmed only as far as most hosts' snapshots reach, so the answers of most hosts miss no version that has
    * counted trimmed events. @throws (rejects) TidelineError `not-ready` if too few answer
@@ -53,10 +77,13 @@ export class HeldVersions {
     const answered = Number(hasThisOne) + answers.filter(({ address }) => addresses.includes(address)).length;
     // The move that replaces a lost host waits for this view, so the view must not wait for that host.
     if (2 * answered <= count || (needed === 'all' && answered < count - lostCount))
-      throw new TidelineError(
-        'not-ready',
-        `view ${part.view}, partition ${part.partition} waits to learn what the other hosts have of it: ${answered} of ${count} answer`,
-      );
+      throw tooFew(part, answered, count);
     return [...(await this.here(part)), ...answers.flatMap(({ answer }) => answer)];
   }
 }
+
+const tooFew = ({ view, partition }: ViewPart, answered: number, count: number): TidelineError =>
+  new TidelineError(
+    'not-ready',
+    `view ${view}, partition ${partition} waits to learn what the other hosts have of it: ${answered} of ${count} answer`,
+  );

@@ -65,7 +65,7 @@ export class VersionBeginning implements Beginning {
   isRecordKnown = false;
   /** The advice for a partition that cannot be built. */
   readonly wayOn: string = "a higher version with from: 'retained' begins without the lost events";
-  private readonly definition: ProjectionDefinition;
+  protected readonly definition: ProjectionDefinition;
   protected readonly target: Required<Target>;
 
   constructor(protected readonly options: VersionBeginningOptions) {
@@ -100,8 +100,7 @@ export class VersionBeginning implements Beginning {
 
   /** Returns null if only a snapshot can help. @throws (rejects) TidelineError `not-ready`, also as a `versionRejection` */
   async find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
-    const { host, view } = this.options;
-    if (view.shared !== null && this.beginsAtRecord) throw this.needsOwnLog();
+    const { host } = this.options;
     const whole = await this.whole(history, wanted, request);
     if (whole !== null || request.cancelled) return whole;
     if (host.bookmarks === undefined) {
@@ -123,11 +122,11 @@ export class VersionBeginning implements Beginning {
     return null;
   }
 
-  private get name(): string {
+  protected get name(): string {
     return viewNameOf(this.definition.id);
   }
 
-  private needsOwnLog(): TidelineError {
+  protected needsOwnLog(): TidelineError {
     const { migration, version, topic } = this.definition;
     const option = migration === null ? "from: 'latest'" : 'migrate';
     return versionRejection(
@@ -221,7 +220,7 @@ export class VersionBeginning implements Beginning {
   }
 
   /** Returns the ids of the version that was served last. @throws a `versionRejection` if this one is not needed any more */
-  private predecessorsAmong(versions: readonly HeldVersion[]): string[] {
+  protected predecessorsAmong(versions: readonly HeldVersion[]): string[] {
     const { id: ownId, name, version, isDraft } = this.definition;
     const isLater = (id: string): boolean => viewNameOf(id) === this.name && viewVersionOf(id) > version;
     const hasSuccessor = [...this.options.views.keys()].some(isLater);

@@ -72,6 +72,7 @@ export class Documents {
     const value = this.values.read(record);
     const { document } = value;
     if (key.document !== undefined || document !== undefined) findings.add('decoded');
+    if (isChange(document)) findings.add('changes');
     // Without schemas a key is bare JSON. A tombstone has only that, so the topic's earlier changes say how to read it.
     const isBare = isChange(document) || (record.value === null && findings.has('bare-keys'));
     const keyDocument = key.document === undefined && isBare ? objectIn(record.key?.toString() ?? '') : key.document;

@@ -80,6 +80,8 @@ export interface MadeValue {
 /** Sees the plain records of a topic that other programs write, before they are applied. */
 export interface SharedRecords {
   deleted(key: Buffer, time: LogTime): void;
+  /** Called when a projection's event has found no state under its key. */
+  lackedState?(key: Buffer, time: LogTime, isStored: boolean): void;
   /** Returns the value to store in place of the record's, or null. It is called for records with more headers than a content type. */
   completed(record: RecordCursor, time: LogTime): Buffer | null;
 }

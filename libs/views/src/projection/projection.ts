@@ -298,10 +298,16 @@ export class Projection {
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): Failure | null {
     const { definition, deferred } = this;
     deferred.offset = offset;
-    const read = (key: Buffer): string | null => this.map.read(key, logTime)?.valueText ?? null;
+    let lacked: Buffer | null = null;
+    const read = (key: Buffer): string | null => {
+      const text = this.map.read(key, logTime)?.valueText ?? null;
+      if (text === null) lacked = key;
+      return text;
+    };
     const step = this.partialsRule?.isFirst
       ? definition.firstStep!(event, read)
       : definition.step(event, read, deferred);
+    if (lacked !== null) this.map.sharedRecords?.lackedState?.(lacked, logTime, step.effect === 'put');
     return this.store(step, offset, logTime);
   }
 
