@@ -201,6 +201,8 @@ export class Topics implements FindingsListener {
 
   close(): void {
     this.closed = true;
+    // The gateway closes its connections to other nodes when the descriptions end.
+    this.changes.complete();
     this.stopPolling();
   }
 }

@@ -122,7 +122,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.viewNames,
     [],
-    'external Kafka topics to build views from; this node holds all their entries in memory',
+    'external Kafka topics to build views from; this node holds all their entries in memory, unless they are declared without a view',
     { fallbackText: 'none' },
   ),
   'kafka-follow': shared(
