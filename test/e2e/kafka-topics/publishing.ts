@@ -54,11 +54,17 @@ export const publishingTest = (address: () => BrokerAddress): void =>
     const options = { kafka: `127.0.0.1:${address().port}`, 'kafka-publish': 'visits' };
     const node = await startTestNode({ topics: ['visits:2'], options });
     const access = { seeds: [address()], tls: null, sasl: null };
-    const kafka = new KafkaCommandLog({ access, topics: ['visits'], clock: systemClock, scheduler: systemScheduler });
+    const kafka = new KafkaCommandLog({
+      access,
+      topics: ['visits'],
+      isWritable: false,
+      clock: systemClock,
+      scheduler: systemScheduler,
+    });
     try {
       const { client } = node;
       const [timestamp, padding] = [Date.now() - 5_000, '-'.repeat(1000)];
-      const headers = [{ name: 'h', value: Buffer.from('v') }];
+      const headers = { h: 'v' };
       await client.append('visits', [{ key: 'a', value: '1', type: 'seen', timestamp, headers }]);
       await expect(client.set('visits', 'a', 'rejected', { ifAbsent: true })).rejects.toThrow();
       await client.append('visits', [{ key: 'a', value: null, timestamp }]);
