@@ -14,6 +14,7 @@ export const SHARES = {
     'test/e2e/kafka/transactional-clients.',
     'test/e2e/kafka-topics/oauth.',
     'test/e2e/kafka-topics/real-broker.',
+    'test/e2e/kafka-topics/restarted-views.',
     'test/e2e/kafka-topics/round-trip/',
     'test/e2e/kafka-topics/same-application.',
     'test/e2e/postgres/',

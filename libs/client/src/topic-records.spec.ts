@@ -1,4 +1,4 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
@@ -6,7 +6,8 @@ import { count, events, fold, sum, table, topic, type DerivedView, type Fold, ty
 import type { PageOptions } from './pages.js';
 import type { FoldedStates } from './rounds/decide.js';
 import type { TidelineClient } from './tideline-client.js';
-import { encodeValue, type RecordOf } from './topic-records.js';
+import type { TailRecord } from './record-tail.js';
+import { encodeValue, type RecordOf, filterOf } from './topic-records.js';
 import type { TypedView } from './typed-view.js';
 
 const KEY = { key: 'acme', type: null };
@@ -202,3 +203,14 @@ export const viewsKnowTheirIndexes = async (client: TidelineClient, name: string
   client.view(declared[0]).lookup('any', 1);
   return [handles, declared, alike];
 };
+
+test('a typed reader of several events skips records without a type, and warns once', () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const isWanted = filterOf(topic('visits', { events: { click: z.int(), leave: z.int() } }), undefined);
+  const record = { partition: 0, offset: 7, value: Buffer.from('1') } as unknown as TailRecord;
+  const wanted = [record, record, { ...record, type: 'click' }].map(isWanted);
+  const warnings = warn.mock.calls.map(([text]) => text);
+  warn.mockRestore();
+  expect(wanted).toEqual([false, false, true]);
+  expect(warnings).toEqual([expect.stringContaining('0:7: send the header tideline-type')]);
+});
