@@ -16,7 +16,7 @@ const READ_KEYS = 64;
 const READ_PAUSE_MS = 5;
 const ON_THREE_NODES = 'sessions on 3 nodes';
 
-/** Only a declared topic can follow Kafka. Its schema takes every value, as the topics of `streams` do. */
+/** Declares the followed topic. Its schema takes every value, as the topics of `streams` do. */
 const declarationOf = (name: string): string => `
   import { topic } from 'tideline/views';
   const any = { '~standard': { version: 1, vendor: 'bench', validate: (value) => ({ value }) } };
@@ -134,7 +134,19 @@ const reads = async (settings: BenchmarkSettings): Promise<Contender> => {
     );
     return { value: Math.max(added('after a write'), added('at rest')), also: Object.fromEntries(also) };
   };
-  return { description, unit: 'ms more', run, stop };
+  // A run has too few requests for Java and V8 to compile their paths, so these come without pauses.
+  const warmUp = async (seconds: number): Promise<unknown> => {
+    const endMs = performance.now() + 2 * seconds * 1000;
+    const repeat = async (call: (key: string) => Promise<unknown>): Promise<void> => {
+      for (let n = 0; performance.now() < endMs; n++) await call(`key-${n % READ_KEYS}`);
+    };
+    return Promise.all([
+      repeat((key) => brokers.append([{ key, value: '0' }])),
+      repeat((key) => client.get('followed', key)),
+      repeat((key) => client.append('own', [{ key, value: '0' }]).then(() => client.get('own', key))),
+    ]);
+  };
+  return { description, unit: 'ms more', run, warmUp, stop };
 };
 
 export const kafkaFollow: Benchmark = {
