@@ -66,7 +66,14 @@ testIf(hasKcat && hasRedis)(
   "external-kafka.md reads a topic, with the cluster's Kafka port as the broker",
   async () => {
     await ask('topic create customers --compact');
-    await shell.type(example('external-kafka'), await shell.start(startLines('external-kafka')[0]));
+    await shell.type(
+      example('external-kafka'),
+      await shell.start(
+        blocks('external-kafka', 'sh')
+          .find(({ code }) => code.includes('--kafka-topics'))!
+          .code.trim(),
+      ),
+    );
   },
 );
 
