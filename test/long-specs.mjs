@@ -36,6 +36,7 @@ export const SHARES = {
     'test/processes/postgres/faults.',
     'test/sim/every-scenario.',
     'test/sim/nodes/every-chore.',
+    'test/sim/nodes/follow/crossings.',
     'test/sim/nodes/intake/crossings.',
     'test/sim/nodes/intake/stream-time.',
     'test/sim/nodes/membership.',

@@ -222,7 +222,7 @@ const JSON_HEADER: RecordHeader = { name: CONTENT_TYPE_HEADER, value: Buffer.fro
 
 const CLEAR_OP = encodeOp(CLEAR, []);
 const PARTIAL_TRUNCATION = {
-  kind: 'truncations remove only the rows of their own partition',
+  kind: 'with --kafka-topics, truncations remove only the rows of their own partition',
   detail: 'a table that is truncated needs a topic of one partition',
 };
 

@@ -90,6 +90,11 @@ test.each<[string, RegExp, (site: Site) => void]>([
     ({ partitions }) => partitions[0].elect(3),
   ],
   [
+    'compaction',
+    /compaction has removed events/,
+    ({ partitions: [partition] }) => void (partition.compacted = partition.append(null)),
+  ],
+  [
     'a new topic',
     /deleted and created again/,
     (site) => void (site.partitions = site.cluster.simulation.teamKafka.create('clicks', 2)),
@@ -106,7 +111,7 @@ test.each<[string, RegExp, (site: Site) => void]>([
       await site.work(5);
       await site.untilFollowed();
       // Only the stored position tells records that Kafka has deleted after they were read.
-      if (cause === 'retention') await pause(1_000);
+      if (cause === 'retention' || cause === 'compaction') await pause(1_000);
       if (isDown) await node.stop('SIGKILL');
       // The first clicks stay visible in the cluster, whatever Kafka loses.
       site.clicks = site.clicks.map((click) => ({ ...click, isVisible: () => true }));

@@ -13,6 +13,8 @@ export class TeamPartition {
   readonly entries: { record: RecordInput | null; readonly term: number }[] = [];
   readonly listeners = new Set<() => void>();
   firstOffset = 1;
+  /** The offset of a record that compaction has removed. */
+  compacted = 0;
   term = 1;
   /** The count of entries before the open transaction. */
   openAt: number | null = null;
@@ -130,6 +132,7 @@ export class TeamSource implements TopicSource {
         if (shared < next - 1) return refuse({ divergedAfter: shared });
         if (next < firstOffset) return refuse({ logStartOffset: firstOffset });
         const last = Math.min(stable, next + Math.floor(chance.upTo(CHUNK_RECORDS_MAX)));
+        const hasGaps = partition.compacted >= next && partition.compacted <= last;
         const batches = entries.slice(next - 1, last).map((entry) => {
           const batch = entry.record
             ? encodeBatch([entry.record], { createTime: 0 })
@@ -153,6 +156,7 @@ export class TeamSource implements TopicSource {
           batches: Buffer.concat(batches),
           nextOffset: asOffset(next),
           commitOffset: asOffset(stable),
+          hasGaps,
           release,
         });
         schedule();

@@ -6,6 +6,8 @@ import { IntakeTarget, type TargetParts } from '../intake-target.js';
 export interface LaneProgress {
   /** The first offset that the topic was to get. */
   readonly first: number;
+  /** Kafka's end when the lane began, or when a gap was accepted. What compaction has removed up to there is no gap. */
+  readonly compactedTo: number;
   /** All earlier records are appended. */
   next: number;
   /** The term of the batch before `next`; 0: it is not known. */
@@ -54,8 +56,9 @@ export type Start = 'earliest' | 'latest';
 /** No run has appended this many records beyond its stored state. */
 const RANK_MARGIN = 2 ** 32;
 
-export const laneFrom = (next: number, base: number): LaneProgress => ({
+export const laneFrom = (next: number, base: number, compactedTo = 0): LaneProgress => ({
   first: next,
+  compactedTo,
   next,
   term: 0,
   termMax: 0,
@@ -75,7 +78,7 @@ export const firstStateOf = async (
   const firsts = ends.map(async ({ stable }, partition) =>
     start === 'latest' ? stable + 1 : (await source.extent({ topic: name, id: topic.id, partition })).firstOffset,
   );
-  const lanes = (await Promise.all(firsts)).map((next) => laneFrom(next, 0));
+  const lanes = (await Promise.all(firsts)).map((next, partition) => laneFrom(next, 0, ends[partition].written));
   const unknown = { wasBound: false, isLive: false, grownAt: 0, findings: [], gap: null };
   return { group, sourceId: topic.id, base: 0, lanes, heardAt: clock.wallMs(), ...unknown };
 };
@@ -84,12 +87,12 @@ export const firstStateOf = async (
 export const stateAfterGap = async (parts: SourceParts, name: string, state: Followed): Promise<Followed> => {
   const { sourceId, lanes: earliest, heardAt } = await firstStateOf(parts, { name, group: state.group }, 'earliest');
   const base = RANK_MARGIN + Math.max(...state.lanes.map((lane) => lane.base + lane.next));
-  const lanes = earliest.map(({ next: first }, partition) => {
-    const lane = state.lanes[partition] ?? laneFrom(first, state.base);
+  const lanes = earliest.map(({ next: first, compactedTo }, partition) => {
+    const lane = { ...(state.lanes[partition] ?? laneFrom(first, state.base)), compactedTo };
     const resume = state.gap?.resume?.partition === partition ? state.gap.resume : null;
-    if (sourceId !== state.sourceId) return laneFrom(first, base);
+    if (sourceId !== state.sourceId) return laneFrom(first, base, compactedTo);
     const next = Math.max(first, resume?.next ?? lane.next);
-    if (resume?.goesBack) return { ...laneFrom(next, base), time: lane.time };
+    if (resume?.goesBack) return { ...laneFrom(next, base, compactedTo), time: lane.time };
     return next === lane.next ? lane : { ...lane, first: next, next, term: 0 };
   });
   const isNew = sourceId !== state.sourceId;

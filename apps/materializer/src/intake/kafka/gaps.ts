@@ -1,3 +1,4 @@
+import type { TailChunk } from '#command-log';
 import { KEY_BYTES_MAX, isHiddenKey, type TidelineError } from '#kernel';
 import type { LogRecord } from '#wire';
 import type { Gap } from './followed-state.js';
@@ -31,6 +32,12 @@ export const endOfTail = ({ partition, fetched, next }: Lane, error: TidelineErr
         : `Kafka has compacted partition ${partition}, which was not read for longer than delete.retention.ms, so deletions may be missing`,
   });
 };
+
+/** Returns the gap that a lane's next chunk shows in a topic of events, or null. */
+export const gapIn = ({ partition, fetched, progress }: Lane, { hasGaps }: TailChunk): GapFound | null =>
+  hasGaps === true && fetched > progress.compactedTo
+    ? new GapFound({ reason: `Kafka's compaction has removed events of partition ${partition} before they were read` })
+    : null;
 
 /** Returns why no topic can have the record, or null. */
 const refusalOf = (record: LogRecord, recordBytesMax: number): string | null => {

@@ -1,6 +1,6 @@
 import type { ClusterDescription, TopicSource } from '#command-log';
 import { KAFKA_INTAKE, TidelineError, toTidelineError, type GivenTopicSettings } from '#kernel';
-import type { DeclaredTopic, DeclaredTopics } from '#views';
+import type { DeclaredTopic } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
 import type { SnapshotStore } from '../../snapshots/snapshot-store.js';
 import { runnerOf } from '../intake-runner.js';
@@ -20,7 +20,7 @@ export class KafkaIntake {
   private readonly running = new Map<string, TopicIntake>();
   private bound = new Set<string>();
 
-  constructor(private readonly parts: KafkaIntakeOptions & TopicIntakeParts & { readonly declared: DeclaredTopics }) {}
+  constructor(private readonly parts: KafkaIntakeOptions & TopicIntakeParts) {}
 
   names(topic: string): boolean {
     return this.parts.topics.some(({ name }) => name === topic);

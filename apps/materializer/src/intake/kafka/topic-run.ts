@@ -1,11 +1,11 @@
-import type { LogTopic, TopicSource } from '#command-log';
+import type { LogTopic, Target, TopicSource } from '#command-log';
 import { TidelineError, asOffset, pause, retryDelayMs, toTidelineError, waitAtMost } from '#kernel';
+import type { DeclaredTopics, TopicWriters } from '#views';
 import { intakeWriterOf } from '#wire';
 import { Subscription } from 'rxjs';
-import type { HostedStreams } from '../../streams/hosted-streams.js';
 import { IntakeTarget, type TargetParts } from '../intake-target.js';
 import { laneFrom, type Followed, type FollowedState } from './followed-state.js';
-import { GapFound, endOfTail, gapAt, lostAfter } from './gaps.js';
+import { GapFound, endOfTail, gapAt, gapIn, lostAfter } from './gaps.js';
 import { Lane, type Taken } from './lane.js';
 import { appendRound, isTruncation, recordBytesOf } from './round.js';
 import { TopicTime, type Ends } from './topic-time.js';
@@ -27,9 +27,18 @@ const GROWTH_MS = 600_000;
 /** Meanwhile a record waits this long for its key's earlier ones in other partitions, and longer for those in open transactions. */
 const MOVE = { pauseMs: 50, pausesMax: 20 };
 
+/** The part of HostedStreams that an intake works with. */
+interface IntakeStreams {
+  readonly writers: TopicWriters;
+  readonly marks: { append(target: Target, before: number): Promise<unknown> };
+  readonly firstTopics: { stateOf(topics: readonly string[]): Promise<string> };
+}
+
 export interface TopicRunParts extends TargetParts {
   readonly source: TopicSource;
-  readonly streams: () => Pick<HostedStreams, 'marks' | 'firstTopics' | 'writers'>;
+  readonly declared: DeclaredTopics;
+  /** The streams are made after the intake, whose drains they call. */
+  readonly streams: () => IntakeStreams;
 }
 
 /** The callers who wait for one pass. */
@@ -138,6 +147,8 @@ export class TopicRun {
       this.tails.add(
         tail.subscribe({
           next: (chunk) => {
+            const gap = parts.declared.byName.get(topic.name)?.kind === 'events' ? gapIn(lane, chunk) : null;
+            if (gap !== null) return this.stop(gap);
             lane.receive(chunk);
             this.wake();
           },
