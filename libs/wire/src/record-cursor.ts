@@ -53,6 +53,8 @@ interface ByteRange {
  */
 export class RecordCursor {
   bytes: Buffer = Buffer.alloc(0);
+  /** Where the batch begins in `bytes`. */
+  batchStart = 0;
   /** The index of the current record within its batch, from 0; −1 before the first `next()`. */
   index = -1;
   recordCount = 0;
@@ -92,6 +94,7 @@ export class RecordCursor {
    */
   reset(bytes: Uint8Array, at = 0): this {
     this.bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.batchStart = at;
     this.index = -1;
     this.firstOffset = batchFirstOffset(bytes, at);
     this.logTime = batchLogTime(bytes, at);

@@ -71,7 +71,10 @@ const INTAKE_WRITER_MIN = 2 ** 51 - 2 ** 32;
 /** Returns the writer of one partition of Kafka. It counts as a stream, but its bookmark's time is the send time of the batch's first record. */
 export const intakeWriterOf = (partition: number): number => INTAKE_WRITER_MIN + partition;
 
-export const isIntakeWriter = (writer: number): boolean => writer >= INTAKE_WRITER_MIN;
+export const batchIsOfIntake = (bytes: Uint8Array, at = 0): boolean => {
+  const header = bytes.subarray(at);
+  return batchHasBookmark(header) && batchWriter(header) >= INTAKE_WRITER_MIN;
+};
 
 /** Returns the source's log time of the last event or timer whose records are in this batch, or null if no stream has sent it. */
 export const batchSourceTime = (header: Uint8Array): number | null =>

@@ -11,6 +11,7 @@ import {
   type Offset,
 } from '#kernel';
 import {
+  batchIsOfIntake,
   BATCH_HEADER_BYTES,
   RecordCursor,
   batchFirstOffset,
@@ -262,17 +263,17 @@ export class Projection {
     return this.takes(type, cursor) && this.applyEvent(logTime);
   }
 
-  protected get untyped(): UntypedRule {
+  protected untypedAt({ bytes, batchStart, typeStart }: RecordCursor): UntypedRule {
     const { definition } = this;
-    if (this.boundaryRule.isFirst) return 'as-is';
-    // An undeclared topic of ours may have puts among its events. In an external one, the producers have left the header out.
-    const isMissed = definition.untyped === 'as-is' && this.map.sharedRecords !== null && !definition.takes(null);
-    return isMissed ? 'skipped' : definition.untyped;
+    if (typeStart >= 0 || this.boundaryRule.isFirst) return 'as-is';
+    if (definition.untyped !== 'as-is' || definition.takes(null)) return definition.untyped;
+    // An undeclared topic of ours may have puts among its events. In an external Kafka, the producers have left the header out.
+    return this.map.sharedRecords !== null || batchIsOfIntake(bytes, batchStart) ? 'skipped' : 'as-is';
   }
 
   /** Whether the event at the cursor, which has this type, is to be applied or listed. */
   protected takes(type: string | null, cursor: RecordCursor): boolean {
-    const rule = type === null && cursor.valueStart >= 0 ? this.untyped : 'as-is';
+    const rule = type === null && cursor.valueStart >= 0 ? this.untypedAt(cursor) : 'as-is';
     if (rule === 'as-is') return this.definition.takes(type);
     this.boundaryRule.noteDifference();
     return rule !== 'skipped' || this.parkedCount < UNTYPED_LISTED_MAX;
@@ -291,7 +292,7 @@ export class Projection {
   protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
     const read = eventOf(cursor, { partition: this.partition, logTime });
     if ('problem' in read) return { message: read.problem };
-    const event = typedBy(this.untyped, read.event);
+    const event = typedBy(this.untypedAt(cursor), read.event);
     return event === null ? NO_TYPE : this.apply(event, offset, logTime);
   }
 

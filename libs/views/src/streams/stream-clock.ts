@@ -1,6 +1,6 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
 import { ControlKind, RecordCursor, batchControlKind, batchIsControl } from '#wire';
-import { batchSourceTime, batchWriter, decodeSendTimes, isIntakeWriter, sendTimesIn } from '#wire';
+import { batchIsOfIntake, batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
 import type { Delays, Mark, TimeMode, TimeNote } from '#wire';
 import type { MapView } from '../map/map-view.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
@@ -213,7 +213,7 @@ export class StreamClock {
     const sourceTime = batchSourceTime(batch);
     const writer = sourceTime === null ? PRODUCERS : batchWriter(batch);
     const times: number[] = [];
-    const isOfIntake = isIntakeWriter(writer);
+    const isOfIntake = batchIsOfIntake(batch);
     const latest = isOfIntake ? note.logTime : sourceTime;
     let last = Math.max(note.estimates[writer] ?? 0, isOfIntake ? sourceTime! : 0);
     try {

@@ -377,7 +377,7 @@ export class StreamProjection extends Projection implements FoldTime {
     if (typeof event === 'string') return { message: event };
     const isEvent = cursor.offset === offset || event.headers[FAILED_IN] === undefined;
     if (isEvent && event.bytes === null) return null;
-    const typed = isEvent ? typedBy(this.untyped, event) : event;
+    const typed = isEvent ? typedBy(this.untypedAt(cursor), event) : event;
     if (typed === null) return NO_TYPE;
     const outcome = isEvent ? this.definition.chain.apply(typed, this.stateOf, this) : retried(event, cursor, this);
     const failure = this.store(outcome.step, offset, logTime);
