@@ -5,6 +5,7 @@ import { asOffset, systemClock, systemScheduler } from '#kernel';
 import { decodeFrom, type LogRecord } from '#wire';
 import { startTestNode } from '../../../apps/package/src/testing.js';
 import { untilTrue } from '../../support/until-true.js';
+import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
 
 const write = async (writer: SinkWriter, bytes: number): Promise<unknown> => {
   const records = [
@@ -50,7 +51,7 @@ const textOf = ({ key, value, type, timestamp, headers }: LogRecord): string =>
 
 /** A node publishes a topic to the Kafka at this address. */
 export const publishingTest = (address: () => BrokerAddress): void =>
-  test('a published topic arrives with its types, headers, timestamps and tombstones, and without rejected writes', async () => {
+  test('a published topic arrives with its types, headers, timestamps and tombstones, and without rejected or aborted writes', async () => {
     const options = { kafka: `127.0.0.1:${address().port}`, 'kafka-publish': 'visits' };
     const node = await startTestNode({ topics: ['visits:2'], options });
     const access = { seeds: [address()], tls: null, sasl: null };
@@ -68,6 +69,11 @@ export const publishingTest = (address: () => BrokerAddress): void =>
       await client.append('visits', [{ key: 'a', value: '1', type: 'seen', timestamp, headers }]);
       await expect(client.set('visits', 'a', 'rejected', { ifAbsent: true })).rejects.toThrow();
       await client.append('visits', [{ key: 'a', value: null, timestamp }]);
+      const door = await connectToCoordinator(node.kafkaPort);
+      const producer = await TransactionRequests.init(door, 'aborter', { protocol: 2 });
+      expect(await producer.send('visits', 'aborted')).toMatchObject({ errorCode: 0 });
+      expect(await producer.end('abort')).toBe(0);
+      door.close();
       const many = Array.from({ length: 3000 }, (_, n) => ({ key: `k${n % 10}`, value: `${n}${padding}` }));
       await client.append('visits', many);
       const got: LogRecord[] = [];
@@ -82,6 +88,7 @@ export const publishingTest = (address: () => BrokerAddress): void =>
         }
         return got.length >= many.length + 2;
       });
+      expect(got).toHaveLength(many.length + 2);
       const of = (name: string): LogRecord[] => got.filter(({ key }) => String(key) === name);
       expect(of('a').map(textOf)).toEqual([`a 1 seen ${timestamp} h=v`, `a deleted  ${timestamp}`]);
       for (let i = 0; i < 10; i++)

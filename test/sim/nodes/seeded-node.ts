@@ -211,6 +211,12 @@ export class SeededNode {
     );
   }
 
+  /** Whether the node leads the first partition of a topic, which may be a hidden one. */
+  leads(topic: string): boolean {
+    const described = this.log?.commandLog.ports.cluster?.describe().topics.find(({ name }) => name === topic);
+    return described !== undefined && this.log!.node.group(described.partitions[0].group)?.isLeader === true;
+  }
+
   emptyDisk(): void {
     this.disk.replace();
     this.catalog = this.emptyCatalog();

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import type { Cluster, Topic } from '#api';
+import { INTAKE_TOPIC } from '#kernel';
 import { untilTrue } from '../../../support/until-true.js';
 import { logOf } from '../intake/final-checks.js';
 import { ask, call } from '../rest-calls.js';
@@ -255,5 +256,54 @@ test(
     expect((await site.cluster.tideline(node, 'erase', 'ann', 'clicks', '--yes')).stderr).toBe('');
     expect((await ask(node, '/v1/views/counts/entries/ann')).status).toBe(404);
     expect(site.partitions.flatMap(({ entries }) => entries)).toHaveLength(12);
+  }),
+);
+
+test(
+  'another region has every record in its default reads, and fetches again what the lost home region has taken along',
+  onSite(async (site) => {
+    const { cluster } = site;
+    const home = await site.start({ nodes: 3, args: ['--region=eu'] });
+    const far = cluster.launch('far', 3, [cluster.join(0), ...FOLLOW, '--region=au'], SITE_VIEWS);
+    await cluster.ready();
+    await untilTrue('the far replicas', async () => {
+      const { moves, topics } = await call<Cluster>(far, '/v1/cluster');
+      return (
+        moves.length === 0 && topics.every(({ partitions }) => partitions.every(({ learners }) => learners.length > 0))
+      );
+    });
+    for (const user of USERS) {
+      cluster.delay(far, 150);
+      site.click(user);
+      expect(await site.read(far, user)).toBe(true);
+    }
+    // The far region goes on getting the intake's state, and not the partitions of other leaders.
+    for (const node of home.filter((each) => !each.leads(INTAKE_TOPIC)))
+      cluster.simulation.network.partition([node.process!.name], [far.process!.name]);
+    await site.work(20);
+    await pause(1_000);
+    for (const node of home) node.kill('SIGKILL');
+    const recover = async () => (await cluster.tideline(far, 'cluster', 'recover', '--lost=eu', '--yes')).code === 0;
+    await untilTrue('the recovery', recover);
+    await site.untilFollowed();
+    expect(await logOf(await site.connect(), 'clicks', 2)).toHaveLength(site.clicks.length);
+  }),
+);
+
+test(
+  'a view that wants a type and names the topic without its declaration lists the records that have none',
+  onSite(async (site) => {
+    const views = `
+      import { Apply, View } from 'tideline/views';
+      @View({ topic: 'clicks', name: 'named', version: 1 })
+      export class Named { @Apply('click') click(n) { return (n ?? 0) + 1; } }`;
+    const [node] = await site.start({ views, args: ['--kafka-write'] });
+    site.click('ann');
+    expect((await ask(node, '/v1/views/named/entries/ann')).status).toBe(404);
+    expect((await ask(node, '/v1/views/named/dead-letters')).text).toContain('send the header tideline-type');
+    expect((await site.cluster.tideline(node, 'view', 'replay', 'named')).code).toBe(0);
+    expect(site.partitions.flatMap(({ entries }) => entries)).toHaveLength(1);
+    await append(node, 'ann', 2);
+    expect(await call(node, '/v1/views/named/entries/ann')).toBe(1);
   }),
 );
