@@ -61,14 +61,18 @@ const startFollowing = async (
   }
 };
 
+/** Rounds have half the size of those of `streams`, since six brokers share the machine. */
+const eventsOf = ({ seconds, rows = sizeOf('sessions', seconds).events / 2 }: BenchmarkSettings): number =>
+  rows - (rows % CLICKS_PER_VISIT);
+
 /** The brokers are the last processes of the system. */
 const rounds = (
   system: StreamsUnderLoad,
-  seconds: number,
+  settings: BenchmarkSettings,
   parts: Pick<Contender, 'description' | 'stop'>,
 ): Contender => {
-  const { events, warmUps } = sizeOf('sessions', seconds);
-  const round = runOf('sessions', events, system);
+  const { warmUps } = sizeOf('sessions', settings.seconds);
+  const round = runOf('sessions', eventsOf(settings), system);
   const run = async (): Promise<Sample> => {
     const { value, cpuUs } = await round();
     const { servers, load, ...processes } = cpuUs!;
@@ -89,7 +93,7 @@ const sessions = async (settings: BenchmarkSettings, nodes: number): Promise<Con
     given,
   );
   const streams = underLoad(cluster, client, TOPICS['sessions']);
-  const { events } = sizeOf('sessions', settings.seconds);
+  const events = eventsOf(settings);
   const visits: string[] = [];
   const caughtUp = async (sent: number): Promise<void> => {
     await streams.caughtUp(sent);
@@ -103,7 +107,7 @@ const sessions = async (settings: BenchmarkSettings, nodes: number): Promise<Con
   const pids = [...streams.pids, ...brokers.pids];
   return rounds(
     { ...streams, pids, append: brokers.append, caughtUp, results: async () => visits.splice(0) },
-    settings.seconds,
+    settings,
     parts,
   );
 };
@@ -161,8 +165,8 @@ export const kafkaFollow: Benchmark = {
   onRequest: [ON_THREE_NODES],
   ours: (settings, which) =>
     which === 'reads' ? reads(settings) : sessions(settings, which === ON_THREE_NODES ? 3 : 1),
-  peer: async ({ directory, seconds }) => {
-    const system = await startClickStreams(directory, 'sessions', BROKERS);
-    return system && rounds(system, seconds, { description: `Kafka Streams, ${BROKERS} brokers`, stop: system.stop });
+  peer: async (settings) => {
+    const system = await startClickStreams(settings.directory, 'sessions', BROKERS);
+    return system && rounds(system, settings, { description: `Kafka Streams, ${BROKERS} brokers`, stop: system.stop });
   },
 };
