@@ -131,6 +131,10 @@ export class WaitingEvents {
   private heap: WaitingBatch[] = [];
   private readonly begun = new Set<WaitingBatch>();
   private next: number;
+  /** The greatest send time while events wait. They leave in the order of their times, so only a new batch changes it. */
+  private latest = -1;
+  /** No waiting batch begins after this offset. */
+  private lastBatchOffset = 0;
   private readonly cursor = new RecordCursor();
 
   constructor(private readonly map: MapView) {
@@ -168,6 +172,7 @@ export class WaitingEvents {
 
   /** Returns the greatest send time of the batches that begin by this offset, or −1 if there are none. */
   latestUpTo(offset: number): number {
+    if (this.batches.size > 0 && offset >= this.lastBatchOffset) return this.latest;
     let latest = -1;
     for (const { bytes, lastTime } of this.batches.values()) {
       if (batchFirstOffset(bytes) > offset) break;
@@ -263,6 +268,8 @@ export class WaitingEvents {
   private enter(batch: WaitingBatch, done = 0): void {
     const { heap } = this;
     if ((batch.done = done) > 0) this.begun.add(batch);
+    this.latest = Math.max(this.batches.size === 0 ? -1 : this.latest, batch.lastTime);
+    this.lastBatchOffset = Math.max(this.lastBatchOffset, batchFirstOffset(batch.bytes));
     this.batches.set(batch.number, batch);
     this.events += batch.left;
     this.bytes += batch.value.length + BATCH_OVERHEAD_BYTES;
