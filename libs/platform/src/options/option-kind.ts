@@ -262,7 +262,7 @@ export const viewNames: OptionKind<readonly string[]> = list(
   [String],
 );
 
-interface FollowedName {
+export interface FollowedName {
   readonly name: string;
   readonly start: 'earliest' | 'latest' | null;
 }
