@@ -82,7 +82,7 @@ test(
 test.each<[string, RegExp, (site: Site) => void]>([
   [
     'retention',
-    /deleted the offsets 5 to 6 of partition 0/,
+    /deleted the offsets 5 to 6 of partition 0.*In all, 2 unread offsets/,
     ({ partitions: [partition] }) => void (partition.firstOffset = [1, 2].map(() => partition.append(null))[1] + 1),
   ],
   [
@@ -301,7 +301,7 @@ test(
     site.click('ann');
     expect((await ask(node, '/v1/views/named/entries/ann')).status).toBe(404);
     expect((await ask(node, '/v1/views/named/dead-letters')).text).toContain('send the header tideline-type');
-    expect((await site.cluster.tideline(node, 'view', 'replay', 'named')).code).toBe(0);
+    expect((await site.cluster.tideline(node, 'view', 'replay', 'named', '--all')).code).toBe(0);
     expect(site.partitions.flatMap(({ entries }) => entries)).toHaveLength(1);
     await append(node, 'ann', 2);
     expect(await call(node, '/v1/views/named/entries/ann')).toBe(1);

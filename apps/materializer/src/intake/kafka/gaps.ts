@@ -1,7 +1,7 @@
-import type { TailChunk } from '#command-log';
+import type { TailChunk, TopicSource } from '#command-log';
 import { KEY_BYTES_MAX, isHiddenKey, type TidelineError } from '#kernel';
 import type { LogRecord } from '#wire';
-import type { Gap } from './followed-state.js';
+import type { Followed, Gap } from './followed-state.js';
 import type { Lane } from './lane.js';
 import { recordBytesOf } from './round.js';
 
@@ -31,6 +31,26 @@ export const endOfTail = ({ partition, fetched, next }: Lane, error: TidelineErr
         ? `Kafka has deleted the offsets ${next - 1} to ${logStartOffset - 2} of partition ${partition} before they were read`
         : `Kafka has compacted partition ${partition}, which was not read for longer than delete.retention.ms, so deletions may be missing`,
   });
+};
+
+/** Adds what Kafka has deleted in all partitions, since accepting any gap passes over that too. */
+export const withDeletions = async (
+  gap: Gap,
+  source: TopicSource,
+  topic: string,
+  { lanes }: Followed,
+): Promise<Gap> => {
+  const firsts = await Promise.allSettled(lanes.map((_, partition) => source.extent({ topic, partition })));
+  const counts = firsts
+    .map((each, i) => (each.status === 'fulfilled' ? each.value.firstOffset - lanes[i].next : 0))
+    .filter((count) => count > 0);
+  const total = counts.reduce((sum, count) => sum + count, 0);
+  return total === 0
+    ? gap
+    : {
+        ...gap,
+        reason: `${gap.reason}. In all, ${total} unread offsets are deleted, in ${counts.length} of ${lanes.length} partitions`,
+      };
 };
 
 /** Returns the gap that a lane's next chunk shows in a topic of events, or null. */

@@ -7,6 +7,8 @@ import { runnerOf } from '../intake-runner.js';
 import type { Start } from './followed-state.js';
 import { TopicIntake, type TopicIntakeParts } from './topic-intake.js';
 
+const NAMES_SHOWN_MAX = 20;
+
 export interface KafkaIntakeOptions {
   readonly source: TopicSource;
   /** The topics of `--kafka-follow`. */
@@ -73,7 +75,8 @@ export class KafkaIntake {
         ({ name }) => existing.length > 0 && !declared.byName.has(name) && !existing.some((each) => each.name === name),
       )
       .map(
-        ({ name }) => `topic ${name} is in --kafka-follow, and is not declared. Declare it in --views, or create it`,
+        ({ name }) =>
+          `topic ${name} is in --kafka-follow, and is not declared. Declare it in --views, or name one that is: ${[...declared.byName.keys()].slice(0, NAMES_SHOWN_MAX).join(', ') || 'there is none'}`,
       );
     return [
       ...[...this.running.values()].flatMap(({ problem }) => problem ?? []),

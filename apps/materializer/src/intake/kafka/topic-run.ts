@@ -5,7 +5,7 @@ import { intakeWriterOf } from '#wire';
 import { Subscription } from 'rxjs';
 import { IntakeTarget, type TargetParts } from '../intake-target.js';
 import { laneFrom, type Followed, type FollowedState } from './followed-state.js';
-import { GapFound, endOfTail, gapAt, gapIn, lostAfter } from './gaps.js';
+import { GapFound, endOfTail, gapAt, gapIn, lostAfter, withDeletions } from './gaps.js';
 import { Lane, type Taken } from './lane.js';
 import { appendRound, isTruncation, recordBytesOf } from './round.js';
 import { TopicTime, type Ends } from './topic-time.js';
@@ -95,7 +95,8 @@ export class TopicRun {
     } catch (thrown) {
       this.stop(thrown as Error);
       if (!(thrown instanceof GapFound)) throw thrown;
-      await this.store.save({ ...this.state, gap: thrown.gap });
+      const gap = await withDeletions(thrown.gap, this.parts.source, this.topic.name, this.state);
+      await this.store.save({ ...this.state, gap });
     } finally {
       for (const { end } of [pass, this.nextPass]) end(new TidelineError('not-ready', 'the intake is starting again'));
     }
