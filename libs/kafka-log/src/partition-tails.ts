@@ -11,6 +11,8 @@ import { idOf, type Topics } from './topics.js';
 export const FETCH_VERSION_MIN = 13;
 /** Duration of a long poll for new records. A partition that is added meanwhile waits for it to end. */
 const LONG_POLL_MS = 500;
+/** Duration of a poll while another tail of its broker is about to need one. */
+const SHORT_POLL_MS = 20;
 const ANSWER_TIMEOUT_MS = 10_000;
 /** Kafka 3.6 and 3.7 cancel a read from tiered storage after the request's longest wait. A broker that has records answers at once. */
 const STARVED_WAIT_MS = 5_000;
@@ -134,9 +136,15 @@ export class PartitionTails implements TailOwner {
     return tails;
   }
 
+  private pollMsAt(broker: number): number {
+    for (const { isConverting, isBehind, isInFlight, topic, partition } of this.tails)
+      if ((isConverting || (isBehind && isInFlight)) && topic.leaders[partition] === broker) return SHORT_POLL_MS;
+    return LONG_POLL_MS;
+  }
+
   private async fetch(broker: number, purpose: Purpose, tails: readonly PartitionTail[]): Promise<void> {
     const isStarved = tails.some((tail) => tail.isStarved);
-    const maxWaitMs = isStarved ? STARVED_WAIT_MS : tails.some(({ isBehind }) => isBehind) ? 0 : LONG_POLL_MS;
+    const maxWaitMs = isStarved ? STARVED_WAIT_MS : tails.some(({ isBehind }) => isBehind) ? 0 : this.pollMsAt(broker);
     const byTopic = new Map<string, PartitionTail[]>();
     for (const tail of tails) {
       const { id } = tail.topic.logTopic;
