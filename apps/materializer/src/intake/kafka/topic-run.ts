@@ -13,6 +13,8 @@ import { TopicTime, type Ends } from './topic-time.js';
 /** The time between two passes while records come and no reader waits, and while none come. */
 const BUSY_PASS_MS = 50;
 const IDLE_PASS_MS = 1_000;
+/** A record waits this long for its writer's read, which would otherwise need a second pass. */
+const READER_MS = 5;
 /** The time between two saves while the topic moves, and while it does not. */
 const BUSY_SAVE_MS = 500;
 const IDLE_SAVE_MS = 600_000;
@@ -88,7 +90,7 @@ export class TopicRun {
       for (;;) {
         [pass, this.nextPass] = [this.nextPass, new Pass()];
         const beganMs = this.parts.clock.monotonicMs();
-        await this.pass();
+        await this.pass(pass);
         pass.end(null);
         await this.rest(beganMs);
       }
@@ -159,7 +161,7 @@ export class TopicRun {
     }
   }
 
-  private async pass(): Promise<void> {
+  private async pass({ isUrgent }: Pass): Promise<void> {
     const { lanes, state } = this;
     const { clock, scheduler } = this.parts;
     const due = await this.ask();
@@ -182,7 +184,7 @@ export class TopicRun {
     this.time.advance(0);
     this.passes++;
     // A topic that has come to rest is saved soon. Otherwise, a later run could take Kafka's deletion of appended records for a gap.
-    const saveMs = !this.saved.isOutdated ? IDLE_SAVE_MS : hasRecords ? BUSY_SAVE_MS : 0;
+    const saveMs = !this.saved.isOutdated ? IDLE_SAVE_MS : hasRecords || isUrgent ? BUSY_SAVE_MS : 0;
     if (clock.monotonicMs() - this.saved.atMs >= saveMs) this.saveAside();
   }
 
@@ -269,12 +271,13 @@ export class TopicRun {
   }
 
   private async rest(beganMs: number): Promise<void> {
-    for (;;) {
+    const { clock } = this.parts;
+    for (let dueMs = beganMs + IDLE_PASS_MS; ;) {
       this.assertRuns();
       const { isUrgent, isWanted } = this.nextPass;
       const isBusy = isWanted || this.saved.isOutdated || this.lanes.some(({ fetched, next }) => fetched > next);
-      const restMs = isBusy ? BUSY_PASS_MS : IDLE_PASS_MS;
-      const leftMs = beganMs + restMs - this.parts.clock.monotonicMs();
+      if (isBusy) dueMs = Math.min(dueMs, Math.max(beganMs + BUSY_PASS_MS, clock.monotonicMs() + READER_MS));
+      const leftMs = dueMs - clock.monotonicMs();
       if (isUrgent || leftMs <= 0) return;
       await this.untilWoken(Math.ceil(leftMs));
     }
