@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { TidelineError, systemScheduler, topicSettingsOf } from '#kernel';
+import { DeclaredTopics } from '#views';
 import { KafkaError } from '../errors.js';
 import { createPartitionsHandler } from './create-partitions.js';
 import type { KafkaCall } from './handler.js';
@@ -20,7 +21,13 @@ const errorNumberWithin = async (timeoutMs: number): Promise<number> => {
     untilPartitions: async () => undefined,
   };
   const call = {
-    server: { services: { topics, time: { scheduler: systemScheduler, clock: { monotonicMs: () => nowMs } } } },
+    server: {
+      services: {
+        topics,
+        declared: new DeclaredTopics(),
+        time: { scheduler: systemScheduler, clock: { monotonicMs: () => nowMs } },
+      },
+    },
     client: { user: { allowAll: () => undefined, know: () => undefined } },
   } as unknown as KafkaCall;
   const request = { topics: [{ name: 'slow', count: 2, assignments: null }], timeoutMs, validateOnly: false };
