@@ -240,6 +240,7 @@ test(
 test(
   "a new version with migrate keeps what Kafka has trimmed, and a function's bug skips one event",
   onSite(async (site) => {
+    site.cluster.simulation.teamKafka.retentionMs = 3_600_000;
     const [node] = await site.start();
     for (let i = 0; i < 10; i++) site.click('ann');
     await site.untilFollowed();
