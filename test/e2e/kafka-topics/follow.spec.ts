@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { z } from 'zod';
+import { TidelineClient } from '#client';
 import { count, events, fold, table, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
@@ -88,6 +89,17 @@ test('plain writes of each door go through Kafka, and are answered with offsets 
   expect((await fetch(`${node.url}/v1/views/customers/entries/bob?acks=applied`, { method: 'DELETE' })).ok).toBe(true);
   expect(await read('customers', 'bob')).toBeNull();
   expect(recordsIn('customers')).toBe(before + 23);
+});
+
+test("concurrent batches that Kafka's partitions divide are all answered", async () => {
+  const before = recordsIn('customers');
+  const addresses = [node.address];
+  const clients = await Promise.all([1, 2, 3, 4].map(() => TidelineClient.connect({ addresses })));
+  const records = Array.from({ length: 20 }, (_, i) => ({ key: `divided-${i}`, value: '1' }));
+  for (let round = 0; round < 5; round++)
+    await Promise.all(clients.map((client) => client.append('customers', records)));
+  await Promise.all(clients.map((client) => client.close()));
+  expect(recordsIn('customers')).toBe(before + 400);
 });
 
 test('conditions, commands, TTLs, scripts and transactions are refused, and a transaction can read the topic', async () => {

@@ -1,5 +1,14 @@
 import type { AppendResult, Target, TopicSource } from '#command-log';
-import { TidelineError, asOffset, partitionOf, toTidelineError, type NodeId, type Offset } from '#kernel';
+import {
+  TidelineError,
+  asOffset,
+  partitionOf,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+  type NodeId,
+  type Offset,
+} from '#kernel';
 import type { IntakeCalls } from '#views';
 import { batchCreateTime, decodeRecords, encodeBatch, encodeSkip, forEachBatch, streamWriterOf } from '#wire';
 import { batchLength, type LogRecord } from '#wire';
@@ -8,6 +17,7 @@ import type { TargetParts } from '../intake-target.js';
 
 /** The written records are looked for in this much of the log. */
 const PAGE = { maxBytes: 1024 * 1024, maxWaitMs: 0, isCommitted: true };
+const RETRY = { minMs: 1, maxMs: 20 };
 
 const areEqual = (a: Buffer | null, b: Buffer | null): boolean => (a && b ? a.equals(b) : a === b);
 
@@ -34,8 +44,9 @@ export class KafkaWrites {
     await this.produce(target, records, { createTime: batchCreateTime(batch), ...left() });
     try {
       await this.intake.drainIntake({ topic, isForwarded: false, ...left() });
+      // The log may be trimmed already. Reserved offsets then serve as well.
       const last = await this.find(target, records, asOffset(before.offset + 1)).catch(() => undefined);
-      const lastOffset = last?.offset ?? (await this.reserve(target, records.length));
+      const lastOffset = last?.offset ?? (await this.reserve(target, { offsets: records.length, untilMs }));
       const firstOffset = asOffset(lastOffset - records.length + 1);
       return { firstOffset, lastOffset, logTime: last?.logTime ?? before.time, duplicate: false };
     } catch (cause) {
@@ -86,11 +97,19 @@ export class KafkaWrites {
   }
 
   /** Appends offsets without records, and returns the last one. A read that waits for any of them has the whole write. */
-  private async reserve(target: Target, offsets: number): Promise<Offset> {
+  private async reserve(
+    target: Target,
+    { offsets, untilMs }: { readonly offsets: number; readonly untilMs: number },
+  ): Promise<Offset> {
     const identity = { writer: streamWriterOf('', 'writes', this.parts.node), hostsBefore: () => 0 };
     const writer = new BookmarkedWriter(this.parts, target, identity);
-    do await writer.read();
-    while (!(await writer.appendBatch((next, number) => encodeSkip(number, next, offsets))));
-    return writer.lastOffset;
+    const { clock, scheduler } = this.parts;
+    for (let attempts = 0; clock.monotonicMs() < untilMs; attempts++) {
+      await writer.read();
+      if (await writer.appendBatch((next, number) => encodeSkip(number, next, offsets))) return writer.lastOffset;
+      // A leader on this node refuses at once, and the other write's batch needs the event loop to commit.
+      await pause(scheduler, retryDelayMs(attempts, RETRY));
+    }
+    throw new TidelineError('overloaded', `too many writes to topic ${target.topic} wait for their offsets`);
   }
 }
