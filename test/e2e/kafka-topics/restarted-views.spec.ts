@@ -125,3 +125,35 @@ test.each(['stopped', 'running'])(
     }
   },
 );
+
+test.each(['added', 'empty'])(
+  'an %s partition that is filled and trimmed during an outage is reported',
+  async (kind) => {
+    const partitions = broker.create('payments', kind === 'added' ? 1 : 2);
+    pay(partitions[0], 3);
+    await first.start(release(1));
+    await first.counts(3);
+    await first.stop();
+    pay((partitions[1] ??= new ScriptedPartition()), 3);
+    trim(partitions[1]);
+    for (let starts = 0; starts < 2; starts++) {
+      await first.start(release(1));
+      await first.ask('views/count/entries/all');
+      await untilTrue(
+        'the reports',
+        async () => first.problems.filter((each) => each.startsWith('view-incomplete')).length === 2,
+      );
+    }
+  },
+);
+
+test('a partition that Kafka had emptied before a view began is not reported after a restart', async () => {
+  const partitions = broker.create('payments', 2);
+  for (const partition of partitions) pay(partition, 3);
+  partitions[1].logStart = partitions[1].end;
+  for (let starts = 0; starts < 2; starts++) {
+    await first.start(release(1));
+    await first.counts(3);
+    expect(first.problems).toEqual([]);
+  }
+});

@@ -27,18 +27,27 @@ interface Origin {
   /** Absent before 0.5.0. */
   readonly flaws?: readonly Flaw[];
 }
-/** Why a projection's states may be wrong: events were compacted before it read them, or one key has events in two partitions. */
-export type Flaw = 'compacted' | 'moved-keys';
+/** A projection's states may be wrong if events were compacted or trimmed before it read them, or one key has events in two partitions. */
+export type Flaw = 'compacted' | 'trimmed' | 'moved-keys';
 const ORIGIN_NOTE = 'shared';
 const DELETED_NOTE = 'shared-deleted-';
 const DELETIONS_PER_NOTE = 500;
 /** Limit on the deletions that a partition remembers. Beyond it, a key that had moved may show its older value. */
 const DELETIONS_MAX = 2_000_000;
 
-const originOf = ({ notes }: MapView): Origin | null =>
+const originOf = ({ notes }: Pick<MapView, 'notes'>): Origin | null =>
   JSON.parse(notes.get(ORIGIN_NOTE)?.toString() ?? 'null') as Origin | null;
 
 export const flawsOf = (snapshot: MapView): readonly Flaw[] => originOf(snapshot)?.flaws ?? [];
+
+/** Since 0.5.0, a projection has a snapshot of every partition that has had a record. */
+export const isSince050 = (snapshot: Pick<MapView, 'notes'>): boolean => originOf(snapshot)?.flaws !== undefined;
+
+/** Gives an empty view of a topic with this many partitions the flaw `trimmed`. */
+export const noteTrimmed = ({ notes, defaultTtlMs: ttlMs }: MapView, partitions: number): void => {
+  const origin: Origin = { term: 0, partitions, ttlMs, findings: [], flaws: ['trimmed'] };
+  notes.set(ORIGIN_NOTE, Buffer.from(JSON.stringify(origin)));
+};
 
 /** Returns why a snapshot is not the map view that the topic's records would give now, or null if it is. */
 export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | null => {
@@ -127,11 +136,11 @@ export class SharedOrigin implements SharedRecords {
   problemsOf(name: string): { readonly code: string; readonly detail: string }[] {
     const { topic } = this.target;
     return [...this.flaws].map((flaw) =>
-      flaw === 'compacted'
+      flaw !== 'moved-keys'
         ? {
             code: 'view-incomplete',
             detail:
-              `${name} may lack events, since Kafka has compacted topic ${topic} before this node read them. Raise the topic's min.compaction.lag.ms. ` +
+              `${name} may lack events, since Kafka has ${flaw} topic ${topic} before this node read them. Raise the topic's ${flaw === 'trimmed' ? 'retention.ms' : 'min.compaction.lag.ms'}. ` +
               "A restart takes another node's complete states; a higher version with from: 'retained' begins with what Kafka has",
           }
         : {

@@ -1,7 +1,7 @@
 import { asLogTime, asOffset, asPartitionId, viewVersionOf, type TidelineError } from '#kernel';
 import { mayForget, noteStart, startOf, versionRejection } from '#views';
 import { batchLogTime } from '#wire';
-import { flawsOf } from '../partition/shared-origin.js';
+import { flawsOf, isSince050, noteTrimmed } from '../partition/shared-origin.js';
 import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
 import { VersionBeginning } from './version-beginning.js';
 
@@ -15,15 +15,18 @@ const PAGE = { maxBytes: 1024 * 1024, maxWaitMs: 0 };
  *     2. the log, if it has every event
  *     3. a fresh snapshot of another node
  *     4. this node's snapshot, if later events were compacted; the view is then reported
- *     5. the rest of the log, unless this version has begun before, or would forget what an earlier one has counted
+ *     5. the rest of the log, unless this version has begun before, or would forget what an earlier one has counted;
+ *        the view is reported if only its other partitions have begun before
  */
 export class ExternalBeginning extends VersionBeginning {
   /** A start is tried again and again while it is refused, so these two findings are kept. */
   private gapFrom = 0;
   private readonly firstOffsets = new Map<string, number>();
+  /** The version's partitions that had snapshots before this one was opened. */
+  private readonly stored = this.options.held.storedPartitions(this.options.view);
 
   async insteadOf(own: Start, history: PartitionHistory, request: StartRequest): Promise<Start> {
-    const isComplete = ({ view }: Start): boolean => !flawsOf(view).includes('compacted');
+    const isComplete = ({ view }: Start): boolean => flawsOf(view).every((flaw) => flaw === 'moved-keys');
     const { offset } = own.view;
     if (isComplete(own) && !(await this.isCompactedFrom(offset + 1, request))) return own;
     const other = await history.snapshotElsewhere({ after: asOffset(offset - 1) }, request);
@@ -55,7 +58,19 @@ export class ExternalBeginning extends VersionBeginning {
     const { batches } = await log.fetch(target, firstOffset, { ...PAGE, maxBytes: 1 });
     const since = asLogTime((!isCompacted && batches.length > 0 && batchLogTime(batches, 0)) || clock.wallMs());
     noteStart(start.view, { ...startOf(start.view), firstOffset, since });
+    if (firstOffset > 1 && (await this.hasBegunElsewhere()))
+      noteTrimmed(start.view, (await log.topic(target.topic)).partitions);
     return { ...start, isNew: true };
+  }
+
+  /** Whether the version has run on this node while this partition was empty, or did not exist. */
+  private async hasBegunElsewhere(): Promise<boolean> {
+    const { held, mapOptions } = this.options;
+    for (const source of this.definition.isDraft ? [] : this.stored) {
+      const state = await held.newestState(source, mapOptions);
+      if (state !== null) return isSince050(state);
+    }
+    return false;
   }
 
   /** Whether compaction has removed a record from this offset on. It reads the log up to the first gap. */

@@ -45,6 +45,11 @@ export class HeldVersions {
     return sources.filter(({ view }) => viewNameOf(view) === viewNameOf(name) && !views.has(view));
   }
 
+  /** Returns the partitions of a version for which this host has a folder of snapshots. */
+  storedPartitions({ topicId, name }: HostedView): SnapshotSource[] {
+    return this.options.store?.sources(topicId).filter(({ view }) => view === name) ?? [];
+  }
+
   /** Returns the state in this host's newest snapshot; null if there is none that can be read. */
   async newestState(source: SnapshotSource, options: MapViewOptions): Promise<ViewState | null> {
     const { store } = this.options;
