@@ -1,5 +1,5 @@
 import type { ClusterDescription, TopicSource } from '#command-log';
-import { KAFKA_INTAKE, TidelineError, toTidelineError, type GivenTopicSettings } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, TidelineError, assertLevel, toTidelineError, type GivenTopicSettings } from '#kernel';
 import type { DeclaredTopic } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
 import type { SnapshotStore } from '../../snapshots/snapshot-store.js';
@@ -84,9 +84,11 @@ export class KafkaIntake {
     ];
   }
 
-  /** Returns the settings that a new topic has unless its declaration states others. @throws (rejects) TidelineError `bad-request` */
+  /** Returns the settings that a new topic has unless its declaration states others. @throws (rejects) TidelineError `bad-request` · `unsupported-version` */
   async defaultsOf({ name, kind, settings }: DeclaredTopic): Promise<GivenTopicSettings> {
     const { source, snapshots, topics } = this.parts;
+    // An older leader of the metadata would create the topic without its intake.
+    assertLevel(this.parts.cluster.describe(), LEVEL_OF.intakes, 'topics that follow Kafka');
     const waits = (cause: unknown): never => {
       throw new TidelineError('bad-request', `it waits for Kafka's topic: ${toTidelineError(cause).message}`, {
         cause,

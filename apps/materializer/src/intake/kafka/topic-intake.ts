@@ -1,7 +1,9 @@
 import { logTopicOf, type ClusterAdmin, type TopicDescription } from '#command-log';
 import {
   KAFKA_INTAKE,
+  LEVEL_OF,
   TidelineError,
+  assertLevel,
   pause,
   retryDelayMs,
   toTidelineError,
@@ -120,7 +122,7 @@ export class TopicIntake {
           : history === 'loading'
             ? 'old events are being loaded'
             : '';
-      // As on other topics, a read does not wait for an open transaction, or for the end of a history that has paused.
+      // A read does not wait for an open transaction, or for a paused import. Other topics have the same rule.
       if (isForRead && holdup === '') return { before: Math.max(time.before, wanted + 1), partition: 0, reason: '' };
       const [{ partition = 0, end = null } = {}] = lanes.toSorted((a, b) => a.time - b.time);
       const isOpen = end !== null && end.written > end.stable;
@@ -198,6 +200,7 @@ export class TopicIntake {
   private async attempt(): Promise<Stage> {
     const { parts, name, group } = this;
     const { cluster, source, recordBytesMax } = parts;
+    assertLevel(cluster.describe(), LEVEL_OF.intakes, 'topics that follow Kafka');
     await ensureStateTopic(cluster);
     const store = await FollowedState.read(parts, name, group);
     const { clusterId, topics } = await cluster.controller.describe();
