@@ -308,3 +308,15 @@ test(
     expect(await call(node, '/v1/views/named/entries/ann')).toBe(1);
   }),
 );
+
+test(
+  'a full node holds the intake up with a report, and it goes on when there is room',
+  onSite(async (site) => {
+    const [node] = await site.start();
+    node.heapBytes = 1.9 * 1024 ** 3;
+    await site.work(60, 400);
+    await site.untilProblem(/^intake-stopped.*heap/);
+    node.heapBytes = 0;
+    await site.compare();
+  }),
+);
