@@ -1,4 +1,4 @@
-import { LEVEL_OF, asOffset, isReservedName, type GroupId, type NodeId, type Offset } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, asOffset, isReservedName, type GroupId, type NodeId, type Offset } from '#kernel';
 import type { Beat, ClusterStatus } from '#wire';
 import type { ClusterMetadata } from './metadata.js';
 import type { TopicEntry } from './records.js';
@@ -13,7 +13,7 @@ interface Reported {
 
 /** Returns the nodes whose option names the topic, by their ids. What has come from Kafka does not go back there. */
 const publishersOf = ({ name, intake }: TopicEntry, beats: Reported['beats']): NodeId[] =>
-  intake === 'kafka' || isReservedName(name)
+  intake === KAFKA_INTAKE || isReservedName(name)
     ? []
     : [...beats].flatMap(([id, { published }]) => (published?.topics.includes(name) ? id : [])).sort((a, b) => a - b);
 

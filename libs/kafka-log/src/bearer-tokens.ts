@@ -11,7 +11,7 @@ const RETRY = { minMs: 250, maxMs: 5_000 };
 /** Visible ASCII. Anything else could end the token's field in the login. */
 const TOKEN_PATTERN = /^[!-~]{1,65536}$/;
 
-/** What a source has answered, unchecked. */
+/** A token source returns these fields, which are not validated yet. */
 export interface IssuedToken {
   readonly token: unknown;
   /** Milliseconds since the epoch, or a Date. */

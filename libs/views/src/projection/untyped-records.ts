@@ -11,7 +11,7 @@ export const NO_TYPE: Failure = {
     `A partition lists up to ${UNTYPED_LISTED_MAX} such records`,
 };
 
-/** What a view does with a record that has a value and no type: it takes it as it is, gives it a type, or lists it as skipped. */
+/** A record with a value and no type is taken as it is, gets this type, or is listed as skipped. */
 export type UntypedRule = 'as-is' | { readonly type: string } | 'skipped';
 
 export const untypedRuleOf = (declared: DeclaredTopic | undefined): UntypedRule => {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Beats, LogTopic } from '#command-log';
-import { LEVEL_OF } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF } from '#kernel';
 import type { Beat, NodeProblem, OutletStatus } from '#wire';
 import { TopicSender, type SenderParts } from './topic-sender.js';
 
@@ -63,7 +63,7 @@ export class KafkaOutlets {
     if (!level.has(LEVEL_OF.publishedTopics)) return 'that begins once all nodes run 0.5.0 or later';
     const topic = topics.known(name);
     if (topic === null) return 'it does not exist. Create it, or take it out of --kafka-publish';
-    return topic.intake === 'kafka' ? 'it follows Kafka. Take it out of --kafka-publish' : null;
+    return topic.intake === KAFKA_INTAKE ? 'it follows Kafka. Take it out of --kafka-publish' : null;
   }
 
   private send(names: readonly string[]): void {

@@ -25,7 +25,7 @@ export interface Suspect {
   readonly recordsMax: number;
 }
 
-/** What outlasts the runs of an outlet on one node. */
+/** The owner starts an outlet's runs on one node, and keeps their state between them. */
 export interface RunOwner {
   readonly services: GatewayServices;
   readonly log: CommandLog;
