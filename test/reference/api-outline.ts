@@ -96,3 +96,6 @@ export const UNEXPLAINED: ReadonlySet<string> = new Set(
     Aggregates AnyDerivedView AnyStream Brand Declared EventTypeOf Flat InputOf JsonCheck NullIfAbsent OutputOf RecordDecorator Results Rng
     Scheduler Storable Taking Transport WithoutPlace`),
 );
+
+/** The inherited methods that a class refuses, by its name. Neither it nor its subclasses list them. */
+export const REFUSED: ReadonlyMap<string, readonly string[]> = new Map([['ComputedView', ['set', 'del']]]);

@@ -1,5 +1,5 @@
 import type ts from 'typescript';
-import { CLIENT_PAGE, INTERNAL, UNEXPLAINED, VIEWS_PAGE } from './api-outline.js';
+import { CLIENT_PAGE, INTERNAL, REFUSED, UNEXPLAINED, VIEWS_PAGE } from './api-outline.js';
 import type { PageOutline, SectionOutline } from './api-outline.js';
 import { markdownOfComment } from './doc-comments.js';
 import { GENERATED, anchorOf, blocks, code, linkTo, table } from './markdown.js';
@@ -124,9 +124,17 @@ export class ApiPages {
   /** Links to the methods of a class or an interface, with those that it inherits. */
   private indexOf(entry: Entry): string {
     const links = new Map<string, string>();
-    for (let owner: Entry | undefined = entry; owner !== undefined; owner = owner.base && this.entries.get(owner.base))
+    const refused: string[] = [];
+    for (
+      let owner: Entry | undefined = entry;
+      owner !== undefined;
+      owner = owner.base && this.entries.get(owner.base)
+    ) {
+      refused.push(...(REFUSED.get(owner.name) ?? []));
       for (const method of owner.methods.keys())
-        if (!links.has(method)) links.set(method, linkTo(`${owner.name}.${method}`, method));
+        if (!links.has(method) && !refused.includes(method))
+          links.set(method, linkTo(`${owner.name}.${method}`, method));
+    }
     return links.size < INDEXED_METHODS_MIN ? '' : `Calls: ${[...links.values()].join(' · ')}`;
   }
 
@@ -138,9 +146,11 @@ export class ApiPages {
       ...calls.map((call) => this.callOf(call, entry)),
       this.indexOf(entry),
       fields.map((field) => this.fieldOf(field, entry)).join('\n'),
-      ...[...methods].map(([method, overloads]) =>
-        blocks(`#### ${name}.${method}`, ...overloads.map((call) => this.callOf(call, entry))),
-      ),
+      ...[...methods]
+        .filter(([method]) => !REFUSED.get(name)?.includes(method))
+        .map(([method, overloads]) =>
+          blocks(`#### ${name}.${method}`, ...overloads.map((call) => this.callOf(call, entry))),
+        ),
     );
   }
 }

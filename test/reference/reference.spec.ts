@@ -23,6 +23,12 @@ test.each(['client', 'views', 'cli'])(
   },
 );
 
+test.each(['ComputedView', 'FoldedStates'])('%s lists its reads, and no write that it refuses', (name) => {
+  const [section] = readFileSync('docs/reference/client.md', 'utf8').split(`\n### ${name}\n`)[1].split('\n### ');
+  expect(section).toContain('[get]');
+  expect(section).not.toMatch(/[[.](set|del)\b/);
+});
+
 test('a doc comment keeps its lists, tables and code', () => {
   const kept = ['Reads a `Page<T>`:', '- one', '  - *two*', '', '| a | b |', '|---|---|', '| 1 | Errors: 2 |', ''];
   const lines = [...kept, '    f<T>();', '', 'See {@link B}. ¶ If a < b. Errors: `timeout` @throws (rejects) Error'];
