@@ -103,10 +103,7 @@ export const expiring = <State>(state: State, ttlMs: number | null): Expiring<St
 export const isExpiring = (next: unknown): next is Expiring<unknown> =>
   typeof next === 'object' && next !== null && EXPIRING in next;
 
-/**
- * A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is JSON of up to 1 MiB and 64 levels, and
- * takes 75 bytes more in memory.
- */
+/** A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is JSON of up to 1 MiB and 64 levels. */
 export type Next<State> = State | Expiring<State> | null | undefined;
 
 /** The outcome of an event. */

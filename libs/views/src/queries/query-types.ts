@@ -58,7 +58,7 @@ export type KeyFieldOf<Row> = KeyPathOf<FieldsOf<Row>>;
  * the next: `['author', 'createdAt']`. A field that holds a list gives an item for each element. Conditions on later fields are checked on the
  * items, up to 200,000 of them, and conditions on other fields on the rows, up to 10,000.
  *
- * There are up to 16 indexes of 8 fields. An item takes about 20 bytes beside its texts and its key. Each node builds the indexes when it
+ * There are up to 16 indexes of 8 fields. An item holds its fields' values and its key. Each node builds the indexes when it
  * starts, so `by` can change without a new version.
  */
 export type By<Row> = readonly (readonly FieldOf<Row>[])[];
