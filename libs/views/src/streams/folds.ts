@@ -144,11 +144,12 @@ const closing = ({ gapMs, graceMs, keepMs, hasAt, summaries, resultOf }: Closing
   const closeUntil = (clock: number, spans: PartOfSpans, cause: FoldTimer, context: FoldContext): unknown => {
     const { key, emit, logTime } = cause;
     const afterMs = afterMsOf(context.delays);
-    const sorted = spans.open.toSorted((a, b) => a.end - b.end);
-    const due = sorted.findLastIndex(({ end }) => end + afterMs <= clock) + 1;
+    const sorted = spans.open.length > 1 ? spans.open.toSorted((a, b) => a.end - b.end) : spans.open;
+    let due = sorted.length;
+    while (due > 0 && sorted[due - 1].end + afterMs > clock) due--;
     const closes = spans.isPart === true ? Math.min(due, STATE_SIZES.dueMembersMax) : due;
-    const open = sorted.slice(closes);
-    for (const span of sorted.slice(0, closes)) emit({ key, ...resultOf(span, context) }, { timestamp: span.end });
+    const open = closes > 0 ? sorted.slice(closes) : sorted;
+    for (let i = 0; i < closes; i++) emit({ key, ...resultOf(sorted[i], context) }, { timestamp: sorted[i].end });
     // A clock that goes by log time is ahead of a history, and no silence in that history moves it.
     const leadMs = hasAt ? Math.max(0, Math.min(clock, logTime) - context.now) : 0;
     const ttlMs = closes < due ? 1 : open.length > 0 ? open[0].end + afterMs - clock + leadMs : keepMs;
@@ -204,6 +205,12 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     const stored = partOf(state, { endsFrom: at - gapMs + 1, beginsBy: at + gapMs - 1, closesBy: nextClock - afterMs });
     const { open } = stored;
     const hasOverdue = context.hasOwnTime && open.length > 0 && open[0].end + afterMs <= clock;
+    // Most events only prolong their key's one session.
+    if (open.length === 1 && at >= open[0].end && at < open[0].end + gapMs && at + afterMs > clock) {
+      summaries.add(open[0], summaries.of(value, event));
+      open[0].end = at;
+      return closeUntil(nextClock, withClock(stored, clock), event, context);
+    }
     const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
     const near = open.filter(({ start, end }) => isNear(start, end));
     if (near.length === 0 && at + afterMs <= (clock || context.now - context.delays.maxMs)) event.late();

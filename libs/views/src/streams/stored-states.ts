@@ -5,7 +5,8 @@ import { TooLarge } from '../projection/definition.js';
 import { BLOCK_SIZES } from '../types/row.js';
 import type { Entry } from '../state/view-query.js';
 import { blocksOf } from '../state/view-state.js';
-import { jsonOfTable, type LargeState } from './large-states.js';
+import { jsonOfTable, type LargeState, type Spans } from './large-states.js';
+import { readSpans } from './span-json.js';
 import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';
 
 /* A stream's map has a state as JSON, or as a StateTable with a content type of its own. Nothing outside the stream sees a table. */
@@ -27,6 +28,16 @@ export const madeTable = (value: TableValue, ttlMs: number | null): MadeValue =>
 });
 
 export const tableValueOf = (entry: Entry): TableValue => blocksOf(entry) ?? entry.value;
+
+/** Returns the live state of sessions or final windows like `storedStateOf`, but parsed if it has the usual form. */
+export const storedSpansOf = (map: MapView, key: Buffer, time: number): StoredState | Spans | null => {
+  const stored = map.read(key, asLogTime(time));
+  if (stored === null) return null;
+  return (
+    (stored.isInBlocks ? null : readSpans(stored.chunk, stored.valueStart, stored.valueEnd)) ??
+    storedStateOf(map, key, time)
+  );
+};
 
 /** Returns the state that is live at this time. A table from a snapshot is cut into blocks here, even if the event then changes nothing. */
 export const storedStateOf = (map: MapView, key: Buffer, time: number): StoredState | null => {

@@ -7,10 +7,18 @@ import { flowThrough, resultsOf, returned, type Flow } from '../derived/operator
 import { parseRow } from '../derived/rows.js';
 import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { checkedTime } from '../derived/windows.js';
-import { TooLarge, checkedKey, isExpiring, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import {
+  TooLarge,
+  checkedKey,
+  isExpiring,
+  isTtl,
+  type ProjectionDefinition,
+  type Step,
+} from '../projection/definition.js';
 import { handlersOf, type Handler } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
-import { limitOfTables, type LargeState } from './large-states.js';
+import { limitOfTables, type LargeState, type Spans } from './large-states.js';
+import { jsonOfSpans } from './span-json.js';
 import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';
 import { checkedTable, tableOfJson, type StoredState } from './stored-states.js';
 import { NO_DELAYS, PUNCTUAL_MS } from './stream-clock.js';
@@ -77,10 +85,10 @@ interface Lookup {
   readonly next: Flow<StreamEvent>;
 }
 
-type Read = (key: Buffer) => StoredState | null;
+export type StateReader = (key: Buffer) => StoredState | Spans | null;
 
 const NOTHING: StreamStateStep = { effect: 'none' };
-const NO_STATES: Read = () => null;
+const NO_STATES: StateReader = () => null;
 const NO_SESSIONS: readonly Extent[] = [];
 const NO_HEADERS = Object.freeze({});
 
@@ -143,8 +151,13 @@ export class StreamChain {
     return this.lookups.length > 0;
   }
 
+  /** Whether the states are those of sessions or final windows. */
+  get hasSpans(): boolean {
+    return this.fold?.step.columns !== undefined;
+  }
+
   /** `read` gives the live state under a key. */
-  apply(event: StreamEvent, read: Read, time: FoldTime): Outcome {
+  apply(event: StreamEvent, read: StateReader, time: FoldTime): Outcome {
     this.time = time;
     return this.run(event, read, () => this.first(event.value, event));
   }
@@ -278,7 +291,7 @@ export class StreamChain {
     throw new TidelineError('view-halted', textOfFailure(this.definition.boundary.sources, event.key, failure));
   }
 
-  private run(subject: Subject, read: Read, work: () => void): Outcome {
+  private run(subject: Subject, read: StateReader, work: () => void): Outcome {
     this.read = read;
     this.step = NOTHING;
     this.outputs = [];
@@ -327,14 +340,23 @@ export class StreamChain {
     this.step = { effect: 'table', key, value: made.value, ttlMs: step.ttlMs };
   }
 
+  /** Takes the result for a state that had the usual form (span-json.ts). Such JSON needs none of the checks of a state. */
+  private changeSpans(key: Buffer, next: unknown): void {
+    if (!isExpiring(next) || !isTtl(next.ttlMs)) return this.change(key, next);
+    const value = jsonOfSpans(next.state as Spans);
+    if (value === null || value.length > STATE_SIZES.jsonBytesMax) return this.change(key, next);
+    this.step = { effect: 'put', key, value, ttlMs: next.ttlMs, indexed: [] };
+  }
+
   /** Gives a handler the state, and takes its result. */
   private callOn(
     key: Buffer,
-    state: StoredState,
+    state: StoredState | Spans,
     cause: 'event' | 'timer',
     handler: (state: unknown) => unknown,
   ): void {
     if (typeof state === 'string') return this.change(key, handler(JSON.parse(state)));
+    if ('open' in state) return this.changeSpans(key, handler(state));
     const table = new StateTable(state);
     const large = this.fold!.step.openTable!(table);
     const next = handler(large);

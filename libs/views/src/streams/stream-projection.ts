@@ -15,8 +15,14 @@ import type { ViewState } from '../state/view-state.js';
 import { FullKeys } from './full-keys.js';
 import { SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';
-import { isTable, madeTable, storedStateOf, type StoredState } from './stored-states.js';
-import { failedWith, type FullKeyFailure, type Outcome, type StreamStateStep } from './stream-chain.js';
+import { isTable, madeTable, storedSpansOf, storedStateOf } from './stored-states.js';
+import {
+  failedWith,
+  type FullKeyFailure,
+  type Outcome,
+  type StateReader,
+  type StreamStateStep,
+} from './stream-chain.js';
 import { NO_DELAYS, StreamClock } from './stream-clock.js';
 import { columnsNoteOf, haveMoved, noteColumns } from './stream-columns.js';
 import { StreamDefinition } from './stream-definition.js';
@@ -388,7 +394,8 @@ export class StreamProjection extends Projection implements FoldTime {
     return null;
   }
 
-  readonly stateOf = (key: Buffer): StoredState | null => storedStateOf(this.map, key, this.now);
+  readonly stateOf: StateReader = (key) =>
+    (this.definition.chain.hasSpans ? storedSpansOf : storedStateOf)(this.map, key, this.now);
 
   private sendTimeOf(cursor: RecordCursor): number {
     const { clock, releasedTime, sendTimes } = this;
