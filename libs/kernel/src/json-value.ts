@@ -3,6 +3,7 @@ export const CONTENT_TYPE_HEADER = 'content-type';
 export const JSON_TYPE = 'application/json';
 
 export const isJsonType = (contentType: string | null | undefined): boolean => {
+  if (contentType === JSON_TYPE) return true;
   if (!contentType) return false;
   const type = contentType.split(';', 1)[0].trim().toLowerCase();
   return type === JSON_TYPE || type.endsWith('+json');

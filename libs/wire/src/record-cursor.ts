@@ -81,6 +81,8 @@ export class RecordCursor {
   private createTime = 0;
   private position = 0;
   private end = 0;
+  /** A view asks for a record's type several times, and comparing it costs less than decoding it. */
+  private lastType = '';
 
   /**
    * 0.2.0 stored timestamps of Kafka's producers that are too large to be read. Readers pass them, and see the log time instead. Views must
@@ -248,7 +250,12 @@ export class RecordCursor {
   }
 
   get type(): string | undefined {
-    return this.typeStart < 0 ? undefined : this.bytes.toString('utf8', this.typeStart, this.typeEnd);
+    const { bytes, typeStart, typeEnd, lastType } = this;
+    if (typeStart < 0) return undefined;
+    let isSame = typeEnd - typeStart === lastType.length;
+    for (let at = typeStart; isSame && at < typeEnd; at++)
+      isSame = bytes[at] < 0x80 && bytes[at] === lastType.charCodeAt(at - typeStart);
+    return isSame ? lastType : (this.lastType = bytes.toString('utf8', typeStart, typeEnd));
   }
 
   countHeaders(name: Uint8Array): number {

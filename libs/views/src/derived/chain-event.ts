@@ -13,6 +13,6 @@ export const asInTable = (event: ViewEvent): ViewEvent => {
     const json = parseJson(bytes!);
     if ('value' in json) ({ value } = json);
   }
-  if (value !== bytes) value = unrounded(value, bytes!.toString());
+  if (value !== bytes) value = unrounded(value, bytes!);
   return key === event.key && value === event.value ? event : { ...event, key, value };
 };

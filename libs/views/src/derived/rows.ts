@@ -29,10 +29,13 @@ export const isLongWholeNumber = (text: string): boolean => LONG_WHOLE_NUMBER.te
 const withDigitsKept = (token: string): string =>
   isLongWholeNumber(token) && String(Number(token)) !== token ? `"${token}"` : token;
 
-const isDigitAt = (text: string, at: number): boolean => text.charCodeAt(at) >= 0x30 && text.charCodeAt(at) <= 0x39;
+const isDigitAt = (json: string | Buffer, at: number): boolean => {
+  const code = typeof json === 'string' ? json.charCodeAt(at) : json[at];
+  return code >= 0x30 && code <= 0x39;
+};
 
 /** Reads few characters of most texts: a run of digits that is long enough is tested from its end, and any other character ends the test. */
-const hasLongDigits = (text: string): boolean => {
+const hasLongDigits = (text: string | Buffer): boolean => {
   for (let last = LONG_DIGITS - 1; last < text.length;) {
     let at = last;
     while (isDigitAt(text, at)) if (last - --at === LONG_DIGITS) return true;
@@ -42,8 +45,11 @@ const hasLongDigits = (text: string): boolean => {
 };
 
 /** Returns `parsed`, the value of this JSON text, with a text in place of each whole number whose digits a double would change. */
-export const unrounded = (parsed: unknown, json: string): unknown =>
-  hasLongDigits(json) && LONG_NUMBER.test(json) ? JSON.parse(json.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
+export const unrounded = (parsed: unknown, json: string | Buffer): unknown => {
+  if (!hasLongDigits(json)) return parsed;
+  const text = json.toString();
+  return LONG_NUMBER.test(text) ? JSON.parse(text.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
+};
 
 /** @throws TypeError or RangeError. Depth is limited because the depth at which the stack overflows differs from host to host. */
 export const parseRow = (text: string): unknown => {

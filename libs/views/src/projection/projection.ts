@@ -290,9 +290,9 @@ export class Projection {
 
   /** Returns the failure of the event at the cursor, or null if it was applied. `offset` is the event's own, or that of the replay record. */
   protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): Failure | null {
-    const read = eventOf(cursor, { partition: this.partition, logTime });
-    if ('problem' in read) return { message: read.problem };
-    const event = typedBy(this.untypedAt(cursor), read.event);
+    const read = eventOf(cursor, this.partition, logTime);
+    if (typeof read === 'string') return { message: read };
+    const event = typedBy(this.untypedAt(cursor), read);
     return event === null ? NO_TYPE : this.apply(event, offset, logTime);
   }
 
@@ -342,8 +342,8 @@ export class Projection {
   /** Retries parked events, as the replay record at the cursor requests. */
   private replay(logTime: LogTime): boolean {
     const { cursor, parked } = this;
-    const read = eventOf(cursor, { partition: this.partition, logTime });
-    const command = 'problem' in read ? null : decodeReplay(read.event.value);
+    const read = eventOf(cursor, this.partition, logTime);
+    const command = typeof read === 'string' ? null : decodeReplay(read.value);
     if (command === null || command.view !== this.definition.name) return false;
     const { offset } = cursor;
     const wanted = parked.offsets.filter((one) => command.offset === null || one === command.offset);

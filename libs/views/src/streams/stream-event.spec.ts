@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { asLogTime } from '#kernel';
 import { RecordCursor, encodeBatch, type RecordInput } from '#wire';
-import { JSON_HEADER, streamEventOf } from './stream-event.js';
+import { JSON_HEADER } from '../projection/view-event.js';
+import { streamEventOf } from './stream-event.js';
 
 const eventOf = (record: RecordInput) => {
   const cursor = new RecordCursor().reset(encodeBatch([record], { createTime: 7 }));

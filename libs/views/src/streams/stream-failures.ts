@@ -1,8 +1,9 @@
 import { encodeBatch, type RecordCursor, type RecordHeader } from '#wire';
+import { JSON_HEADER } from '../projection/view-event.js';
 import type { Entry } from '../state/view-query.js';
 import type { StoredState } from './stored-states.js';
 import type { Outcome, StreamChain } from './stream-chain.js';
-import { FAILED_IN, JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
+import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
 import type { OutboxItem } from './stream-outbox.js';
 import type { FoldTime } from './stream-steps.js';
 

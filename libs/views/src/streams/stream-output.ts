@@ -4,10 +4,11 @@ import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
 import { TooLarge } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
+import { JSON_HEADER, ONLY_JSON } from '../projection/view-event.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
 import { parseJson } from '../types/json/json-text.js';
-import { JSON_HEADER, ONLY_JSON, type StreamEvent } from './stream-event.js';
+import type { StreamEvent } from './stream-event.js';
 import { stepsUpTo, type StreamStep } from './stream-steps.js';
 
 export interface StreamRecord extends RecordInput {
