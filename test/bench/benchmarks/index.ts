@@ -7,6 +7,7 @@ import { bullMq } from './bullmq.js';
 import { conditions } from './conditions.js';
 import { derived, derivedReads, derivedRebuild } from './derived.js';
 import { farCopy } from './far-copy.js';
+import { foldEvents } from './fold.js';
 import { getNative } from './get-native.js';
 import { getRest } from './get-rest.js';
 import { growth } from './growth.js';
@@ -65,6 +66,7 @@ export const benchmarks: readonly Benchmark[] = [
   derived,
   derivedReads,
   derivedRebuild,
+  foldEvents,
   streams,
   replay,
   memory,
