@@ -2,6 +2,7 @@ import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } f
 import { basename, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { streamsCode } from '../recipes/page.js';
 import { PROGRAM_PAGES, programOf } from '../repository/page-program.js';
 import { reservePorts } from '../support/free-ports.js';
 import { describeConduit } from './conduit.js';
@@ -95,7 +96,7 @@ export const describeNestVersions = (installations: Installations): void => {
     test(`run the module, consumers, Nest TCP and an embedded node with the Node in ${NODES.join(' and ')}`, async () => {
       const files = [...forEachPackage('app.test.js'), ...forEachPackage('module.test.js'), 'embedded.test.js'];
       for (const report of await Promise.all(NODES.map((nodeFolder) => runChecks(files, nodeFolder))))
-        expect(report).toContain('# pass 11\n# fail 0');
+        expect(report).toContain('# pass 13\n# fail 0');
     });
   };
 
@@ -164,7 +165,7 @@ export const describeNestVersions = (installations: Installations): void => {
       const programs = {
         ...Object.fromEntries(PROGRAM_PAGES.map((page) => [`${page}.ts`, programOf(page)])),
         ...Object.fromEntries(snippetsOf('docs/changing.md', 'ts').map((code, i) => [`release-${i}.ts`, code])),
-        'streams.ts': [runner, ...snippetsOf('docs/streams.md', 'ts')].join('\n'),
+        'streams.ts': [runner, streamsCode()].join('\n'),
       };
       const files = Object.keys(programs);
       for (const [file, code] of Object.entries(programs)) writeFileSync(join(project, file), code);

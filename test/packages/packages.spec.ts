@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
+import { RECIPES } from '../recipes/page.js';
 import { promisedLinesOf } from '../repository/page-program.js';
 import { hasPostgres, startPostgres } from '../support/postgres-server.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
@@ -157,7 +158,7 @@ await node.listen(await NestFactory.create(Shop, node.adapter, { logger: node.lo
     },
   );
 
-  test('run all snippets of docs/client.md', async () => {
+  test('run all snippets of docs/client.md, and the stores of the recipes', async () => {
     const project = await installations.projectWith('page', 'tideline');
     installFromHere(project, ['reflect-metadata', 'rxjs', 'express-session', 'keyv']);
     const typed = snippetsOf('docs/client.md', 'ts').join('\n').replace("'127.0.0.1:7401'", 'served.address');
@@ -170,7 +171,7 @@ await node.listen(await NestFactory.create(Shop, node.adapter, { logger: node.lo
     writeFileSync(
       program,
       `${readFileSync(program, 'utf8')}
-${snippetsOf('docs/client.md', 'js').join('\n')}
+${snippetsOf(RECIPES, 'js').join('\n')}
 const sessions = new TidelineStore();
 await sessions.set('s1', { cookie: { maxAge: 60_000 }, user: 'ada' });
 const session = await new Promise((resolve) => sessions.get('s1', (_error, found) => resolve(found)));

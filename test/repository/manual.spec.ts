@@ -74,8 +74,9 @@ test('the index lists every page', () => {
   expect(pages.filter((page) => !listed.includes(page))).toEqual([join('docs', 'README.md')]);
 });
 
+// Release 0.4.0 had 11,729 words in the first part, which may be a tenth longer.
 test.each([
-  ['Building an application', 14_000],
+  ['Building an application', 12_900],
   ['Running a cluster', 9_000],
 ])('the part "%s" has at most %d words, its code included', (part, wordsMax) => {
   const pages = pagesOf(part);

@@ -21,6 +21,7 @@ export interface NodeInApplication {
 
 /**
  * Embeds a complete node in a Nest application. Its providers read the node's views with `@InjectView`.
+ * It needs `@nestjs/microservices` and `@nestjs/platform-fastify`.
  * To write, connect a `TidelineClient` after `listen`; `TidelineModule` would connect before the node's ports are open. The node serves
  * your `onModuleDestroy` and `beforeApplicationShutdown`, and has stopped by `onApplicationShutdown`.
  *

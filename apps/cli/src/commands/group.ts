@@ -6,6 +6,12 @@ import { askRest, restJson, valueText } from '../rest.js';
 import { asWrite, formatOf } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
+const STUCK_NOTES = `
+A group is stuck when a record has failed twice or has stopped its consumer, or
+when its members, Kafka's too, commit nothing for the nodes' --group-stuck-after
+while records wait. The status and the console say so until it moves. Only
+readers of the topic see the error and the record.`;
+
 const pathOf = (group: string): string => `/v1/groups/${encodeURIComponent(group)}`;
 
 const printSetback = ({ topic, partition, committedOffset, stuckSince, failure }: PartitionProgress): void => {
@@ -76,6 +82,7 @@ export const registerGroupCommands = (program: Command): void => {
       "show a group's members, its committed offset and lag in each partition, and the records at which it is stuck",
     )
     .argument('<group>')
+    .addHelpText('after', STUCK_NOTES)
     .action(async (name: string, _options: unknown, command: Command) =>
       printProgress(command, exactJson(await (await askRest(command, 'GET', pathOf(name))).text()) as GroupProgress),
     );
@@ -85,6 +92,7 @@ export const registerGroupCommands = (program: Command): void => {
     .description('give a group its dead letters again; no other reader gets them, and none is given twice')
     .argument('<group>')
     .option('--topic <topic>', 'replay only the records of this topic')
+    .addHelpText('after', '\nA record that fails again becomes a new dead letter.')
     .action(async (name: string, { topic }: { topic?: string }, command: Command) => {
       let replayed = 0;
       for (let cursor: string | null = ''; cursor !== null;) {

@@ -7,6 +7,31 @@ import { restJson } from '../rest.js';
 import { asWrite, formatOf, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
+const POSTGRES_NOTES = `
+A topic of a PostgreSQL table is mended by a new copy, which skips the values
+in between. A copy gives way to a statement that needs its lock.
+
+- After a crash or restart, or a new column that is not declared, all go on.
+- A table is copied after TRUNCATE, a changed field, column type or enum, a
+  rewrite, or a change of its partitions. Events go on. A renamed enum label
+  and a dropped column show within three seconds.
+- A dropped and recreated table is copied. If it is an outbox, it has a gap.
+- After a lost slot, a failover or a restore on either side, all tables are
+  copied. Events go on behind a gap.
+
+A missing key, column or right, a generated column, row-level security, or a row
+above --record-bytes-max stops that topic until it is mended. A topic that has
+had other writers is never bound to a table.
+
+A table without a primary key is not published, and a running node withdraws one
+within three seconds. Where the role may not change the publication, the status
+has the SQL for its owner. It has slot-unbounded until max_slot_wal_keep_size is
+set, and slot-large while the slot keeps much.
+
+The URL of --postgres names one host. Its TLS parameters, the PG variables and
+.pgpass mean what they mean to psql. A parameter that cannot be honoured is
+refused by name.`;
+
 const GAP_NOTES = `
 Events cannot be copied again. So after a lost slot, a failover or a restore, a
 topic of an outbox or of messages may lack some, and the status has intake-gap.
@@ -21,7 +46,11 @@ With the last topic of PostgreSQL, the slot is dropped,
 so that PostgreSQL retains nothing more for the cluster. So is the publication,
 unless another role owns it. Outlets go on until their declarations lack into.
 Run it while the nodes still have --postgres. It needs the right admin, and
-cannot be undone.`;
+cannot be undone.
+
+To leave PostgreSQL, then restart the nodes without that option, and have the
+owner run \`DROP PUBLICATION IF EXISTS tideline\` and
+\`DROP SCHEMA IF EXISTS tideline CASCADE\`.`;
 
 const LEFTOVERS =
   'The slot is dropped. If another role owns the publication, that role drops it with DROP PUBLICATION.';
@@ -63,7 +92,8 @@ const confirmRemoval = async (command: Command, topic: string | undefined): Prom
 export const registerIntakeCommands = (program: Command): void => {
   const intake = program
     .command('intake')
-    .description('the topics that follow PostgreSQL or Kafka: list, accept-gap, remove');
+    .description('the topics that follow PostgreSQL or Kafka: list, accept-gap, remove')
+    .addHelpText('after', POSTGRES_NOTES);
 
   intake
     .command('list')

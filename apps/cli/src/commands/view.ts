@@ -7,6 +7,13 @@ import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
 import { viewsOfOneNode } from '../views-of-node.js';
 
+const SKIP_NOTES = `
+A node remembers stopped calls in stopped-calls.json, until its --views change.
+It cannot stop a call inside a generator or an async function: it then exits,
+and has halted the view when it is started again. With Node's --inspect, there
+is no limit. A node inside your application remembers nothing across restarts,
+and leaves uncaught errors to you.`;
+
 const LIST_LIMIT = '100';
 const LIST_LIMIT_MAX = 1_000_000;
 const PAGE = 1000;
@@ -249,6 +256,7 @@ const registerDeadLetterCommands = (view: Command): void => {
       'let a view go on that has halted because a function did not return; those records are listed as skipped events',
     )
     .argument('<view>')
+    .addHelpText('after', SKIP_NOTES)
     .action(async (name: string, _options: unknown, command: Command) => {
       const asked = restJson<{ skipped: Record<string, unknown>[] }>(command, 'POST', pathOf(name, 'skip'));
       printRows(formatOf(command), (await asWrite(asked)).skipped);

@@ -12,6 +12,7 @@ export function table<Value extends Schema>(topic: ValueTopic<Value>): Table<Out
 /**
  * The JSON entries of a topic's own view, a projection or a derived view. Redis's hashes, lists and sets are read as for `expiredTo`.
  * The table of a class or fold waits until that version serves, or a later one. That of a name takes any version.
+ * To keep its view answering on a single node meanwhile, raise that version too, and export the old view, on the old fold's table.
  *
  * - A whole number whose digits a double would change becomes a text. `min` and `max` order such texts as numbers, and `sum` refuses them.
  * - A key that is not UTF-8 becomes a text that stands for its bytes, and is stored and published unchanged; see `bytesOfKey`.

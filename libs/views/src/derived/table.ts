@@ -112,7 +112,10 @@ export abstract class Rows<Row, Context> {
 
 export type ForeignKey = string | number | null | undefined;
 
-/** Rows by key, which follow the changes of their sources. All functions must be pure, and must not change their arguments. */
+/**
+ * Rows by key, which follow the changes of their sources. All functions must be pure. `Date` gives one the time of its entry, or the later
+ * one of a join. A row of an aggregate has none, so reading the clock there is reported.
+ */
 export class Table<Row> extends Rows<Row, string> {
   /** Keeps the rows for which `keeps` returns a truthy value. */
   filter<Kept extends Row>(keeps: (row: Row, key: string) => row is Kept): Table<Kept>;
@@ -156,6 +159,7 @@ export class Table<Row> extends Rows<Row, string> {
    * Makes the rows a view that clients can read. A row has at most 1 MiB. The view halts if one step keeps more than 10 million groups or
    * rows on the heap of one host. Rows of a table on the same host are not kept; each value of a `countDistinct` of events is a row in each
    * partition that has it. A view on a view computes and stores the inner one again.
+   * A wrong chain stops the start. A view whose source is missing is `rejected`, and starts when the source exists.
    * @throws TidelineError `bad-option` with the view's name and the cause
    */
   view<Lookups extends string = never, Sorted extends string = never, Fields extends Row = Row>(

@@ -52,7 +52,11 @@ export interface ViewOptions<State = unknown, Old = unknown> {
   readonly topic: string | DeclaredTopic;
   /** Name of the view. It must differ from those of other views, and of topics that have a map view. */
   readonly name: string;
-  /** A whole number from 1. Raise it whenever the same events give different states. Hosts of one version must run the same code. */
+  /**
+   * A whole number from 1. Raise it whenever the same events give different states. Hosts of one version must run the same code.
+   * The problem `view-code-changed` lasts until the node's next restart, and compares the functions' texts. So it misses a change in an
+   * imported function, a constant or a schema, and another compiler may set it off.
+   */
   readonly version: number;
   /** Where the version begins. By default it reads the retained log, and is rejected if it would forget what an earlier one has counted. */
   readonly from?: ViewStart;
@@ -158,6 +162,15 @@ const ANY = '';
 /**
  * Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. They get every accepted write but commands.
  * They must be deterministic, and use no fields or services; nodes compare checksums of their states, and report a difference.
+ * A method gets null for a key without a state.
+ *
+ *     @View({ topic: 'orders', name: 'order-cents', version: 1 })
+ *     export class OrderCents {
+ *       @Apply('added')
+ *       added(cents: number | null, { value }: ViewEvent<{ cents: number }>): number {
+ *         return (cents ?? 0) + value.cents;
+ *       }
+ *     }
  */
 export const View = <State = never, Old = unknown>(
   options: ViewOptions<State, Old> & Indexed<NoInfer<State>>,

@@ -30,7 +30,7 @@ export interface ViewEvent<Value = unknown> {
   readonly ttlMs: number | null;
   readonly partition: number;
   readonly offset: Offset;
-  /** The only time that a projection may use, because it is the same on every host. */
+  /** The time of the append, which is the same on every host. `Date` gives it too. */
   readonly logTime: LogTime;
   /** The producer's timestamp, in ms since the epoch. */
   readonly timestamp: number;

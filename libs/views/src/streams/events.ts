@@ -74,7 +74,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
    * Combines each event with the row of `table` whose key `on` returns, or with null. A later change of the row changes nothing. A stream
    * that reads an old log gets today's rows. A row that comes after its event is missed; `joinWithin` waits for it. A failure from here on
    * is listed a moment later, with the value from before the lookup, and harms only the event's records for one partition. If its replay
-   * fails, it is listed anew.
+   * fails, it is listed anew. A lookup waits for the streams and `publishTo` before its table, unless its own records lead there.
    */
   lookup<Row, Next>(
     table: Table<Row>,

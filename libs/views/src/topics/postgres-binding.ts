@@ -7,7 +7,9 @@ import type { GivenTopicSettings } from '#kernel';
  *   `/`, in which `%` and `/` are escaped as `%25` and `%2F`. The topic is compacted unless it declares a retention.
  * - `into`: the table, which has `key text primary key` and a column for each field, is kept equal to the topic's entries. Other rows are
  *   deleted. A field that is absent has its default, or is null, and a number in a column of times counts milliseconds since 1970.
- *   `TRUNCATE` has the table filled again; other writes to it go unnoticed until then.
+ *   `TRUNCATE` has the table filled again; other writes to it go unnoticed until then. A restore and a failover refill it too.
+ *   Rows follow shortly after their entries, and a key that changes quickly may skip values. A refused row, or a missing column or right,
+ *   stops that table alone, and `outlet-stopped` names the key or the SQL. The positions are in the table `tideline.positions`.
  *
  * | column | JSON |
  * |---|---|

@@ -171,6 +171,7 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * - It also gets values of the present form. A write of one is refused if it would change a written field.
  * - Nodes also accept a write that fits only after it, as one of an older instance does. A typed client writes only the present form.
  * - Nothing is rewritten. REST, the other protocols, the console, `tideline history` and exports show what is stored.
+ *   `update(key, (old) => old)` would store the new form, but streams and consumers take that for a change.
  * - Its text is part of the code of the projections and streams that read the topic, as `view-code-changed` compares it.
  *
  * | protocol | error | what is refused |

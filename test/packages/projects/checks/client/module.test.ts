@@ -50,6 +50,17 @@ describe('an application', () => {
     assert.equal((await fetch(`${url}/o2`, order)).status, 503);
   });
 
+  test("takes the client's options from a provider of another module", async (t) => {
+    @Module({ providers: [{ provide: 'address', useValue: node.address }], exports: ['address'] })
+    class Settings {}
+    const useFactory = (address: string) => ({ addresses: [address] });
+    @Module({ imports: [TidelineModule.forRootAsync({ imports: [Settings], inject: ['address'], useFactory })] })
+    class Root {}
+    const app = await NestFactory.createApplicationContext(Root, { logger: false, abortOnError: false });
+    t.after(() => app.close());
+    assert.equal((await app.get(TidelineClient).get('jobs', 'good'))?.text(), '1');
+  });
+
   test('consumes only while all providers are usable, and closes the client after them', async () => {
     const steps: string[] = [];
     const begun = new ReplaySubject<void>();
