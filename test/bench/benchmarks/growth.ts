@@ -16,12 +16,16 @@ const KINDS: Readonly<Record<string, ViewName>> = {
   projection: 'states',
 };
 const LARGE = 'four views 10 M';
+/** The figure of this case is the CPU time of the start. */
+const START = 'four views 1 M';
+const FOUR_VIEWS: readonly ViewName[] = ['orders', 'counted', 'largest', 'daily', 'countries'];
 
 const LOADS = new Map<string, Omit<GrowthLoad, 'profiling'>>([
   ...Object.entries(SIZES).flatMap(([size, rows]) =>
     Object.entries(KINDS).map(([kind, view]) => [`${kind} ${size}`, { rows, views: [view] }] as const),
   ),
-  [LARGE, { rows: 1e7, views: ['orders', 'counted', 'largest', 'daily', 'countries'] }],
+  [START, { rows: 1e6, views: FOUR_VIEWS }],
+  [LARGE, { rows: 1e7, views: FOUR_VIEWS }],
 ]);
 
 /** The plain topic's figures by build, rows and number of the run. The cases of one invocation share them. */
@@ -70,7 +74,7 @@ export const growth: Benchmark = {
   higherIsBetter: false,
   summary: 'memory that a view adds for each row of its source, with its start, a change and the longest turn',
   cases: [...LOADS.keys()],
-  onRequest: [LARGE],
+  onRequest: [START, LARGE],
   peers: [RELEASE.version],
   ours: (settings, which) => {
     const { views, rows: wanted } = LOADS.get(which)!;
@@ -89,6 +93,7 @@ export const growth: Benchmark = {
     const run = async (): Promise<Sample> => {
       const key = [settings.release, rows, runs++].join();
       const own = await measure({ rows, views, profiling });
+      if (which === START) return { ...wholeOf(own, rows), value: own.startCpuSeconds };
       if (isWhole && which !== LARGE) plainFigures.set(key, own);
       if (isWhole) return wholeOf(own, rows);
       if (!plainFigures.has(key)) plainFigures.set(key, await measure({ rows, views: ['orders'], profiling: null }));
@@ -96,7 +101,7 @@ export const growth: Benchmark = {
     };
     return Promise.resolve({
       description: `Tideline ×1, ${rows.toLocaleString('en-US')} rows`,
-      ...(isWhole && { unit: 'B/row of the whole node' }),
+      ...(isWhole && { unit: which === START ? 'CPU s of the start' : 'B/row of the whole node' }),
       warmUp: () => Promise.resolve(),
       run,
       stop: async () => running?.stop(),
