@@ -36,6 +36,8 @@ export interface RunningViewHost extends PartitionHost {
   readonly hosts: SourceHosts;
   /** Emits a view after each turn of its work, in which it may have grown or become live. */
   readonly worked: Subject<RunningView>;
+  /** Returns the heap that the joins of one view may use to shorten its build. */
+  partnerBytesMax(): number;
 }
 
 /** The plan, layout and topics for which a view is built. When any of them changes, the view is built again. */
@@ -76,7 +78,7 @@ export class RunningView {
   readonly feeds: readonly SourceReader[];
   /** Whether the view has reached its first barriers. Before that it may lack writes of any age. */
   isLive = false;
-  /** When the view last applied a chunk, by the monotonic clock. */
+  /** When the view last applied a chunk or a part of one, by the monotonic clock. */
   progressMs: number;
   /** Set if the work has thrown, which is a defect. */
   failure: TidelineError | null = null;
@@ -103,7 +105,7 @@ export class RunningView {
   ) {
     const { plan, layout, topics } = placement;
     this.id = placementIdOf(placement);
-    this.dataflow = new Dataflow(plan, layout);
+    this.dataflow = new Dataflow(plan, layout, { bytes: host.partnerBytesMax() });
     this.own = { result: this.dataflow.result, deadRows: this.dataflow.deadRows, watches: new Set() };
     this.feeds = this.dataflow.inputs.map((input) => {
       const topic = topics[plan.sources.indexOf(input.source.planned)];
@@ -267,6 +269,7 @@ export class RunningView {
       else this.failure = toTidelineError(thrown);
     }
     this.isWorking = false;
+    if (this.work !== null) this.progressMs = this.host.clock.monotonicMs();
     this.host.worked.next(this);
     if (this.work !== null || this.hasNews) this.workLater();
   }

@@ -1,7 +1,9 @@
 import { SortedBytes } from '../memory/sorted-bytes.js';
+import { SortedLoad } from '../memory/sorted-load.js';
 import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
 import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../memory/sortable-numbers.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
+import type { Work } from './operator.js';
 import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
 
@@ -73,7 +75,14 @@ class Average extends Sum {
 /** The inputs of one aggregate in all groups, each with its count. An item is the group's prefix, and then the input. */
 export class GroupInputs {
   readonly items = new SortedBytes({ isCounted: true });
+  /** No result may be asked for until this is finished. */
+  readonly load: SortedLoad | null;
   private groups = 0;
+
+  /** With `merges`, the first inputs are loaded in batches. */
+  constructor(merges?: Work[]) {
+    this.load = merges === undefined ? null : new SortedLoad(this.items, merges);
+  }
 
   /** Returns the next number in base 128, with a mark on its last digit. So no prefix begins with another one. */
   newPrefix(): string {
@@ -87,28 +96,38 @@ export class GroupInputs {
 class Distinct implements Accumulator {
   protected readonly items: SortedBytes;
   protected readonly prefix: string;
-  protected size = 0;
+  private readonly load: SortedLoad | null;
+  /** The number of different inputs; null until a result needs it. */
+  private size: number | null = null;
 
   constructor(
     protected readonly call: AggregateCall,
     inputs = new GroupInputs(),
   ) {
     this.items = inputs.items;
+    this.load = inputs.load;
     this.prefix = inputs.newPrefix();
   }
 
   add(input: Input): void {
-    if (this.items.add(this.prefix + sortedBytesOf(input as string))) this.size++;
+    this.change(sortedBytesOf(input as string), 1);
   }
 
   remove(input: Input): void {
-    const { items } = this;
+    this.change(sortedBytesOf(input as string), -1);
+  }
+
+  private change(bytes: string, sign: 1 | -1): void {
+    const { items, load, prefix } = this;
     const before = items.size;
-    items.remove(this.prefix + sortedBytesOf(input as string));
-    this.size -= before - items.size;
+    if (load !== null) load.change(prefix, bytes, sign);
+    else if (sign > 0) items.add(prefix + bytes);
+    else items.remove(prefix + bytes);
+    if (this.size !== null) this.size += items.size - before;
   }
 
   result(): unknown {
+    this.size ??= this.items.count(this.prefix, this.prefix + TEXT_END);
     // Partial aggregates of the first rule have null among their inputs.
     return this.size - Number(this.items.has(`${this.prefix}null`));
   }
@@ -173,7 +192,6 @@ class Extreme extends Distinct {
   }
 
   override result(): unknown {
-    if (this.size === 0) return null;
     let best = '';
     const take = (item: string): boolean => {
       best = item;
@@ -181,7 +199,7 @@ class Extreme extends Distinct {
     };
     if (this.call.kind === 'min') this.items.walk(this.prefix, take);
     else this.items.walkDown(this.prefix + TEXT_END, take);
-    return valueOfSortable(inputAt(this.inputOf(best)));
+    return best.startsWith(this.prefix) ? valueOfSortable(inputAt(this.inputOf(best))) : null;
   }
 }
 

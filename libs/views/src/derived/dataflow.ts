@@ -51,17 +51,21 @@ export class Dataflow {
   private readonly groupings: GroupBy[] = [];
   /** The work that a change has left, which is done before the next one. */
   private readonly leftovers: Work[] = [];
+  /** The same for the batches that have filled up in a build (sorted-load.ts). This work calls no function of the user's. */
+  private readonly merges: Work[] = [];
 
   constructor(
     readonly plan: DerivedPlan,
     readonly layout: DataflowLayout,
+    /** The heap that joins may use to shorten the build. It is not part of `heapBytes`. */
+    private readonly room: { bytes: number } = { bytes: 0 },
   ) {
     const { step: view, result } = plan.definition;
     this.deadRows = new DeadRows(plan.sourceNames, result.boundary);
     const scope = { view, isOwnedOnly: layout.owned.length < layout.partitions };
     this.sources = plan.sources.map((source, i) => {
       const [unread, misplaced] = [0, 1].map(() => this.failuresOf(`table ${source.view}`, scope));
-      return this.add(new SourceRows(source, layout.sources[i], { unread, misplaced }));
+      return this.add(new SourceRows(source, layout.sources[i], { unread, misplaced }, this.merges));
     });
     const rows = this.build(view.input, scope);
     this.result = this.below(rows, new DerivedMap(result, layout, this.failuresOf('view', scope)));
@@ -82,12 +86,13 @@ export class Dataflow {
 
   /** Does an input's work. All changes must enter the operators through this. */
   *apply(work: Work): Work {
-    const { leftovers } = this;
+    const { leftovers, merges } = this;
     while (work.next().done !== true) {
       yield;
       // The newest work comes first, so that the items of items do not pile up. A step that ends its work adds none.
-      while (leftovers.length > 0) {
-        if (leftovers.at(-1)!.next().done === true) leftovers.pop();
+      while (merges.length > 0 || leftovers.length > 0) {
+        const list = merges.length > 0 ? merges : leftovers;
+        if (list.at(-1)!.next().done === true) list.pop();
         yield;
       }
     }
@@ -198,6 +203,8 @@ export class Dataflow {
           step,
           failures: { left, right, combine },
           repeatsCalls: !this.layout.isImpure,
+          room: this.room,
+          merges: this.merges,
         });
         rows.sinks.push(join.left);
         others.sinks.push(join.right);
@@ -235,7 +242,14 @@ export class Dataflow {
     const rows = partials ?? this.build(step.input, whole);
     const failures = this.failuresOf('aggregate', scope);
     const owns = scope.isOwnedOnly ? this.owns : null;
-    const grouping = new GroupBy(rows, { grouping: new Grouping(step), failures, partials, owns, partitions });
+    const grouping = new GroupBy(rows, {
+      grouping: new Grouping(step),
+      failures,
+      partials,
+      owns,
+      partitions,
+      merges: this.merges,
+    });
     this.groupings.push(grouping);
     return this.below(rows, grouping);
   }

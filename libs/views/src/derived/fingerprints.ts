@@ -1,6 +1,11 @@
+import type { Contribution } from './grouping.js';
+
 const TABLE_BITS = 6;
 const FIRST_CELLS = 8;
 const GROWTH = 1.25;
+/** During a build, a table grows towards the size at which all rows will give it this load, by at most this factor at a time. */
+const BUILT_LOAD = 0.78;
+const BUILD_GROWTH_MAX = 8;
 const LOAD_MAX = 0.85;
 const LOAD_MIN = 0.3;
 const NO_CELLS = new Uint32Array(0);
@@ -9,21 +14,20 @@ const double = new Float64Array(1);
 const halves = new Int32Array(double.buffer);
 
 /** The two lanes of the running hash. */
-let low = 0;
-let high = 0;
+const lanes = new Int32Array(2);
 
 const mixWord = (word: number): void => {
-  low = Math.imul(low ^ word, 0x85ebca6b);
-  low ^= low >>> 15;
-  high = Math.imul(high ^ word, 0xc2b2ae35);
-  high ^= high >>> 13;
+  const low = Math.imul(lanes[0] ^ word, 0x85ebca6b);
+  const high = Math.imul(lanes[1] ^ word, 0xc2b2ae35);
+  lanes[0] = low ^ (low >>> 15);
+  lanes[1] = high ^ (high >>> 13);
 };
 
 /** Texts are most of a row, so this takes two characters at a time, and keeps the lanes in registers. */
 const mixText = (text: string): void => {
   const { length } = text;
-  let one = low;
-  let other = high;
+  let one = lanes[0];
+  let other = lanes[1];
   for (let i = 1; i < length; i += 2) {
     const word = text.charCodeAt(i - 1) | (text.charCodeAt(i) << 16);
     one = Math.imul(one ^ word, 0x85ebca6b);
@@ -31,8 +35,8 @@ const mixText = (text: string): void => {
     other = Math.imul(other ^ word, 0xc2b2ae35);
     other ^= other >>> 13;
   }
-  low = one;
-  high = other;
+  lanes[0] = one;
+  lanes[1] = other;
   mixWord(length % 2 === 0 ? ~length : (length << 16) | text.charCodeAt(length - 1));
 };
 
@@ -42,15 +46,23 @@ const mix = (value: unknown): void => {
     double[0] = value;
     mixWord(halves[0]);
     mixWord(halves[1]);
-  } else if (Array.isArray(value)) {
+  } else if (value === null) mixWord(3);
+  else mixOther(value);
+};
+
+const mixFields = (fields: Readonly<Record<string, unknown>>): void => {
+  for (const name in fields) {
+    mixText(name);
+    mix(fields[name]);
+  }
+};
+
+const mixOther = (value: unknown): void => {
+  if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) mix(value[i]);
     mixWord(value.length);
-  } else if (isPlainObject(value)) {
-    for (const name in value) {
-      mixText(name);
-      mix(value[name]);
-    }
-  } else if (value instanceof Date) mix(value.getTime());
+  } else if (isPlainObject(value)) mixFields(value);
+  else if (value instanceof Date) mix(value.getTime());
   else mixWord(value === true ? 1 : value === false ? 2 : 3);
 };
 
@@ -64,12 +76,29 @@ const isPlainObject = (value: unknown): value is Record<string, unknown> => {
 
 /** Returns a hash of 38 bits: the number of a table, and then a cell, which is never 0. The result must not contain itself. */
 export const fingerprintOf = (key: string, result: unknown = null): number => {
-  low = 0x811c9dc5 | 0;
-  high = 0x2545f491;
-  mixText(key);
+  begin(key);
   mix(result);
-  mixWord(high);
-  return (high >>> (32 - TABLE_BITS)) * 2 ** 32 + (low >>> 0 || 1);
+  return end();
+};
+
+/** The fields count even if they are those of an instance. */
+export const fingerprintOfContribution = (key: string, { fields, pane, inputs }: Contribution): number => {
+  begin(key);
+  mixFields(fields);
+  mix(pane);
+  for (let i = 0; i < inputs.length; i++) mix(inputs[i]);
+  return end();
+};
+
+const begin = (key: string): void => {
+  lanes[0] = 0x811c9dc5;
+  lanes[1] = 0x2545f491;
+  mixText(key);
+};
+
+const end = (): number => {
+  mixWord(lanes[1]);
+  return (lanes[1] >>> (32 - TABLE_BITS)) * 2 ** 32 + (lanes[0] >>> 0 || 1);
 };
 
 const tableOf = (print: number): number => Math.floor(print / 2 ** 32);
@@ -99,10 +128,13 @@ export class Fingerprints {
   private readonly tables: Uint32Array[] = Array.from({ length: 2 ** TABLE_BITS }, () => NO_CELLS);
   private readonly counts = new Uint32Array(2 ** TABLE_BITS);
 
+  /** `input` gives the rows. Its progress tells how many will come, so that a build copies the tables less often. */
+  constructor(private readonly input: { readonly loadedShare: number } = { loadedShare: 1 }) {}
+
   add(print: number): void {
     const number = tableOf(print);
     const { length } = this.tables[number];
-    if (++this.counts[number] > length * LOAD_MAX) this.resize(number, Math.ceil(length * GROWTH));
+    if (++this.counts[number] > length * LOAD_MAX) this.grow(number);
     insert(this.tables[number], print >>> 0);
   }
 
@@ -125,8 +157,15 @@ export class Fingerprints {
       gap = at;
     }
     cells[gap] = 0;
-    if (--this.counts[number] < length * LOAD_MIN && length > FIRST_CELLS) this.resize(number, length >>> 1);
+    if (--this.counts[number] < length * LOAD_MIN && length > FIRST_CELLS && this.input.loadedShare === 1)
+      this.resize(number, length >>> 1);
     return true;
+  }
+
+  private grow(number: number): void {
+    const { length } = this.tables[number];
+    const expected = this.counts[number] / this.input.loadedShare / BUILT_LOAD;
+    this.resize(number, Math.ceil(Math.max(length * GROWTH, Math.min(expected, length * BUILD_GROWTH_MAX))));
   }
 
   private resize(number: number, length: number): void {

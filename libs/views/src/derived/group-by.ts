@@ -3,7 +3,7 @@ import type { SortedBytes } from '../memory/sorted-bytes.js';
 import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
-import { Fingerprints, fingerprintOf } from './fingerprints.js';
+import { Fingerprints, fingerprintOfContribution } from './fingerprints.js';
 import {
   areSameFields,
   fieldsKeyOf,
@@ -54,6 +54,8 @@ export interface GroupByOptions {
   readonly owns: ((key: string) => boolean) | null;
   /** The number of the view's partitions. */
   readonly partitions: number;
+  /** Gets work that must be done before the next change enters the chain. */
+  readonly merges: Work[];
 }
 
 /**
@@ -67,7 +69,7 @@ export class GroupBy extends Operator implements Sink {
   private readonly expiries = new Expiries();
   private readonly groupInputs: readonly GroupInputs[];
   /** The contribution of each row, if the input gives former rows. */
-  private readonly prints = new Fingerprints();
+  private readonly prints = new Fingerprints(this);
   private readonly kept: KeptContributions<Variant>;
   private readonly variantBytes: number;
   private groupBytes = 0;
@@ -78,7 +80,7 @@ export class GroupBy extends Operator implements Sink {
   ) {
     super([input]);
     const { calls } = options.grouping;
-    this.groupInputs = calls.map(() => new GroupInputs());
+    this.groupInputs = calls.map(() => new GroupInputs(options.merges));
     this.kept = new KeptContributions(calls.length);
     this.variantBytes = calls.length * ACCUMULATOR_BYTES;
   }
@@ -96,7 +98,8 @@ export class GroupBy extends Operator implements Sink {
   }
 
   override get bufferBytes(): number {
-    return this.sets.reduce((sum, { bufferBytes }) => sum + bufferBytes, this.prints.bufferBytes);
+    const parts = [...this.sets, ...this.groupInputs.map(({ load }) => load!)];
+    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, this.prints.bufferBytes);
   }
 
   private get sets(): SortedBytes[] {
@@ -123,7 +126,7 @@ export class GroupBy extends Operator implements Sink {
     const given = partials === null ? failures.attempt(key, row, time, this.contribute) : (row as Contribution);
     if (given === undefined) return;
     const addend = this.addendOf(given);
-    if (this.wantsFormer) this.prints.add(printOf(key, given));
+    if (this.wantsFormer) this.prints.add(fingerprintOfContribution(key, given));
     else if (addend !== undefined) this.kept.set(key, addend);
     if (addend !== undefined) this.count(addend, 1);
   }
@@ -135,7 +138,7 @@ export class GroupBy extends Operator implements Sink {
   private recomputed(key: string, former: TimedRow): Addend<Variant> | undefined {
     const { failures } = this.options;
     const given = failures.repeat(key, former, this.contribute);
-    if (given !== undefined && !this.prints.remove(printOf(key, given))) throw failures.driftOf(key);
+    if (given !== undefined && !this.prints.remove(fingerprintOfContribution(key, given))) throw failures.driftOf(key);
     return given && this.addendOf(given);
   }
 
@@ -169,9 +172,8 @@ export class GroupBy extends Operator implements Sink {
   }
 
   /** Returns null if the contribution is to no group of this host. */
-  private variantsOf({ fields, pane }: Contribution): Variant | Variant[] | null {
+  private variantsOf({ fields, pane, fieldsKey = fieldsKeyOf(fields) }: Contribution): Variant | Variant[] | null {
     const { window } = this.options.grouping;
-    const fieldsKey = fieldsKeyOf(fields);
     if (window === null || window.everyMs === window.sizeMs) return this.variantOf(fields, fieldsKey, pane);
     const variants = windowsOf(pane!, window).flatMap((start) => this.variantOf(fields, fieldsKey, start) ?? []);
     return variants.length === 0 ? null : variants;
@@ -204,6 +206,7 @@ export class GroupBy extends Operator implements Sink {
 
   /** A window that has expired is hidden at once, although its panes leave one by one, each by the time of its own partition. */
   override *flush(): Work {
+    for (const { load } of this.groupInputs) if (load?.isFinished === false) yield* load.finish();
     while (this.nextExpiry <= this.time) {
       const group = this.groups.get(this.expiries.nextKey)!;
       this.expiries.move(group.key, this.expiryOf(group), Infinity);
@@ -257,7 +260,3 @@ const byFields = (one: Variant, other: Variant): number =>
 
 const accumulate = (accumulator: Accumulator, input: Input, sign: 1 | -1): void =>
   sign > 0 ? accumulator.add(input) : accumulator.remove(input);
-
-/** The fields are copied, since they may be those of an instance. */
-const printOf = (key: string, { fields, pane, inputs }: Contribution): number =>
-  fingerprintOf(key, [{ ...fields }, pane, inputs]);

@@ -11,6 +11,8 @@ import { paneOf, shapeOf, startText, type WindowShape } from './windows.js';
 /** The values that one row, or one partial aggregate, adds to its groups. */
 export interface Contribution {
   readonly fields: GroupFields;
+  /** The result of `fieldsKeyOf`, where it is known already. */
+  readonly fieldsKey?: string | null;
   /** The start of the pane; null without windows. */
   readonly pane: number | null;
   /** The number of rows or events that this stands for. */
@@ -44,9 +46,11 @@ const escaped = (text: string): string =>
  * that different groups have different keys.
  */
 export const fieldsKeyOf = (fields: GroupFields): string | null => {
-  const values = Object.values(fields);
-  if (values.length === 0) return null;
-  const key = values.length === 1 ? String(values[0]) : values.map((value) => escaped(String(value))).join('/');
+  const names = Object.keys(fields);
+  if (names.length === 0) return null;
+  const first = fields[names[0]];
+  if (names.length === 1 && typeof first === 'number') return `${first}`;
+  const key = names.length === 1 ? String(first) : names.map((name) => escaped(String(fields[name]))).join('/');
   return LONE_SURROGATE.test(key) ? textOfKey(bytesOfKey(key)) : key;
 };
 
@@ -111,13 +115,14 @@ export class Grouping {
     const { step, window, calls } = this;
     const fields =
       step.fields === undefined ? NO_FIELDS : checkedScalars(settled(step.fields(row, context), 'groupBy'));
-    const key = fieldsKeyOf(fields) ?? 'all';
+    const fieldsKey = fieldsKeyOf(fields);
+    const key = fieldsKey ?? 'all';
     if (key.length > FIELDS_BYTES_MAX / 3 && bytesOfKey(key).length > FIELDS_BYTES_MAX)
       throw new RangeError(`the key of the group has more than ${FIELDS_BYTES_MAX} bytes`);
     this.checkKey(key, fields);
     const pane = window && paneOf(window.at ? window.at(row, context) : (context as ViewEvent).timestamp, window);
     const inputs = calls.map(({ of }, i) => this.inputOf(this.aggregators[i], of(row, context), row));
-    return { fields, pane, rows: 1, inputs };
+    return { fields, fieldsKey, pane, rows: 1, inputs };
   }
 
   protected checkKey(key: string, _fields: GroupFields): void {

@@ -15,7 +15,7 @@ interface Row {
 }
 
 /** Tables of one partition, and views that read them in place. */
-const shop = () => {
+const shop = (roomBytes = 1e6) => {
   const maps = new Map<string, MapView>();
   const mapOf = (name: string): MapView => maps.get(name) ?? maps.set(name, new MapView()).get(name)!;
   const memory = { bytes: 0 };
@@ -28,7 +28,7 @@ const shop = () => {
   const open = (chain: Table<unknown>) => {
     const [plan] = new PlannedViews([viewDefinitionOf(chain.view({ name: 'v', version: 1 }))]).derived.get('v')!;
     const sources = plan.sources.map(() => ({ partitions: 1, isScattered: false, inPlace: 'all' as const }));
-    const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources });
+    const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources }, { bytes: roomBytes });
     const inputs = (dataflow.inputs as InPlacePartition[]).toReversed();
     for (const input of inputs) input.attach(mapOf(input.source.planned.view), { isProjection: false, memory });
     const catchUp = function* (): Work {
@@ -94,6 +94,92 @@ test('views of one source parse each row once at a start, and none sees what ano
   expect(calls).toBe(6000);
   expect([...shares].map((share) => Math.round(3 * share))).toEqual([0, 1, 2, 3]);
   for (const { rows } of views) expect(rows()).toEqual({ all: { rows: 6000, total: 12_000 } });
+});
+
+const parsesOf = (work: () => unknown): number => {
+  const parse = jest.spyOn(JSON, 'parse');
+  work();
+  const calls = parse.mock.calls.length;
+  parse.mockRestore();
+  return calls;
+};
+
+test('views keep sharing their scan while one of them sorts its inputs', () => {
+  const { put, open } = shop();
+  for (let n = 0; n < 12_000; n++) put('a', `k${n}`, { n });
+  const [counted, sorted] = [totalOf(a), a.aggregate({ most: max(({ n }) => n) })].map(open);
+  let mergeSteps = 0;
+  const build = (): void => {
+    let steps = 0;
+    for (const _ of sorted.catchUp()) {
+      if (steps++ % 200 === 0) counted.turn();
+      if (!sorted.input.isMerging) continue;
+      mergeSteps++;
+      for (let turn = 0; turn < 10; turn++) counted.turn();
+    }
+  };
+  for (const view of [sorted, counted]) view.turn();
+  expect(parsesOf(build)).toBe(12_000);
+  expect(mergeSteps).toBeGreaterThan(20);
+  expect(sorted.rows()).toEqual({ all: { most: 11_999 } });
+});
+
+test.each([
+  [1e6, 10],
+  [0, 1000],
+])(
+  'with room for %d bytes, a build parses ten partners %d times, and no call sees the changes of another',
+  (roomBytes, parses) => {
+    const { put, open } = shop(roomBytes);
+    for (let n = 0; n < 1000; n++) put('a', `k${n}`, { n, to: `b${n % 10}` });
+    for (let n = 0; n < 10; n++) put('b', `b${n}`, { n: 1 });
+    const joined = a.join(
+      b,
+      (row) => row.to,
+      (_, other) => Object.assign(other, { n: other.n + 1 }),
+    );
+    const { rows, catchUp } = open(totalOf(joined));
+    expect(parsesOf(() => Array.from(catchUp()))).toBe(1010 + parses);
+    expect(rows()).toEqual({ all: { rows: 1000, total: 2000 } });
+  },
+);
+
+test('a join and sorted inputs that are loaded in batches follow the changes of both sides, in the build and after it', () => {
+  const { put, open } = shop();
+  const rng = new SeededRng(7);
+  const model = { a: new Map<string, Row>(), b: new Map<string, Row>() };
+  const write = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      const name = i % 20 === 0 ? 'b' : 'a';
+      const key = `key-${randomBelow(rng, name === 'a' ? 12_000 : 500)}`;
+      const row = { n: randomBelow(rng, 30_000), to: `key-${randomBelow(rng, 500)}` };
+      put(name, key, row.n < 3000 ? undefined : row);
+      if (row.n < 3000) model[name].delete(key);
+      else model[name].set(key, row);
+    }
+  };
+  write(15_000);
+  const joined = a.join(
+    b,
+    (row) => row.to,
+    (row, other) => row.n + other.n,
+  );
+  const { rows, dataflow, input, turn } = open(
+    joined.aggregate({ most: max((n) => n), kinds: countDistinct((n) => n) }),
+  );
+  const lefts = dataflow.inputs[0] as InPlacePartition;
+  while (input.hasWork) turn();
+  for (let offset = asOffset(1); lefts.hasWork; offset = asOffset(offset + 1)) {
+    Array.from(dataflow.apply(lefts.applyNext()));
+    write(1500);
+    input.cut({ view: '', offset, commitOffset: offset, logTime: asLogTime(1) });
+    turn();
+  }
+  for (let round = 0; round < 2; round++) {
+    write(2000);
+    const sums = [...model.a.values()].flatMap(({ n, to }) => (model.b.has(to!) ? n + model.b.get(to!)!.n : []));
+    expect(rows()).toEqual({ all: { most: Math.max(...sums), kinds: new Set(sums).size } });
+  }
 });
 
 test('a view keeps nothing of a row on the heap, and a count at most eight bytes elsewhere', () => {

@@ -89,6 +89,10 @@ export class InPlacePartition extends SourcePartition {
     return this.hasScannedLast && this.waiting.size >= SCAN_WAITING_KEYS_MAX;
   }
 
+  get isMerging(): boolean {
+    return this.source.isMerging === true;
+  }
+
   /** Makes a run of the waiting changes, if no run is waiting or being applied. The view must be at `end`, and between two transactions. */
   cut(end: NonNullable<FeedChunk['end']>): void {
     if (!this.isScanned || this.run !== null || (end.offset === this.cutOffset && !this.hasRemovals)) return;

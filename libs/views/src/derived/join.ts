@@ -1,6 +1,7 @@
 import { ownCopy } from '../boundary/copies.js';
 import { LargeMap } from '../memory/large-map.js';
 import { SortedBytes } from '../memory/sorted-bytes.js';
+import { SortedLoad } from '../memory/sorted-load.js';
 import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
@@ -65,6 +66,10 @@ export interface JoinOptions {
   readonly failures: Readonly<Record<Side | 'combine', StepFailures>>;
   /** Whether the functions may run on former rows. */
   readonly repeatsCalls: boolean;
+  /** Gets work that must be done before the next change enters the chain. */
+  readonly merges: Work[];
+  /** The heap that the view's joins may still fill with partners during the build. */
+  readonly room: { bytes: number };
 }
 
 /**
@@ -75,12 +80,16 @@ export interface JoinOptions {
  */
 export class Join extends Operator {
   private readonly index = new SortedBytes();
-  /** For each changed right key that has partners: the row that the output still reflects, or null. */
+  /** Takes the changes of the index, and is finished at the first flush. */
+  private readonly load: SortedLoad;
+  /** For each changed right key that may have partners: the row that the output still reflects, or null. */
   private formerRights = new LargeMap<TimedRow | null>();
   /** The rows of each side that it does not keep, and the keys of the left rows that have no output, if a later step wants former rows. */
-  private readonly prints = { left: new Fingerprints(), right: new Fingerprints(), unjoined: new Fingerprints() };
+  private readonly prints = { left: new Fingerprints(this), right: new Fingerprints(), unjoined: new Fingerprints() };
   private readonly keptLefts = new KeptRows();
   private readonly keptRights = new KeptRows();
+  /** Until the first flush: right rows that have been partners, so that each is read and parsed once. The room bounds them. */
+  private metPartners: Map<string, TimedRow> | null = new Map();
   /** Whether each side keeps all its rows. */
   private readonly keeps = { left: true, right: true };
 
@@ -90,6 +99,7 @@ export class Join extends Operator {
     private readonly options: JoinOptions,
   ) {
     super([lefts, rights]);
+    this.load = new SortedLoad(this.index, options.merges);
     this.givesFormer = this.canGet = options.repeatsCalls;
   }
 
@@ -97,10 +107,13 @@ export class Join extends Operator {
   override connect(): void {
     const { lefts, rights } = this;
     const leftSources = sourcesOf(lefts);
+    const sharesSource = sourcesOf(rights).some((source) => leftSources.includes(source));
     this.keeps.left = !lefts.canGet;
-    this.keeps.right = !rights.canGet || sourcesOf(rights).some((source) => leftSources.includes(source));
+    this.keeps.right = !rights.canGet || sharesSource;
     this.left.wantsFormer = !this.keeps.left;
     this.right.wantsFormer = !this.keeps.right;
+    // Both sides of one source are loaded together, and each right row then reads the index.
+    this.load.isFinished = sharesSource;
   }
 
   override get rows(): number {
@@ -112,28 +125,36 @@ export class Join extends Operator {
   }
 
   override get bufferBytes(): number {
-    return Object.values(this.prints).reduce((sum, { bufferBytes }) => sum + bufferBytes, this.index.bufferBytes);
+    return [...Object.values(this.prints), this.index, this.load].reduce(
+      (sum, { bufferBytes }) => sum + bufferBytes,
+      0,
+    );
   }
 
   override get isDirty(): boolean {
-    return this.formerRights.size > 0;
+    return this.formerRights.size > 0 || this.metPartners !== null;
   }
 
   /** The row goes on to `combine`, so `on` gets a copy. */
   private readonly measure = {
-    left: (row: unknown, key: string): Measured =>
-      measured(key, row, foreignKeyOf(this.options.step.on(ownCopy(row), key)), this.keeps.left),
+    left: (row: unknown, key: string): Measured => {
+      const foreignKey = foreignKeyOf(this.options.step.on(ownCopy(row), key));
+      if (this.keeps.left || !this.lefts.isSource) return measured(key, row, foreignKey, this.keeps.left);
+      return { foreignKey, bytes: 0, print: fingerprintOf(key, foreignKey) };
+    },
     right: (row: unknown, key: string): Measured => measured(key, row, null, this.keeps.right),
   };
 
   readonly left = {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
-      const [repeated, left] = this.change('left', key, timed(row, time), former);
+      const repeated = this.retract('left', key, former);
+      const left = this.admit('left', key, row, time);
       const before = this.keeps.left ? this.keptLefts.swap(key, left) : repeated;
-      const [from, to] = [before?.foreignKey ?? null, left?.foreignKey ?? null];
-      if (from !== to && from !== null) this.index.remove(prefixOf(from) + sortedBytesOf(key));
-      if (from !== to && to !== null) this.index.add(prefixOf(to) + sortedBytesOf(key));
+      const from = before?.foreignKey ?? null;
+      const to = left?.foreignKey ?? null;
+      if (from !== to && from !== null) this.load.change(prefixOf(from), sortedBytesOf(key), -1);
+      if (from !== to && to !== null) this.load.change(prefixOf(to), sortedBytesOf(key), 1);
       const right = this.partnerOf(to);
       const formerRight = from !== to && this.passesFormer ? this.partnerOf(from) : right;
       this.pass(key, left, right, this.formerOutput(key, before, formerRight));
@@ -144,10 +165,13 @@ export class Join extends Operator {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
       const { keptRights, formerRights } = this;
-      const [repeated, right] = this.change('right', key, timed(row, time), former);
+      const repeated = this.retract('right', key, former);
+      const right = this.admit('right', key, row, time);
+      this.metPartners?.delete(key);
       const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && keptRights.bytes < LARGE_ROWS_BYTES_MAX;
       const before = keptRights.swap(key, this.keeps.right || isLarge ? right : undefined) ?? repeated;
-      if ((before ?? right) === undefined || formerRights.has(key) || this.partnersOf(key, '', 1).length === 0) return;
+      if ((before ?? right) === undefined || formerRights.has(key)) return;
+      if (!this.load.isAhead && this.partnersOf(key, '', 1).length === 0) return;
       formerRights.set(key, before ?? null);
       this.bytes += MAP_ENTRY_BYTES + textBytes(key) + bytesOf('', before);
     },
@@ -159,6 +183,8 @@ export class Join extends Operator {
   }
 
   override *flush(): Work {
+    this.metPartners = null;
+    yield* this.load.finish();
     for (const [foreignKey, former] of this.formerRights) {
       const right = this.rightOf(foreignKey);
       for (let keys = this.partnersOf(foreignKey, '', PARTNERS_AT_ONCE); keys.length > 0;) {
@@ -174,19 +200,18 @@ export class Join extends Operator {
     this.bytes = 0;
   }
 
-  /** Measures a side's former row, unless the side keeps its rows, and its new one. @throws Drift */
-  private change(
-    side: Side,
-    key: string,
-    now?: TimedRow,
-    former?: TimedRow,
-  ): [KeptRow | undefined, KeptRow | undefined] {
-    const [prints, failures, keeps] = [this.prints[side], this.options.failures[side], this.keeps[side]];
-    const before = keeps ? undefined : this.remeasured(side, key, former);
-    if (before !== undefined) prints.remove(before.print);
-    const after = keptRowOf(now, failures.attempt(key, now?.row, now?.time ?? null, this.measure[side]));
-    if (after !== undefined && !keeps) prints.add(after.print);
-    return [before, after];
+  /** Measures a side's former row, unless the side keeps its rows. @throws Drift */
+  private retract(side: Side, key: string, former: TimedRow | undefined): KeptRow | undefined {
+    const before = former === undefined || this.keeps[side] ? undefined : this.remeasured(side, key, former);
+    if (before !== undefined) this.prints[side].remove(before.print);
+    return before;
+  }
+
+  /** Measures a side's new row. */
+  private admit(side: Side, key: string, row: unknown, time: RowTime): KeptRow | undefined {
+    const after = keptRowOf(timed(row, time), this.options.failures[side].attempt(key, row, time, this.measure[side]));
+    if (after !== undefined && !this.keeps[side]) this.prints[side].add(after.print);
+    return after;
   }
 
   /** Measures a row that the input gives again. @throws Drift */
@@ -202,8 +227,17 @@ export class Join extends Operator {
   }
 
   private rightOf(key: string): TimedRow | undefined {
-    const kept = this.keptRights.rows.get(key);
-    return kept !== undefined || this.keeps.right ? kept : this.remeasured('right', key, this.rights.get(key));
+    const kept = this.keptRights.rows.get(key) ?? this.metPartners?.get(key);
+    if (kept !== undefined || this.keeps.right) return kept;
+    const given = this.rights.get(key);
+    const { failures, room } = this.options;
+    const right = this.rights.isSource && !failures.right.has(key) ? given : this.remeasured('right', key, given);
+    if (right !== undefined && this.metPartners !== null && room.bytes > 0) {
+      room.bytes -= KEPT_BYTES + textBytes(key) + heapBytesOf(right.row);
+      // The key may be a slice of a long text, which it would keep alive.
+      if (room.bytes >= 0) this.metPartners.set(Buffer.from(key, 'utf16le').toString('utf16le'), right);
+    }
+    return right;
   }
 
   /** Returns the keys of the left rows that have this foreign key, from the key `from` on. */

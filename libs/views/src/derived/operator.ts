@@ -38,6 +38,8 @@ export class Operator {
   givesFormer = false;
   /** Whether it answers `get`. */
   canGet = false;
+  /** Whether its rows are parsed from entries. No function has made them, so they need no check when they are given again. */
+  readonly isSource: boolean = false;
   /** A running estimate for `heapBytes`. */
   protected bytes = 0;
   private isFormerWanted: boolean | null = null;
@@ -58,6 +60,11 @@ export class Operator {
   /** The entries of its largest map on the heap. */
   get rows(): number {
     return 0;
+  }
+
+  /** The part of its first rows that it has got, from 0 to 1. */
+  get loadedShare(): number {
+    return this.inputs[0].loadedShare;
   }
 
   /** Whether changes wait for `flush`. */
@@ -97,7 +104,7 @@ export const timed = (row: unknown, time: RowTime): TimedRow | undefined =>
 /** Changes each row by a function, which returns undefined to leave it out. */
 export class MapRows extends Operator implements Sink {
   /** The keys that it has left out. Later operators never see those, and cannot tell if another key's former row is left out wrongly. */
-  private readonly leftOut = new Fingerprints();
+  private readonly leftOut = new Fingerprints(this);
 
   constructor(
     private readonly input: Operator,
@@ -157,7 +164,7 @@ const NO_ITEMS: readonly unknown[] = [];
 export class FlatMapRows extends Operator implements Sink {
   /** The number of items that each row has given, if the input gives no former rows. */
   private readonly counts = new LargeMap<number>();
-  private readonly prints = new Fingerprints();
+  private readonly prints = new Fingerprints(this);
 
   /** `leftovers` gets the work for a row with many items. It must be done before the next change enters the chain. */
   constructor(

@@ -12,6 +12,8 @@ export interface FeedSource {
   readonly selection: FeedSelection | null;
   /** Whether a tombstone is taken as an entry without a value. */
   readonly keepsTombstones: boolean;
+  /** Whether its view is busy with sorting the rows that it has taken. */
+  readonly isMerging?: boolean;
   /** `change` is null if the key has no entry in the partition any more. Only a partition that is read in place gives `former`. */
   take(from: SourcePartition, key: string, change: FeedChange | null, former?: FeedChange | null): void;
 }

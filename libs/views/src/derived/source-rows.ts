@@ -6,7 +6,7 @@ import { isAscii } from '../memory/text-bytes.js';
 import { bytesOfKey, scratchOf, textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
 import { InPlacePartition } from './in-place-partition.js';
-import { Operator, timed, type TimedRow } from './operator.js';
+import { Operator, timed, type TimedRow, type Work } from './operator.js';
 import { LATE_KEY } from './partials.js';
 import type { PlannedSource } from './plan.js';
 import { parseRow, textBytes } from './rows.js';
@@ -38,6 +38,7 @@ export interface SourceLayout {
 
 /** The rows of one source, from the feeds of its partitions. */
 export class SourceRows extends Operator implements FeedSource {
+  override readonly isSource = true;
   readonly partitions: SourcePartition[] = [];
   /** The numbers of the partitions that are read. */
   readonly needed = new Set<number>();
@@ -53,12 +54,23 @@ export class SourceRows extends Operator implements FeedSource {
     readonly planned: PlannedSource,
     readonly layout: SourceLayout,
     private readonly failures: Readonly<Record<'unread' | 'misplaced', StepFailures>>,
+    private readonly merges: readonly Work[],
   ) {
     super();
   }
 
   override get rows(): number {
     return Math.max(this.candidates.size, ...this.partitions.map(({ rows }) => rows));
+  }
+
+  override get loadedShare(): number {
+    // A feed does not tell how many entries it has left.
+    if (!this.canGet) return 1;
+    return this.partitions.reduce((sum, { loadedShare }) => sum + loadedShare, 0) / this.partitions.length;
+  }
+
+  get isMerging(): boolean {
+    return this.merges.length > 0;
   }
 
   get keepsTombstones(): boolean {

@@ -58,7 +58,7 @@ export class SourceScan {
   /** `reader.isBehind` keeps companions from reading on, as a page that is not taken does. */
   constructor(
     private readonly view: MapView,
-    private readonly reader: { readonly isBehind: boolean },
+    private readonly reader: { readonly isBehind: boolean; readonly isMerging: boolean },
   ) {
     this.all = runningScans.get(view) ?? new Set();
     runningScans.set(view, this.all);
@@ -98,6 +98,8 @@ export class SourceScan {
     if (this.page === null) {
       const companions = [...this.all].filter(({ cursor }) => cursor === this.cursor);
       const ready = companions.filter((scan) => scan === this || (scan.page === null && !scan.reader.isBehind));
+      // A merge may take many turns, but it is sure to end. Without this wait, each view would read and parse the rest by itself.
+      if (companions.some((scan) => scan.page !== null && scan.reader.isMerging)) return null;
       // The wait before the first page lets the views that start together become companions.
       const waitsMax = ready.length < companions.length ? WAITS_MAX : Number(this.readPositions === 0);
       if (this.waits++ < waitsMax) return null;

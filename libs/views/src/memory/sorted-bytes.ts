@@ -1,4 +1,4 @@
-import { PAGE_BYTES, SortedPage, probe } from './sorted-page.js';
+import { PAGE_BYTES, SortedPage, probe, type Span } from './sorted-page.js';
 
 const FIRST_PAGE_BYTES = 64;
 const COUNT_BYTES = 4;
@@ -73,6 +73,34 @@ export class SortedBytes {
       }
       this.makeRoom(number, ~index, text);
     }
+  }
+
+  /** Adds a text that is above all others. Its page is filled whole, and is so small that the next change copies it and does not divide it. */
+  append(text: Span, count: number): void {
+    const { pages, countBytes } = this;
+    const bytes = SortedPage.bytesOf(text.end - text.start, countBytes);
+    if (this.size === 0 || bytes > pages[pages.length - 1].freeBytes) {
+      const low = this.size === 0 ? '' : separatorOf(this.last!, text.buffer.toString('latin1', text.start, text.end));
+      const capacityBytes = bytes > SHARED_BYTES_MAX ? bytes : MERGED_BYTES_MAX;
+      if (this.size > 0) this.trimLast();
+      this.replace(pages.length, 0, [new SortedPage(low, capacityBytes, countBytes)]);
+    }
+    const page = pages[pages.length - 1];
+    page.write(page.count, text, count);
+    this.size++;
+  }
+
+  /** Gives the last page a smaller buffer, if a large text has ended it early. */
+  private trimLast(): void {
+    const page = this.pages.at(-1)!;
+    if (page.freeBytes > SHARED_BYTES_MAX)
+      this.replace(this.pages.length - 1, 1, [this.newPage(page.low, page.usedBytes).append(page, 0, page.count)]);
+  }
+
+  /** Empties the set, and returns its pages in order. */
+  takePages(): SortedPage[] {
+    this.size = this.bufferBytes = this.heapBytes = this.lows.length = 0;
+    return this.pages.splice(0);
   }
 
   /** Returns whether the text was there. */

@@ -19,6 +19,25 @@ export const latin1Of = (bytes: Uint8Array): string =>
 
 const varintBytesOf = (value: number): number => (value < 0x80 ? 1 : 1 + varintBytesOf(value >>> 7));
 
+/** A text where it lies. Its holder points it at one text after another. */
+export interface Span {
+  buffer: Buffer;
+  start: number;
+  end: number;
+}
+
+export const emptySpan = (): Span => ({ buffer: Buffer.alloc(0), start: 0, end: 0 });
+
+export const compareSpans = ({ buffer, start, end }: Span, other: Span): number => {
+  const { buffer: otherBuffer, start: otherStart, end: otherEnd } = other;
+  const common = Math.min(end - start, otherEnd - otherStart);
+  for (let i = 0; i < common; i++) {
+    const order = buffer[start + i] - otherBuffer[otherStart + i];
+    if (order !== 0) return order;
+  }
+  return end - start - (otherEnd - otherStart);
+};
+
 /** The text that is being searched for. Bytes compare faster than the characters of a string that was joined from parts. */
 class Probe {
   bytes = Buffer.allocUnsafeSlow(PAGE_BYTES);
@@ -109,6 +128,15 @@ export class SortedPage {
     return this.buffer.readUInt32LE(textEnd);
   }
 
+  /** Points the span at an item's text, and returns its count. */
+  read(index: number, span: Span): number {
+    this.locate(index);
+    span.buffer = this.buffer;
+    span.start = textStart;
+    span.end = textEnd;
+    return this.countBytes === 0 ? 1 : this.buffer.readUInt32LE(textEnd);
+  }
+
   setCount(index: number, count: number): void {
     this.locate(index);
     this.buffer.writeUInt32LE(count, textEnd);
@@ -117,15 +145,20 @@ export class SortedPage {
   /** Inserts the probe with a count of 1. The page must have room. */
   insert(index: number): void {
     const { buffer } = this;
-    const start = this.freeStart;
     const first = this.positionAt(this.count - 1);
     if (index < this.count) buffer.copyWithin(first - POSITION_BYTES, first, this.positionAt(index - 1));
+    this.write(index, { buffer: probe.bytes, start: 0, end: probe.length }, 1);
+  }
+
+  /** Writes an item whose position is free, as that behind the last item is. The page must have room. */
+  write(index: number, text: Span, count: number): void {
+    const { buffer, freeStart: start } = this;
     let at = start;
-    let rest = probe.length;
+    let rest = text.end - text.start;
     for (; rest >= 0x80; rest >>>= 7) buffer[at++] = rest | 0x80;
     buffer[at++] = rest;
-    at = copy(probe.bytes, 0, probe.length, buffer, at);
-    if (this.countBytes > 0) at = buffer.writeUInt32LE(1, at);
+    at = copy(text.buffer, text.start, text.end, buffer, at);
+    if (this.countBytes > 0) at = buffer.writeUInt32LE(count, at);
     this.enter(index, start, at);
   }
 
