@@ -219,6 +219,8 @@ withBrowser('the flow of the data', () => {
     await page.getByRole('link', { name: 'Log', exact: true }).click();
     await page.getByRole('button', { name: 'Export JSON' }).waitFor();
     expect(await writes.count()).toBe(0);
+    // These routes cannot rewrite the refusals that the page gets once there are users.
+    await page.unrouteAll({ behavior: 'wait' });
   });
 
   test('has only what the user may see', async () => {
