@@ -25,6 +25,7 @@ export * from './lineage.js';
 export * from './turn-budget.js';
 export * from './names.js';
 export * from './retry-delay.js';
+export * from './returning-callers.js';
 export * from './rng.js';
 export * from './running-time.js';
 export * from './stop-while-starting.js';

@@ -1,5 +1,13 @@
 import { randomUUID } from 'node:crypto';
-import { TidelineError, assert, isRegionUnreachable, toTidelineError, type Clock, type Scheduler } from '#kernel';
+import {
+  ReturningCallers,
+  TidelineError,
+  assert,
+  isRegionUnreachable,
+  toTidelineError,
+  type Clock,
+  type Scheduler,
+} from '#kernel';
 import {
   BATCH_HEADER_BYTES,
   BatchBuilder,
@@ -13,7 +21,6 @@ import {
 } from '#wire';
 import { errorsOfRecords, hasLongResult } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
-import { ReturningCallers } from './returning-callers.js';
 
 /** Called once, never before `send` has returned. `index` is the position of the caller's first record in the batch. */
 export interface AppendCompletion<Receipt> {
@@ -92,7 +99,7 @@ interface Batch<Receipt> {
  *
  * Group commit: records that arrive while a batch is in flight join the next one. A second batch is sent early only when
  * pipelineBytesMin have gathered, so small commands gather and large ones stream. Nothing waits for a clock: an idle lane sends at
- * the end of the turn. Only with `awaitsCallers` does it wait briefly for the callers that were just answered (returning-callers.ts).
+ * the end of the turn. Only with `awaitsCallers` does it wait briefly for the callers that were just answered (`ReturningCallers`).
  *
  * Between regions small batches overlap, spread evenly over the round trip, since a record would else wait for up to two of them.
  *

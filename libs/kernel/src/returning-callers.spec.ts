@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { VirtualTime } from '../../../kernel/src/testing/index.js';
+import { VirtualTime } from './testing/index.js';
 import { ReturningCallers } from './returning-callers.js';
 
 const setUp = () => {
