@@ -94,3 +94,54 @@ test('a round and the queue are limited in size', () => {
   expect(next()).toEqual(['a']);
   expect(() => add('e', 'P')).not.toThrow();
 });
+
+/** Ends a round of ten requests in P and Q, which has taken this long. */
+const afterRound = (roundMs: number, { add, next, queue } = start(), meanwhile = (_queue: RoundQueue): void => {}) => {
+  for (let i = 0; i < 10; i++) add('earlier', 'PQ');
+  expect(next('', roundMs)).toHaveLength(1);
+  meanwhile(queue);
+  next('PQ');
+  return { add, next };
+};
+
+test('a round waits until most callers of the last one have returned, and other partitions do not', () => {
+  const { add, next } = afterRound(20);
+  for (const name of 'abcdef') add(name, 'P');
+  add('elsewhere', 'ST');
+  expect(next('', 5)).toEqual(['elsewhere']);
+  for (const name of 'ghi') add(name, 'Q');
+  expect(next()).toEqual(['a b c d e f g h i']);
+});
+
+test.each([
+  [20, 20],
+  [900, 50],
+])('after a round of %i ms, the next waits at most %i ms', (roundMs, waitMs) => {
+  const { add, next } = afterRound(roundMs);
+  add('lone', 'PQ');
+  expect(next('', waitMs - 1)).toEqual([]);
+  expect(next('', 1)).toEqual(['lone']);
+});
+
+test('a caller who is alone never waits', () => {
+  const { add, next } = start();
+  add('first', 'PQ');
+  next('', 20);
+  next('PQ');
+  add('second', 'PQ');
+  expect(next()).toEqual(['second']);
+});
+
+test('rounds stop waiting after a wait in vain', () => {
+  const started = start();
+  afterRound(20, started).next('', 20);
+  const { add, next } = afterRound(20, started);
+  add('lone', 'PQ');
+  expect(next()).toEqual(['lone']);
+});
+
+test('nobody waits for the callers of a round in which a partition has failed', () => {
+  const { add, next } = afterRound(20, start(), (queue) => queue.blame('Q', new TidelineError('timeout', 'no answer')));
+  add('lone', 'P');
+  expect(next()).toEqual(['lone']);
+});

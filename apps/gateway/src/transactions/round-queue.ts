@@ -1,6 +1,7 @@
 import { REQUEST_BYTES_MAX, TidelineError, toTidelineError } from '#kernel';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { Reservations } from './reservations.js';
+import { RoundGathering, type FormedRound } from './round-gathering.js';
 import type { RoundPlan } from './round-plan.js';
 import type { TransactionOutcome, TransactionRequest } from './transaction-request.js';
 
@@ -39,10 +40,15 @@ export class RoundQueue {
   private waitingBytes = 0;
   /** The locks of the rounds. One that a round keeps after a failure has that error. */
   private readonly locks = new Map<string, TidelineError | null>();
+  /** The rounds that have neither failed nor released a lock yet, by each of their locks. */
+  private readonly running = new Map<string, FormedRound>();
+  private readonly gathering: RoundGathering;
   private isScheduled = false;
   private isExpiryDue = false;
 
-  constructor(private readonly parts: RoundQueueParts) {}
+  constructor(private readonly parts: RoundQueueParts) {
+    this.gathering = new RoundGathering(parts.time, () => this.schedule());
+  }
 
   /** @throws TidelineError `overloaded` */
   add(entrant: Entrant): void {
@@ -52,12 +58,14 @@ export class RoundQueue {
     }
     this.waiting.push(entrant);
     this.waitingBytes += entrant.plan.bytes;
+    this.gathering.arrived(entrant.plan.locks);
     this.schedule();
   }
 
   /** Puts the requests of an aborted round first. Those that have had their time are refused with the cause. */
   again(entrants: readonly Entrant[], cause: TidelineError | null): void {
     for (const entrant of entrants.toReversed()) {
+      this.forgetRound(entrant.plan.locks[0]);
       if (this.isOverdue(entrant)) entrant.reject(notRun(cause));
       else this.waiting.unshift(entrant);
     }
@@ -67,12 +75,21 @@ export class RoundQueue {
   /** Notes why a round keeps a lock longer, for the requests that wait for it in vain. */
   blame(lock: string, error: TidelineError): void {
     if (this.locks.has(lock)) this.locks.set(lock, error);
+    this.forgetRound(lock);
     this.schedule();
   }
 
   release(lock: string): void {
     this.locks.delete(lock);
+    const round = this.forgetRound(lock);
+    if (round !== undefined) this.gathering.roundEnded(round);
     this.schedule();
+  }
+
+  private forgetRound(lock: string): FormedRound | undefined {
+    const round = this.running.get(lock);
+    for (const each of round?.locks ?? []) this.running.delete(each);
+    return round;
   }
 
   private isOverdue({ arrivedMs }: Entrant): boolean {
@@ -108,7 +125,8 @@ export class RoundQueue {
     for (const entrant of this.waiting.splice(0)) {
       const plan = this.planOf(entrant);
       if (plan === null) continue;
-      const isFree = !plan.locks.some((lock) => this.locks.has(lock) || awaited.has(lock));
+      const isFree =
+        !plan.locks.some((lock) => this.locks.has(lock) || awaited.has(lock)) && !this.gathering.keepsAny(plan.locks);
       const fits = taken.length === 0 || (taken.length < ROUND_REQUESTS_MAX && bytes + plan.bytes <= REQUEST_BYTES_MAX);
       const isHeldBack = this.reservations.holdsBack(entrant, nowMs);
       if (isFree && fits && !isHeldBack && !plan.reads.some((name) => written.has(name))) {
@@ -130,7 +148,11 @@ export class RoundQueue {
       if (!isFree && !isHeldBack && fault === null) for (const lock of plan.locks) awaited.add(lock);
     }
     if (taken.length === 0) return;
-    for (const lock of locks) this.locks.set(lock, null);
+    const round = { locks, requests: taken.length, begunMs: nowMs };
+    for (const lock of locks) {
+      this.locks.set(lock, null);
+      this.running.set(lock, round);
+    }
     this.parts.begin(taken, locks);
   }
 

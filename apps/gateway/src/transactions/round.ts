@@ -13,6 +13,8 @@ import type { TransactionOutcome, WriteOutcome } from './transaction-request.js'
 const STEP_MS = 1_000;
 /** A step gets another millisecond for each such number of bytes in the round. */
 const STEP_BYTES_PER_MS = 4_096;
+/** A marked partition waits this long for the round's others. Released by itself, it would get a small round that holds up a full one. */
+const RELEASE_MS_MAX = 50;
 const SKIPPED: TransactionOutcome = { isSkipped: true, writes: [] };
 
 export interface RoundParts {
@@ -98,13 +100,16 @@ export class Round {
       unmarked.delete(lock);
     };
     const marks = new Map([...locks].map((lock) => [lock, mark(lock).catch(() => undefined)]));
+    const allMarked = Promise.all(marks.values());
+    const releasable = this.atMost(RELEASE_MS_MAX, allMarked);
     const released = [...marks].map(async ([lock, marked]) => {
       await marked;
+      await releasable;
       await this.recoveries.get(lock)?.();
       queue.release(lock);
     });
     // Barriers wait for a round, so its answers need not wait for a partition that has lost its leader.
-    await this.atMostOneStep(Promise.all(marks.values()));
+    await this.atMost(this.stepMs, allMarked);
     for (const [lock, place] of unmarked) queue.blame(lock, takesNoMarker(place));
     for (const [entrant, outcome] of outcomes) entrant.resolve(outcome);
     await Promise.all(released);
@@ -278,9 +283,9 @@ export class Round {
     return failures;
   }
 
-  private atMostOneStep(work: Promise<unknown>): Promise<unknown> {
+  private atMost(ms: number, work: Promise<unknown>): Promise<unknown> {
     return new Promise((resolve) => {
-      const cancel = this.parts.time.scheduler.after(this.stepMs, () => resolve(undefined));
+      const cancel = this.parts.time.scheduler.after(ms, () => resolve(undefined));
       void work.then(resolve).finally(cancel);
     });
   }
