@@ -170,7 +170,7 @@ export class TidelineClient {
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
-    this.transactions = new Transactions({ ...parts, scheduler, reader: this.reader });
+    this.transactions = new Transactions({ ...parts, scheduler, reader: this.reader, level: () => this.cluster.level });
     this.rounds = new KeyRounds({ ...parts, beforeWrite: (topic, key) => this.transactions.refuseBypass(topic, key) });
   }
 

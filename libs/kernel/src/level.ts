@@ -137,6 +137,8 @@ export const LEVEL_OF = {
   intakes: 7,
   /** 0.5.0: the mark of topics that are published to Kafka, and their part of beats. */
   publishedTopics: 7,
+  /** 0.5.0: transactions of one partition that ask for a round. */
+  joinedRounds: 7,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -122,6 +122,7 @@ export class RoundClients {
       consumed,
       idempotencyKey: operation.name,
       retryForMs: oneOf(rng, [RETRY_FOR_MS, null]),
+      joinsRound: randomChance(rng, 0.5),
     };
     const { unanswered } = caller;
     try {

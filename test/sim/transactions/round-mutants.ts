@@ -15,6 +15,14 @@ export const ROUND_MUTANTS = {
   'rounds-overlap': [{ file: `${ROUNDS}/round-queue.js`, find: 'written.has(name)', replace: 'false' }],
   'successor-forgets-round': [{ file: `${ROUNDS}/rounds.js`, find: 'await this.decisions.resume()', replace: '[]' }],
   'round-forgets-answers': [{ file: `${ROUNDS}/round.js`, find: 'answers[i] ??', replace: 'null ??' }],
+  /** A gateway chooses between a batch and a round by itself, so a repeat may take the other way. */
+  'gateway-chooses-round': [
+    {
+      file: `${ROUNDS}/transactor.js`,
+      find: 'if (request.joinsRound)',
+      replace: 'if ((request.isOdd = !request.isOdd))',
+    },
+  ],
   /** Commands are tried only before the round's records are appended, so a plain write can come between. */
   'commands-tried-once': [
     { file: `${ROUNDS}/round.js`, find: 'tried?.has(parts[i])', replace: '!own && tried?.has(parts[i])' },

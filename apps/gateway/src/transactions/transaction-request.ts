@@ -34,6 +34,11 @@ export interface TransactionRequest {
   readonly retryForMs: number | null;
   /** If true, a command that fails on its entry rejects the transaction. Otherwise the other writes still take effect. */
   readonly allOrNothing?: boolean;
+  /**
+   * If true, the request takes a round even if one partition has all its keys. Batches and rounds remember idempotency keys in different
+   * places, so all attempts must take the same way: the caller chooses before the first, and no gateway ever does.
+   */
+  readonly joinsRound?: boolean;
   /** Conditions on the matches of queries. A request that has one always takes a round. */
   readonly ranges?: readonly RangeCondition[];
   /** Only the coordinator has these two; see `RoundTerms`. */

@@ -80,7 +80,8 @@ export class Transactor {
     if (request.consumed !== null && request.consumed.letterLog === undefined)
       await this.consumed.check(topics.get(request.consumed.topic)!, request.consumed);
     await this.drainIntakes(request, topics, leftMs());
-    return this.inRound(user, request, allowed, topics, { calls, leftMs });
+    // The coordinator need not know why a request comes to it.
+    return this.inRound(user, { ...request, joinsRound: false }, allowed, topics, { calls, leftMs });
   }
 
   /** @throws (rejects) TidelineError `unknown-topic` · `unknown-view` · `bad-request` */
@@ -222,6 +223,7 @@ export class Transactor {
  */
 const mayTakeOneBatch = (user: User, request: TransactionRequest, topics: ReadonlyMap<string, LogTopic>): boolean => {
   const { conditions, writes, consumed, idempotencyKey } = request;
+  if (request.joinsRound) return false;
   if (topics.size > 1 || writes.length === 0 || consumed !== null || request.ranges?.length) return false;
   // A batch cannot take back its other records when a command fails.
   if (request.allOrNothing && writes.length > 1 && writes.some(({ record }) => record.op)) return false;

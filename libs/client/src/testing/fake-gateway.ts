@@ -125,6 +125,8 @@ export class FakeGatewayCluster {
 export class FakeGateway implements ConnectionHandler {
   address = '';
   region = '';
+  /** The program that it names in its hello, from its next start. */
+  program: Program = THIS_PROGRAM;
   /** Number of requests that this gateway has received, by method. */
   readonly requestCounts = new Map<number, number>();
   /** Number of coming appends that take effect and then lose their connection before the answer. */
@@ -159,7 +161,7 @@ export class FakeGateway implements ConnectionHandler {
     const port = this.address === '' ? 0 : Number(this.address.split(':')[1]);
     const hello = { nodeId: this.id, clusterId: 'fake', service: 'gateway', software: 'fake', addresses: {} };
     const transport = this.cluster.options.transportOf(`node-${this.id}`);
-    this.listener = await transport.listen({ host: '127.0.0.1', port }, hello, this);
+    this.listener = await transport.listen({ host: '127.0.0.1', port }, { ...hello, program: this.program }, this);
     this.address = this.listener.address;
   }
 

@@ -12,6 +12,7 @@ import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
 import type { ViewReader } from '../view-reader.js';
 import { KeyTurns, type Turn } from './key-turns.js';
 import { Level, Nesting } from './nesting.js';
+import { RoundCompany, type Places } from './round-company.js';
 import type { PlacedPage } from './transaction-find.js';
 import { TransactionRun, describeEntry, entryName, queryName, type Consumed, type Read } from './transaction-run.js';
 import type { TransactionFunction, TransactionOptions } from './transaction-scope.js';
@@ -21,6 +22,8 @@ export interface TransactionParts extends Omit<RoundParts, 'beforeWrite'> {
   readonly writer: RecordWriter;
   readonly reader: Pick<ViewReader, 'findPart'>;
   readonly scheduler: Scheduler;
+  /** Returns the last known level of the cluster. */
+  level(): number;
 }
 
 /** One call of `run`. */
@@ -95,11 +98,13 @@ const keepsBypassing = (read: Read | RangeCondition, runs: number): TidelineErro
 export class Transactions {
   private readonly turns: KeyTurns;
   private readonly nesting: Nesting;
+  private readonly company: RoundCompany;
   private readonly running = new Set<Promise<unknown>>();
   private isClosed = false;
 
   constructor(private readonly parts: TransactionParts) {
     this.turns = new KeyTurns(parts.scheduler);
+    this.company = new RoundCompany(parts.clock);
     this.nesting = new Nesting(parts.router);
   }
 
@@ -381,6 +386,26 @@ export class Transactions {
     const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing, ...queries };
     const bytes = writes.reduce((sum, { record }) => sum + recordBytes(record), 0);
     const options = { attemptTimeoutMs: attemptMsFor(bytes, timeoutMs) };
-    return router.ask(gatewayServiceV1.transact, (leftMs) => ({ request, timeoutMs: leftMs }), near, options);
+    const ask = (sent: typeof request & { readonly joinsRound?: true }) =>
+      router.ask(gatewayServiceV1.transact, (leftMs) => ({ request: sent, timeoutMs: leftMs }), near, options);
+    if (writes.length === 0 || this.parts.level() < LEVEL_OF.joinedRounds) return ask(request);
+    return this.company.send(this.placesOf(conditions, writes), (joinsRound) =>
+      joinsRound
+        ? ask({ ...request, joinsRound }).catch((error: unknown) => {
+            // A separate gateway may be older than the cluster. The request may change its way only while no attempt is in doubt.
+            if (isTidelineError(error, 'unsupported-version') && error.outcome === 'rejected') return ask(request);
+            throw error;
+          })
+        : ask(request),
+    );
+  }
+
+  private placesOf(reads: readonly Read[], writes: TransactionRun['writes']): Places {
+    const places = new Map<string, Set<number>>();
+    for (const { topic, key } of [...reads, ...writes.map(({ topic, record }) => ({ topic, key: record.key }))]) {
+      const target = key && this.parts.writer.targetIfKnown(topic, key);
+      if (target) places.set(topic, (places.get(topic) ?? new Set<number>()).add(target.partition));
+    }
+    return places;
   }
 }

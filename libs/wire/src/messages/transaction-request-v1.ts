@@ -86,6 +86,18 @@ const ranges: Codec<Decoded<typeof rangesField>> = {
   },
 };
 
+const joinsRoundField = optionalField(LEVEL_OF.joinedRounds, 'joinsRound', bool);
+
+/** An earlier program would take a batch, and so commit again what a round has committed. */
+const joinsRound: typeof joinsRoundField = {
+  ...joinsRoundField,
+  write(writer, given) {
+    if (given.joinsRound && writer.level < LEVEL_OF.joinedRounds)
+      throw new TidelineError('unsupported-version', 'a gateway before 0.5.0 lets no transaction join a round');
+    joinsRoundField.write(writer, given);
+  },
+};
+
 const conditions = list(message({ topic: text, key: bytes, condition }));
 
 export const transactionRequest = joined(
@@ -96,7 +108,7 @@ export const transactionRequest = joined(
     idempotencyKey: optional(text),
     retryForMs: optional(u32),
   }),
-  joined(optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool), ranges),
+  joined(optionalField(LEVEL_OF.allOrNothing, 'allOrNothing', bool), joined(ranges, joinsRound)),
 );
 
 /** The terms that only a gateway can add to a request. The refusal's details are JSON. */
