@@ -4,6 +4,8 @@ import type { GatewayTime } from '../service/gateway-options.js';
 const WAIT_MS_MAX = 50;
 /** The share of a round's callers that the next round waits for. The others may pause after a conflict, or have no further work. */
 const RETURNING_SHARE = 0.8;
+/** Requests that come at their own pace fill half a round during a wait, and are only delayed by it. Such a wait counts as in vain. */
+const USEFUL_SHARE = 0.75;
 
 export interface FormedRound {
   readonly locks: ReadonlySet<string>;
@@ -24,10 +26,11 @@ export class RoundGathering {
     private readonly time: GatewayTime,
     waitEnded: () => void,
   ) {
-    this.returning = new ReturningCallers(time, () => {
+    const timedOut = (): void => {
       this.ended = null;
       waitEnded();
-    });
+    };
+    this.returning = new ReturningCallers(time, timedOut, USEFUL_SHARE);
   }
 
   roundEnded(round: FormedRound): void {

@@ -145,3 +145,14 @@ test('nobody waits for the callers of a round in which a partition has failed', 
   add('lone', 'P');
   expect(next()).toEqual(['lone']);
 });
+
+test('few rounds wait for requests that come at their own pace', () => {
+  const { add, next } = start();
+  let [rounds, endMs] = [0, 0];
+  for (let ms = 1; ms <= 2_000; ms++) {
+    add('paced', 'PQ');
+    if (next(ms === endMs ? 'PQ' : '', 1).length > 0) [rounds, endMs] = [rounds + 1, ms + 20];
+  }
+  // Without any wait there would be 100 rounds, and with a wait after each 50.
+  expect(rounds).toBeGreaterThan(85);
+});
