@@ -84,9 +84,11 @@ export class ExpiryHeap {
     this.slots.set(this.slot, this.earliest);
   }
 
-  clear(): void {
+  /** Keeps its arrays if they have room for at most `roomMax` items. */
+  clear(roomMax = 0): void {
     this.size = 0;
     this.slots.set(this.slot, Infinity);
+    if (this.times.length <= roomMax) return;
     this.times = new Float64Array(0);
     this.hashes = new Uint32Array(0);
   }

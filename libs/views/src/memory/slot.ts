@@ -235,9 +235,10 @@ export class Slot extends SlotIndex {
    */
   reclaim(bytesMax: number): number {
     if (this.deadBytes === 0) return 0;
-    this.noteChange();
     if (this.reclaimingChunk === 0) this.chooseChunkToReclaim();
-    return this.reclaimingChunk === 0 ? 0 : this.moveLiveEntries(bytesMax);
+    if (this.reclaimingChunk === 0) return 0;
+    this.noteChange();
+    return this.moveLiveEntries(bytesMax);
   }
 
   private chooseChunkToReclaim(): void {
@@ -590,8 +591,10 @@ export class Slot extends SlotIndex {
 
   private tidyExpiries(): void {
     this.expiriesChanged = false;
-    if (this.expiries.size <= 2 * this.expiring + (this.count >>> 3) + 64) return;
-    this.expiries.clear();
+    const sizeMax = 2 * this.expiring + (this.count >>> 3) + 64;
+    if (this.expiries.size <= sizeMax) return;
+    // Entries that are renewed again and again would soon grow the heap back.
+    this.expiries.clear(this.expiring > 0 ? 2 * sizeMax : 0);
     this.forEach((hash, { expiresAt }) => {
       if (expiresAt !== Infinity) this.expiries.push(expiresAt, hash);
     });
