@@ -5,6 +5,8 @@ import type { Extent } from './stream-steps.js';
 /** The stream time for which a key's sessions are remembered after the last one was sent, and their number. */
 const KEEP_MS = 3_600_000;
 const SESSIONS_MAX = 8;
+/** Finds the innermost lists of an entry's JSON. */
+const EXTENT = /\[[^[\]]+\]/g;
 
 const keyOf = (key: Buffer): Buffer => hiddenKey('sentSessions', key);
 
@@ -22,8 +24,12 @@ export class SentSessions {
 
   add(key: Buffer, sessions: readonly Extent[], { offset, time }: { offset: Offset; time: number }): void {
     const { logTime } = this.map;
-    const value = Buffer.from(JSON.stringify([...this.of(key), ...sessions].slice(-SESSIONS_MAX)));
-    this.map.set(keyOf(key), { value, ttlMs: time + KEEP_MS - logTime, isComputed: true }, { offset, logTime });
+    const hidden = keyOf(key);
+    // The earlier extents stay texts, since times are slow to parse and to print.
+    const extents = this.map.read(hidden, logTime)?.valueText.match(EXTENT) ?? [];
+    const all = [...extents, ...sessions.map((session) => JSON.stringify(session))];
+    const value = Buffer.from(`[${all.slice(-SESSIONS_MAX).join()}]`);
+    this.map.set(hidden, { value, ttlMs: time + KEEP_MS - logTime, isComputed: true }, { offset, logTime });
   }
 
   forget(key: Buffer, offset: Offset): void {

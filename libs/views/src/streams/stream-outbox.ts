@@ -102,7 +102,11 @@ export class StreamOutbox {
 
   /** The number of events and timers that the records stem from. */
   get causes(): number {
-    return byPlace(this.items).length;
+    const { items } = this;
+    return items.reduce(
+      (count, item, at) => (at > 0 && comparePlaces(items[at - 1], item) === 0 ? count : count + 1),
+      0,
+    );
   }
 
   filter(keeps: (item: OutboxItem) => boolean): OutboxItem[] {
