@@ -25,8 +25,6 @@ export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'> {
   readonly digestIntervalMs?: number | undefined;
 }
 
-const PARTNER_BYTES_MAX = 32 * 1024 * 1024;
-
 /** The derived views of a host, and the feeds that it serves to those of any host. */
 export class DerivedViews {
   private readonly byName = new Map<string, DerivedVersions>();
@@ -38,8 +36,6 @@ export class DerivedViews {
   private readonly served = new WeakSet<RunningView>();
   /** Views that were rebuilt after a difference without a majority. That is not repeated, since their code may be impure. */
   private readonly rebuilt = new WeakSet<DerivedVersions>();
-  /** The number of registered versions. */
-  private plans = 0;
   private topics: readonly LogTopic[] = [];
 
   constructor(
@@ -47,23 +43,15 @@ export class DerivedViews {
     readonly hosted: HostedViews,
     private readonly leftovers: Leftovers,
   ) {
-    this.parts = { ...options, worked: new Subject(), partnerBytesMax: () => this.partnerBytesMax };
+    this.parts = { ...options, worked: new Subject() };
     options.memory.holders.add(this);
     this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
   }
 
-  /** All versions may be built at once, so each gets an equal part. */
-  private get partnerBytesMax(): number {
-    const { memory } = this.options;
-    const bytes = Math.min(memory.bytesAt('partnersInHeap'), memory.bytesAt('partnersInMemory'));
-    return Math.min(PARTNER_BYTES_MAX, bytes / this.plans);
-  }
-
   /** Replaces all registered views. A served version continues until its successor is live. */
   change({ derived }: PlannedViews): void {
     const { declared } = this.hosted;
-    this.plans = [...derived.values()].flat().length;
     for (const [name, versions] of this.byName) {
       // A projection may have taken the name.
       if (declared.get(name) === versions) declared.delete(name);

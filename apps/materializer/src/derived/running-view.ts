@@ -36,8 +36,6 @@ export interface RunningViewHost extends PartitionHost {
   readonly hosts: SourceHosts;
   /** Emits a view after each turn of its work, in which it may have grown or become live. */
   readonly worked: Subject<RunningView>;
-  /** Returns the heap that the joins of one view may use to shorten its build. */
-  partnerBytesMax(): number;
 }
 
 /** The plan, layout and topics for which a view is built. When any of them changes, the view is built again. */
@@ -105,7 +103,7 @@ export class RunningView {
   ) {
     const { plan, layout, topics } = placement;
     this.id = placementIdOf(placement);
-    this.dataflow = new Dataflow(plan, layout, { bytes: host.partnerBytesMax() });
+    this.dataflow = new Dataflow(plan, layout);
     this.own = { result: this.dataflow.result, deadRows: this.dataflow.deadRows, watches: new Set() };
     this.feeds = this.dataflow.inputs.map((input) => {
       const topic = topics[plan.sources.indexOf(input.source.planned)];

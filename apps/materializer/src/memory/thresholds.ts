@@ -27,9 +27,6 @@ const THRESHOLDS = {
   conversions: [1, 'memory-max'],
   /** The changes that wait in feeds: a feed drops them and starts over. */
   feeds: [1 / 8, 'heap'],
-  /** The partners that joins keep parsed during their builds, outside the accounts: further ones are parsed each time. */
-  partnersInHeap: [1 / 16, 'heap'],
-  partnersInMemory: [1 / 16, 'memory'],
   /** The heap in the accounts of derived views: the largest halts. The rest is left for feeds, and for maps that double. */
   derivedHeap: [1 / 2, 'heap'],
   /** The real heap after a full collection: growing writes and further watches are refused, external topics wait, and views halt if that can help. */

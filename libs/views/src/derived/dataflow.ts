@@ -57,8 +57,6 @@ export class Dataflow {
   constructor(
     readonly plan: DerivedPlan,
     readonly layout: DataflowLayout,
-    /** The heap that joins may use to shorten the build. It is not part of `heapBytes`. */
-    private readonly room: { bytes: number } = { bytes: 0 },
   ) {
     const { step: view, result } = plan.definition;
     this.deadRows = new DeadRows(plan.sourceNames, result.boundary);
@@ -203,7 +201,6 @@ export class Dataflow {
           step,
           failures: { left, right, combine },
           repeatsCalls: !this.layout.isImpure,
-          room: this.room,
           merges: this.merges,
         });
         rows.sinks.push(join.left);

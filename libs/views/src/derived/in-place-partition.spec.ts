@@ -15,7 +15,7 @@ interface Row {
 }
 
 /** Tables of one partition, and views that read them in place. */
-const shop = (roomBytes = 1e6) => {
+const shop = () => {
   const maps = new Map<string, MapView>();
   const mapOf = (name: string): MapView => maps.get(name) ?? maps.set(name, new MapView()).get(name)!;
   const memory = { bytes: 0 };
@@ -28,7 +28,7 @@ const shop = (roomBytes = 1e6) => {
   const open = (chain: Table<unknown>) => {
     const [plan] = new PlannedViews([viewDefinitionOf(chain.view({ name: 'v', version: 1 }))]).derived.get('v')!;
     const sources = plan.sources.map(() => ({ partitions: 1, isScattered: false, inPlace: 'all' as const }));
-    const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources }, { bytes: roomBytes });
+    const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources });
     const inputs = (dataflow.inputs as InPlacePartition[]).toReversed();
     for (const input of inputs) input.attach(mapOf(input.source.planned.view), { isProjection: false, memory });
     const catchUp = function* (): Work {
@@ -123,26 +123,6 @@ test('views keep sharing their scan while one of them sorts its inputs', () => {
   expect(mergeSteps).toBeGreaterThan(20);
   expect(sorted.rows()).toEqual({ all: { most: 11_999 } });
 });
-
-test.each([
-  [1e6, 10],
-  [0, 1000],
-])(
-  'with room for %d bytes, a build parses ten partners %d times, and no call sees the changes of another',
-  (roomBytes, parses) => {
-    const { put, open } = shop(roomBytes);
-    for (let n = 0; n < 1000; n++) put('a', `k${n}`, { n, to: `b${n % 10}` });
-    for (let n = 0; n < 10; n++) put('b', `b${n}`, { n: 1 });
-    const joined = a.join(
-      b,
-      (row) => row.to,
-      (_, other) => Object.assign(other, { n: other.n + 1 }),
-    );
-    const { rows, catchUp } = open(totalOf(joined));
-    expect(parsesOf(() => Array.from(catchUp()))).toBe(1010 + parses);
-    expect(rows()).toEqual({ all: { rows: 1000, total: 2000 } });
-  },
-);
 
 test('a join and sorted inputs that are loaded in batches follow the changes of both sides, in the build and after it', () => {
   const { put, open } = shop();

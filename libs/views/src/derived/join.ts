@@ -68,8 +68,6 @@ export interface JoinOptions {
   readonly repeatsCalls: boolean;
   /** Gets work that must be done before the next change enters the chain. */
   readonly merges: Work[];
-  /** The heap that the view's joins may still fill with partners during the build. */
-  readonly room: { bytes: number };
 }
 
 /**
@@ -88,8 +86,6 @@ export class Join extends Operator {
   private readonly prints = { left: new Fingerprints(this), right: new Fingerprints(), unjoined: new Fingerprints() };
   private readonly keptLefts = new KeptRows();
   private readonly keptRights = new KeptRows();
-  /** Until the first flush: right rows that have been partners, so that each is read and parsed once. The room bounds them. */
-  private metPartners: Map<string, TimedRow> | null = new Map();
   /** Whether each side keeps all its rows. */
   private readonly keeps = { left: true, right: true };
 
@@ -132,7 +128,7 @@ export class Join extends Operator {
   }
 
   override get isDirty(): boolean {
-    return this.formerRights.size > 0 || this.metPartners !== null;
+    return this.formerRights.size > 0 || !this.load.isFinished;
   }
 
   /** The row goes on to `combine`, so `on` gets a copy. */
@@ -167,7 +163,6 @@ export class Join extends Operator {
       const { keptRights, formerRights } = this;
       const repeated = this.retract('right', key, former);
       const right = this.admit('right', key, row, time);
-      this.metPartners?.delete(key);
       const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && keptRights.bytes < LARGE_ROWS_BYTES_MAX;
       const before = keptRights.swap(key, this.keeps.right || isLarge ? right : undefined) ?? repeated;
       if ((before ?? right) === undefined || formerRights.has(key)) return;
@@ -183,7 +178,6 @@ export class Join extends Operator {
   }
 
   override *flush(): Work {
-    this.metPartners = null;
     yield* this.load.finish();
     for (const [foreignKey, former] of this.formerRights) {
       const right = this.rightOf(foreignKey);
@@ -227,17 +221,11 @@ export class Join extends Operator {
   }
 
   private rightOf(key: string): TimedRow | undefined {
-    const kept = this.keptRights.rows.get(key) ?? this.metPartners?.get(key);
+    const kept = this.keptRights.rows.get(key);
     if (kept !== undefined || this.keeps.right) return kept;
     const given = this.rights.get(key);
-    const { failures, room } = this.options;
-    const right = this.rights.isSource && !failures.right.has(key) ? given : this.remeasured('right', key, given);
-    if (right !== undefined && this.metPartners !== null && room.bytes > 0) {
-      room.bytes -= KEPT_BYTES + textBytes(key) + heapBytesOf(right.row);
-      // The key may be a slice of a long text, which it would keep alive.
-      if (room.bytes >= 0) this.metPartners.set(Buffer.from(key, 'utf16le').toString('utf16le'), right);
-    }
-    return right;
+    const { failures } = this.options;
+    return this.rights.isSource && !failures.right.has(key) ? given : this.remeasured('right', key, given);
   }
 
   /** Returns the keys of the left rows that have this foreign key, from the key `from` on. */
