@@ -58,7 +58,7 @@ test.each([60_000, 3000])(
     for (let n = 0; n < 60_000; n++) change(idOf(n % texts), 1);
     finish();
     expect(set.bytes).toBeLessThan(direct.bytes);
-    expect(most.bytes).toBeLessThan(1.75 * direct.bytes);
+    expect(most.bytes).toBeLessThan(1.5 * direct.bytes);
     expect(most.textsInStep).toBeGreaterThan(0);
     expect(most.textsInStep).toBeLessThanOrEqual(256);
   },

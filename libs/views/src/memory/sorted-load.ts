@@ -4,8 +4,8 @@ import { BATCHED_TEXT_BYTES_MAX, TextBatch } from './text-batch.js';
 
 /** A smaller set is changed directly. */
 const SET_BYTES_MIN = 32 * 1024;
-/** The size of a batch beside that of the set. Merged pages are full, which makes up for the batch's memory. */
-const BATCH_SHARE = 0.75;
+/** The size of a batch beside that of the set. Merged pages are full, which makes up for most of the batch's memory. */
+const BATCH_SHARE = 0.5;
 const BATCH_BYTES_MAX = 128 * 1024 * 1024;
 /** The most that is merged between two pauses. */
 const STEP_TEXTS = 256;
@@ -15,7 +15,7 @@ type Steps = Generator<void, void, undefined>;
 
 /**
  * Fills a set that nobody reads yet. Changes are gathered in a batch, which is sorted and merged with the set when it is full. That spares
- * each text two binary searches in cold memory. Batches grow with the set, so a text is merged about three times.
+ * each text two binary searches in cold memory. Batches grow with the set, so a text is merged only a few times.
  *
  * Only a present text may be removed, and only an absent one added unless the set is counted.
  */
@@ -51,6 +51,7 @@ export class SortedLoad {
       else set.remove(head + tail);
     } else if (!this.isAhead || !batches[batches.length - 1].add(head, tail, sign)) {
       if (this.isAhead) this.merges.push(this.mergeOldest());
+      // A full batch is about to join the set, less its repeated texts.
       const bytes = BATCH_SHARE * Math.max(SET_BYTES_MIN, set.bufferBytes + (batches[0]?.usedBytes ?? 0) / 2);
       batches.push(new TextBatch(Math.min(Math.ceil(bytes), BATCH_BYTES_MAX)));
       this.change(head, tail, sign);
