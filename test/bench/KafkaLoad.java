@@ -170,14 +170,22 @@ public class KafkaLoad {
       var all = new ArrayList<TopicPartition>();
       for (int i = 0; i < partitions; i++) all.add(new TopicPartition(topic, i));
       consumer.assign(all);
-      consumer.endOffsets(all);
+      var ends = consumer.endOffsets(all);
       long began = System.nanoTime();
       long records = 0;
       do {
         consumer.seekToBeginning(all);
-        // The end is left out, because a fetch that waits there would hold up the next round.
-        long target = records + acknowledged.get() * 9 / 10;
-        while (records < target && (records == 0 || secondsSince(began) < seconds)) records += consumer.poll(POLL).count();
+        consumer.resume(all);
+        for (int left = partitions; left > 0 && (records == 0 || secondsSince(began) < seconds); ) {
+          var polled = consumer.poll(POLL);
+          records += polled.count();
+          // Each partition's end is left out, because a fetch that waits there would hold up the next round.
+          for (var partition : polled.partitions()) {
+            if (consumer.position(partition) < ends.get(partition) * 9 / 10) continue;
+            consumer.pause(List.of(partition));
+            left--;
+          }
+        }
       } while (secondsSince(began) < seconds);
       return records + " " + secondsSince(began);
     }
