@@ -1,8 +1,7 @@
 import { encodeBatch, type RecordCursor, type RecordHeader } from '#wire';
 import { JSON_HEADER } from '../projection/view-event.js';
 import type { Entry } from '../state/view-query.js';
-import type { StoredState } from './stored-states.js';
-import type { Outcome, StreamChain } from './stream-chain.js';
+import type { Outcome, StateReader, StreamChain } from './stream-chain.js';
 import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
 import type { OutboxItem } from './stream-outbox.js';
 import type { FoldTime } from './stream-steps.js';
@@ -30,7 +29,7 @@ export const batchOfTimer = ({ key, expiresAt }: Entry, state: string): Buffer =
 /** The partition in which a failure is replayed. */
 export interface Replaying extends FoldTime {
   readonly definition: { readonly chain: StreamChain };
-  stateOf(key: Buffer): StoredState | null;
+  readonly stateOf: StateReader;
 }
 
 /** Replays a dead letter of a timer or of the sender. The cursor is at its first record, whose event is `first`. */
