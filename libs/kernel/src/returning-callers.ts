@@ -30,8 +30,6 @@ export class ReturningCallers {
   constructor(
     private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
     private readonly waitEnded: () => void,
-    /** A wait that times out with less than this share of the expected callers was in vain. */
-    private readonly usefulShare: number = 0.5,
   ) {}
 
   /** Notes that no batch is in flight: the last batch had `answered` callers, and `waiting` callers are queued for the next. */
@@ -52,7 +50,7 @@ export class ReturningCallers {
     }
     this.present = callers;
     this.cancelWait ??= this.time.scheduler.after(this.waitMs, () => {
-      if (this.present < this.usefulShare * this.expected) this.skipped = BATCHES_SKIPPED;
+      if (2 * this.present < this.expected) this.skipped = BATCHES_SKIPPED;
       this.stop();
       this.waitEnded();
     });

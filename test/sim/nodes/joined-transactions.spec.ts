@@ -21,7 +21,7 @@ class LostAnswers {
 
   async loseOne(): Promise<void> {
     this.isDue = true;
-    await untilTrue('a transaction to join a round', () => !this.isDue);
+    await untilTrue('a transaction to join a round', async () => !this.isDue);
   }
 
   private tapped(connection: Connection, address: string): Connection {

@@ -2,10 +2,16 @@ import { ReturningCallers } from '#kernel';
 import type { GatewayTime } from '../service/gateway-options.js';
 
 const WAIT_MS_MAX = 50;
+/** Callers read before they commit again, which may take them longer than a round. */
+const WAIT_ROUNDS_MAX = 2;
 /** The share of a round's callers that the next round waits for. The others may pause after a conflict, or have no further work. */
 const RETURNING_SHARE = 0.8;
-/** Requests that come at their own pace fill half a round during a wait, and are only delayed by it. Such a wait counts as in vain. */
-const USEFUL_SHARE = 0.75;
+/**
+ * If this share of a round has queued up during it, the requests may come at their own pace, and a wait would only delay them. They may
+ * also be two groups of callers that take turns, which one wait unites. So one of several such rounds is followed by a wait.
+ */
+const QUEUED_SHARE = 0.4;
+const ROUNDS_PER_TRIAL = 8;
 
 export interface FormedRound {
   readonly locks: ReadonlySet<string>;
@@ -15,12 +21,13 @@ export interface FormedRound {
 
 /**
  * Keeps the partitions of a round that has ended until most of its callers have sent their next requests, so that all share one round.
- * The wait is at most as long as that round was. It concerns one round at a time, and no other partitions.
+ * The wait concerns one round at a time, and no other partitions.
  */
 export class RoundGathering {
   private readonly returning: ReturningCallers;
   private ended: FormedRound | null = null;
   private arrivals = 0;
+  private roundsWithQueue = 0;
 
   constructor(
     private readonly time: GatewayTime,
@@ -30,13 +37,16 @@ export class RoundGathering {
       this.ended = null;
       waitEnded();
     };
-    this.returning = new ReturningCallers(time, timedOut, USEFUL_SHARE);
+    this.returning = new ReturningCallers(time, timedOut);
   }
 
-  roundEnded(round: FormedRound): void {
+  /** `queued` requests wait for the round's locks already. */
+  roundEnded(round: FormedRound, queued: number): void {
     const expected = Math.floor(round.requests * RETURNING_SHARE);
     if (this.ended !== null || expected === 0) return;
-    this.returning.batchEnded(expected, 0, Math.min(this.time.clock.monotonicMs() - round.begunMs, WAIT_MS_MAX));
+    if (queued >= QUEUED_SHARE * round.requests && ++this.roundsWithQueue % ROUNDS_PER_TRIAL !== 0) return;
+    const roundMs = this.time.clock.monotonicMs() - round.begunMs;
+    this.returning.batchEnded(expected, 0, Math.min(WAIT_ROUNDS_MAX * roundMs, WAIT_MS_MAX));
     this.arrivals = 0;
     if (this.returning.shouldWait(0)) this.ended = round;
   }

@@ -114,7 +114,7 @@ test('a round waits until most callers of the last one have returned, and other 
 });
 
 test.each([
-  [20, 20],
+  [20, 40],
   [900, 50],
 ])('after a round of %i ms, the next waits at most %i ms', (roundMs, waitMs) => {
   const { add, next } = afterRound(roundMs);
@@ -134,7 +134,7 @@ test('a caller who is alone never waits', () => {
 
 test('rounds stop waiting after a wait in vain', () => {
   const started = start();
-  afterRound(20, started).next('', 20);
+  afterRound(20, started).next('', 40);
   const { add, next } = afterRound(20, started);
   add('lone', 'PQ');
   expect(next()).toEqual(['lone']);
@@ -153,6 +153,22 @@ test('few rounds wait for requests that come at their own pace', () => {
     add('paced', 'PQ');
     if (next(ms === endMs ? 'PQ' : '', 1).length > 0) [rounds, endMs] = [rounds + 1, ms + 20];
   }
-  // Without any wait there would be 100 rounds, and with a wait after each 50.
+  // Without any wait there would be 100 rounds, and with a wait after each 33.
   expect(rounds).toBeGreaterThan(85);
+});
+
+test('two groups of callers that take turns come to share their rounds', () => {
+  const { add, next } = start();
+  const send = (callers: number) => Array.from({ length: callers }, () => add('c', 'PQ'));
+  send(10);
+  next();
+  send(10);
+  let callers = 10;
+  for (let round = 0; round < 12; round++) {
+    next('', 20);
+    const atOnce = next('PQ', 5);
+    send(callers);
+    callers = [...atOnce, ...next()][0].split(' ').length;
+  }
+  expect(callers).toBe(20);
 });

@@ -82,7 +82,10 @@ export class RoundQueue {
   release(lock: string): void {
     this.locks.delete(lock);
     const round = this.forgetRound(lock);
-    if (round !== undefined) this.gathering.roundEnded(round);
+    if (round !== undefined) {
+      const queued = this.waiting.filter(({ plan }) => plan.locks.some((each) => round.locks.has(each)));
+      this.gathering.roundEnded(round, queued.length);
+    }
     this.schedule();
   }
 
