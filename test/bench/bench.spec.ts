@@ -3,7 +3,9 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { median, quantile, type Benchmark, type Contender, type Sample } from './bench.js';
+import { benchmarks } from './benchmarks/index.js';
 import { chartOf } from './chart.js';
+import { FIGURES } from './figures.js';
 import { jsonOf, resultOf, tableOf } from './result.js';
 import { requestKey, tidelineGets } from './wrk-requests.js';
 
@@ -86,6 +88,14 @@ describe('the benchmark program', () => {
     expect(results.map(({ name }) => name)).toEqual(names);
     for (const { ours } of results) expect(ours).toBeGreaterThan(0);
   });
+});
+
+test("each of the manual's figures names a case and a peer that exist", () => {
+  for (const [name, which, { vs } = {}] of FIGURES)
+    expect(benchmarks.find((benchmark) => benchmark.name === name)).toMatchObject({
+      cases: expect.arrayContaining(which ? [which] : []),
+      peers: expect.arrayContaining(vs ? [vs] : []),
+    });
 });
 
 describe('a benchmark result', () => {

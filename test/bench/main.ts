@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { FULL_SIZE_SECONDS, PEER_NAMES, type PeerName } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
+import { FIGURES_SUMMARY, runFigures } from './figures.js';
 import { GUARD_SUMMARY, runGuard } from './guard.js';
 import { machine } from './machine.js';
 import { jsonOf, tableOf, type CaseResult } from './result.js';
@@ -25,6 +26,7 @@ const list = (): void => {
     'npm run bench -- NAME|all [--vs PEER] [--case CASE | --first] [--seconds 5] [--runs 3] [--rows N] [--json] [--profile DIR]\n',
   );
   console.log(`  ${'guard'.padEnd(16)} ${GUARD_SUMMARY}`);
+  console.log(`  ${'figures'.padEnd(16)} ${FIGURES_SUMMARY}`);
   for (const benchmark of benchmarks) {
     console.log(`  ${benchmark.name.padEnd(16)} ${benchmark.summary}`);
     const details = [
@@ -55,9 +57,10 @@ const main = async (): Promise<number> => {
     list();
     return 0;
   }
-  if (positionals.includes('guard')) {
-    if (process.argv.length === 3) return runGuard();
-    console.error('guard runs alone and takes no options');
+  for (const [name, run] of Object.entries({ guard: runGuard, figures: runFigures })) {
+    if (!positionals.includes(name)) continue;
+    if (process.argv.length === 3) return run();
+    console.error(`${name} runs alone and takes no options`);
     return 2;
   }
   const seconds = Number(values.seconds);

@@ -8,6 +8,8 @@ import { resultOf, type CaseResult } from './result.js';
 export interface CaseOptions {
   readonly vs: PeerName | null;
   readonly warmUpSeconds: number;
+  /** Default: `warmUpSeconds`. A peer that compiles nothing while it runs needs less. */
+  readonly peerWarmUpSeconds?: number;
   readonly seconds: number;
   readonly runs: number;
   readonly rows?: number | undefined;
@@ -48,16 +50,19 @@ const startPeer = async (
   return peer;
 };
 
+const warmUp = (contender: Contender, seconds: number): Promise<unknown> =>
+  contender.warmUp?.(seconds) ?? contender.run(seconds);
+
 let stopRunning: () => Promise<void> = () => Promise.resolve();
 
 /** Stops the processes of the case that is running, by their ids. */
 export const stopCase = (): Promise<void> => stopRunning();
 
-/** Starts Tideline and its peer, warms both up for equally long, and runs them in turn. */
+/** Starts Tideline and its peer, warms both up, and runs them in turn. */
 export const runCase = async (
   benchmark: Benchmark,
   which: string,
-  { vs, warmUpSeconds, seconds, runs, rows, profileTo }: CaseOptions,
+  { vs, warmUpSeconds, peerWarmUpSeconds = warmUpSeconds, seconds, runs, rows, profileTo }: CaseOptions,
 ): Promise<CaseResult> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-bench-'));
   const settings = { seconds, directory, rows };
@@ -71,7 +76,8 @@ export const runCase = async (
     started.push(ours);
     const peer = vs && (await startPeer(benchmark, settings, which, vs));
     if (peer) started.push(peer);
-    for (const contender of started) await (contender.warmUp?.(warmUpSeconds) ?? contender.run(warmUpSeconds));
+    await warmUp(ours, warmUpSeconds);
+    if (peer) await warmUp(peer, peerWarmUpSeconds);
     const pairs: { ours: Sample; peer: Sample | null }[] = [];
     for (let i = 0; i < runs; i++)
       pairs.push({ ours: await ours.run(seconds), peer: peer ? await peer.run(seconds) : null });
