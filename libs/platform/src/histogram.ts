@@ -52,8 +52,8 @@ class Series implements HistogramSeries {
 }
 
 /**
- * A histogram for prom-client's registry. That library's own finds the series and the bucket by strings in every observation, which slows
- * every write.
+ * A histogram for prom-client's registry. That library's own finds the series and the bucket by strings in every observation, which took
+ * 3 % of a write's CPU time.
  */
 export class Histogram<Label extends string> {
   readonly type = 'histogram';

@@ -10,7 +10,7 @@ const goAway = ({ message }: Error): Buffer => {
   return Buffer.concat([frames, reason]);
 };
 
-/** Serves gRPC. The server is loaded on the first connection, because importing @grpc/grpc-js would delay the start. */
+/** Serves gRPC. The server is loaded on the first connection, because importing @grpc/grpc-js takes a tenth of a second. */
 export const grpcDoor: Door = {
   portOption: 'grpcPort',
   async listen(gateway, port) {

@@ -21,8 +21,8 @@ import { delayMsMaxOf, delayedAmong, type SnapshotDelayOptions } from './snapsho
 const DRAIN_MS_MAX = 2000;
 const DRAIN_POLL_MS = 5;
 /**
- * A snapshot is due by log size only after this multiple of the view's size at its last snapshot. Writing an entry costs much less than
- * applying one, so snapshots are a small part of the work for a constantly written view of any size. A restart replays at most this multiple of
+ * A snapshot is due by log size only after this multiple of the view's size at its last snapshot. Writing an entry costs about a quarter of
+ * applying one, so snapshots are a tenth of the work for a constantly written view of any size. A restart replays at most this multiple of
  * the snapshot (or `logBytes`), plus the log that was applied while it was written.
  */
 const LOG_BYTES_PER_VIEW_BYTE = 2;

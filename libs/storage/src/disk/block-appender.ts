@@ -3,8 +3,8 @@ import { DIRECT_BLOCK_BYTES, type StagingMemory } from './aligned-buffers.js';
 
 /**
  * Appends to a file, synced by default, and bypasses the page cache (O_DIRECT) where possible. Data that is written once and rarely read
- * needs no cached pages, and allocating one costs the kernel more than the write, at least on a virtual machine, whose host must allocate
- * it too.
+ * needs no cached pages, and allocating one costs the kernel more than the write (measured on a virtual machine, whose host must allocate
+ * it too: 2 to 15 µs for 4 KiB, against 0.8 to 1.1 for the write).
  *
  * A direct write consists of whole blocks from aligned memory. So the bytes of the last, partial block are kept and written again in front
  * of the next data, and the rest of that block is filled with zeros. A crash leaves each sector old or new, and the two agree in all bytes

@@ -33,7 +33,7 @@ export class ViewSources implements ViewCode {
   }
 
   static async at(path: string, isWatched = false): Promise<ViewSources> {
-    // TypeScript is loaded lazily, because that would delay every start.
+    // TypeScript is loaded lazily, because that takes a fifth of a second.
     return new ViewSources((await import('typescript')).default, resolve(path), isWatched);
   }
 

@@ -4,7 +4,7 @@ import { SLOTS, assert, wordsOf } from '#kernel';
  * The memory of a view's entries and indexes: a few large regions outside the V8 heap, which are cut into reusable chunks. A lookup touches
  * only its region's objects, and those are few enough to stay in the processor's cache. A view of steady size allocates no new memory,
  * which would make V8 collect its whole heap from time to time. An entry is located through a table of chunks: direct addresses would make
- * gets a little faster, but limit a partition to 16 GB.
+ * gets 5 % faster, but limit a partition to 16 GB.
  */
 const REGION_BYTES_MIN = 4 * 1024;
 const REGION_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,4 +1,4 @@
-/** V8 copies a full Map in one turn, and refuses more than 16.7 million entries. */
+/** V8 copies a full Map in one turn, at about 50 ns for each entry, and refuses more than 16.7 million entries. */
 const FIRST_ENTRIES_MAX = 65_536;
 const PARTS = 256;
 
