@@ -334,7 +334,8 @@ export class TidelineClient {
    * `update` and `decide` change an entry that the transaction has read in one run at most, and other writes to one end it after four.
    *
    * A run may see entries of different moments, but its writes, result and error count only if all its reads held at one moment.
-   * Transactions of one client that compete for a key take turns. An unanswered commit is repeated, and takes effect once. A plain write
+   * Transactions of one client that compete for a key take turns after their first run, so a busy key gets one commit at a time; a
+   * `tx.command` such as `incrby` reads nothing, and needs no turn. An unanswered commit is repeated, and takes effect once. A plain write
    * that is sent during the commit may be ordered after it, although a later one in another partition is ordered before it. At most 10,000
    * transactions, with 64 MiB, wait in a cluster. Those within one partition each take one of its idempotency keys, so it sustains about
    * 3,300 a second.
