@@ -93,6 +93,19 @@ test('a read asks the log to promise the present time only when a row is due to 
   expect([await get(), promises]).toEqual([{ total: 1 }, 2]);
 });
 
+test('a read that times out before the view is built says so', async () => {
+  const { log, host, time, wait } = open([totalOf(1)]);
+  const barrier = log.barrier.bind(log);
+  log.barrier = (target, options) => (options?.isUntimed ? new Promise(() => undefined) : barrier(target, options));
+  await wait(100);
+  const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
+  const read = host.reader.get({ view: 'total', partition: 0, key: Buffer.from('all'), at, timeoutMs: 500 });
+  await expect(time.until(read)).rejects.toMatchObject({
+    code: 'timeout',
+    message: expect.stringContaining('view total is being built'),
+  });
+});
+
 test('the older version serves until the newer one has been built', async () => {
   const { host, put, get, read, wait } = open([totalOf(1)]);
   await put('a', 1);

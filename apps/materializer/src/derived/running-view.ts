@@ -212,7 +212,9 @@ export class RunningView {
   /** The rows of a round are the view's own, even if its first round has failed. */
   private answer(done: PositionCallback, error: TidelineError | null): void {
     if (error === null) this.beLive();
-    done(error);
+    if (error?.code !== 'timeout' || this.isLive) return done(error);
+    const message = `view ${this.dataflow.plan.definition.name} is being built: ${error.message}`;
+    done(new TidelineError('timeout', message, { outcome: error.outcome, details: error.details, cause: error }));
   }
 
   private beLive(): void {
