@@ -16,9 +16,15 @@ const KAFKA = { vs: 'kafka-unsynced' } as const;
 const compiledPeer = (vs: PeerName): Partial<CaseOptions> => ({ vs, peerWarmUpSeconds: 2 });
 
 export const FIGURES: readonly Figure[] = [
-  ['transfers', '64 in flight', { ...RELEASED, warmUpSeconds: 15 }],
-  ['transfers', '1 in flight', { ...RELEASED, seconds: 1, runs: 9 }],
+  // The fold runs in this process, where an earlier load would shape the compiled code of our side alone.
   ['fold', null, { ...RELEASED, warmUpSeconds: FULL_SIZE_SECONDS }],
+  ['transfers', '64 in flight', { ...RELEASED, warmUpSeconds: 25, runs: 7 }],
+  ['transfers', '1 in flight', { ...RELEASED, seconds: 1, runs: 9 }],
+  ['kafka-produce', '48 partitions with keys', KAFKA],
+  ['kafka-consume', '48 partitions', KAFKA],
+  ['kafka-latency', '48 partitions', KAFKA],
+  ['streams', 'sessions', { vs: 'kafka' }],
+  ['growth', 'four views 1 M', { ...RELEASED, ...ONCE }],
   ['put-rest', null, compiledPeer('etcd')],
   ['get-rest', null, compiledPeer('etcd')],
   ['put-native', null, compiledPeer('nats')],
@@ -26,11 +32,6 @@ export const FIGURES: readonly Figure[] = [
   ['redis', 'SET, 50 connections', compiledPeer('redis')],
   ['bullmq', null, { vs: 'redis' }],
   ['leader-kill', null, ONCE],
-  ['kafka-produce', '48 partitions with keys', KAFKA],
-  ['kafka-consume', '48 partitions', KAFKA],
-  ['kafka-latency', '48 partitions', KAFKA],
-  ['streams', 'sessions', { vs: 'kafka' }],
-  ['growth', 'four views 1 M', { ...RELEASED, ...ONCE }],
   ['idle', '1 partition', { ...ONCE, seconds: 10 }],
   ['idle', '1000 partitions on 1 node', { ...ONCE, seconds: 10 }],
   ['memory', '1 M entries', ONCE],
