@@ -1,6 +1,6 @@
 import type { Clock } from '#kernel';
 
-/** Nobody joins rounds that take longer, as those of a coordinator in another region do. */
+/** A transaction joins rounds only if they answer within this time. A coordinator in another region usually takes longer. */
 const ROUND_MS_MAX = 250;
 /** The next round is expected for so many times as long as the last has taken. */
 const EXPECTED_FOR_ROUNDS = 2;

@@ -51,7 +51,7 @@ export class Dataflow {
   private readonly groupings: GroupBy[] = [];
   /** The work that a change has left, which is done before the next one. */
   private readonly leftovers: Work[] = [];
-  /** The same for the batches that have filled up in a build (sorted-load.ts). This work calls no function of the user's. */
+  /** A build merges its full batches before the next change (sorted-load.ts). A merge calls none of the user's functions. */
   private readonly merges: Work[] = [];
 
   constructor(
