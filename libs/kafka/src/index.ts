@@ -11,7 +11,7 @@ export {
   type RangeSource,
 } from './records/batch-writer.js';
 export { openRecords, recordsOf } from './records/codecs.js';
-export { KafkaRecordCursor } from './records/record-cursor.js';
+export type { KafkaRecordCursor } from './records/record-cursor.js';
 export {
   BATCH_HEAD_BYTES,
   gzipBatch,

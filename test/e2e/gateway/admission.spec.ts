@@ -11,7 +11,7 @@ import { LEVEL_OF, NO_NODE, THIS_PROGRAM, TidelineError, hiddenKey, systemClock,
 import { ask, tcpTransport } from '#net';
 import { topic, type ViewQuery } from '#views';
 import { RecordUser, batchIsControl, encodeBatch, encodeOp, gatewayLoginV1, gatewayServiceV1 } from '#wire';
-import { SYSTEM_USER, User } from '../../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import { transactionErrorNumberOf } from '../../../apps/gateway/src/kafka/errors.js';
 import { TransactionalIds } from '../../../apps/gateway/src/kafka/transactional-ids.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
@@ -115,12 +115,6 @@ const DOORS: Readonly<Record<string, (write: Write) => Promise<unknown>>> = {
   },
   Kafka: (write) => produce(write, {}),
   'Kafka, idempotent': (write) => produce(write, { producerId: 1, producerEpoch: 0, baseSequence: 0 }),
-  // Without logins, a batch is admitted as a whole.
-  'Kafka, unsigned': (write) => {
-    jest.spyOn(User.prototype, 'signs', 'get').mockReturnValue(false);
-    const user = write.key?.startsWith('mine:') ? 'root' : write.user;
-    return produce({ ...write, user }, { producerId: 2, producerEpoch: 0, baseSequence: 0 });
-  },
   Redis: (write) => redisOf(write).call(...wordsOf(write)),
   'Redis MULTI': async (write) => {
     const redis = redisOf(write);

@@ -1,29 +1,18 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import {
-  NO_TOPIC_ID,
-  createTopics,
-  deleteRecords,
-  deleteTopics,
-  fetch,
-  incrementalAlterConfigs,
-  readBatches,
-} from '#kafka';
-import { SHARED_ANSWER_BYTES } from '../../../apps/gateway/src/kafka/partition-read.js';
+import { NO_TOPIC_ID, deleteRecords, deleteTopics, incrementalAlterConfigs } from '#kafka';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, record } from './requests.js';
 
 const OFFSET_OUT_OF_RANGE = 1;
 const TOPIC_RESOURCE = 2;
-const MIB = 1024 * 1024;
 const LONG_WAIT = { maxWaitMs: 30_000 };
 
 let gateway: TestGateway;
 let kafka: RawKafka;
 
 beforeAll(async () => {
-  // No answer is cut short for lack of memory.
-  gateway = await startTestGateway({ limits: { requestMemory: 1024 * MIB } });
+  gateway = await startTestGateway();
   kafka = await RawKafka.connect(gateway.kafkaPort);
 });
 afterAll(async () => {
@@ -101,29 +90,4 @@ test('a backlog of several pages is read whole in answers that end within pages'
     next = answer.records.at(-1)!.offset + 1;
   }
   expect(seen).toEqual(values);
-});
-
-test('a consumer that is behind in many partitions gets a share of each, unless it asks for more', async () => {
-  const [name, count, value] = ['behind', 12, Buffer.alloc(250_000)];
-  const topics = [{ name, partitions: count, replicationFactor: -1, assignments: [], configs: [] }];
-  expect((await kafka.ask(createTopics, { topics, timeoutMs: 30_000 })).topics).toMatchObject([{ errorCode: 0 }]);
-  const offsets = Array.from({ length: count }, (): number[] => []);
-  for (const [partition, own] of offsets.entries())
-    while (own.length < 8) own.push((await new TopicRequests(kafka, name, partition).send(record(value))).baseOffset);
-  /** Reads all partitions from their record of this index, and expects so many records of each. */
-  const expectRecords = async (first: number, records: number, { minBytes = 1, partitionMaxBytes = MIB } = {}) => {
-    const partitions = offsets.map((own, partition) => ({ partition, fetchOffset: own[first], partitionMaxBytes }));
-    const request = { maxWaitMs: 0, minBytes, maxBytes: 50 * MIB, topics: [{ name, partitions }] };
-    const [answer] = (await kafka.ask(fetch, request, 12)).topics;
-    const found = answer.partitions.map((each) => [...readBatches(each.records!)].map(({ baseOffset }) => baseOffset));
-    expect(found).toEqual(offsets.map((own) => own.slice(first, first + records)));
-  };
-  // The first answer shows that the consumer is behind.
-  await expectRecords(3, 4);
-  await expectRecords(0, Math.floor(SHARED_ANSWER_BYTES / count / value.length));
-  await expectRecords(0, 4, { minBytes: MIB });
-  await expectRecords(0, 4, { partitionMaxBytes: MIB + 1 });
-  await expectRecords(7, 1);
-  // It has caught up.
-  await expectRecords(0, 4);
 });

@@ -88,11 +88,6 @@ export class User {
     return RecordUser.sign(record, this.account.writer);
   }
 
-  /** Whether the user's records get a header with the name. */
-  get signs(): boolean {
-    return this.account.writer !== null;
-  }
-
   /** @throws TidelineError `forbidden` when a client has not signed a record */
   readonly checkSigned = (cursor: RecordCursor): void => {
     RecordUser.check(cursor, this.account.writer);

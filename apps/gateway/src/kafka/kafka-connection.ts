@@ -67,7 +67,6 @@ export class KafkaConnection implements KafkaClient, Sender {
   login: SaslLogin | null = null;
   sendsBareTokens = false;
   fetchedBytes = 0;
-  partitionsBehind = 0;
   private isAnsweringToken = false;
   private currentUser: User;
   private forgetUser = (): void => undefined;

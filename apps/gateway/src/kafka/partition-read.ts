@@ -6,12 +6,7 @@ import { KafkaError, fetchErrorNumberOf } from './errors.js';
 import type { FetchedBatch } from './fetched-batches.js';
 import type { KafkaServer } from './kafka-server.js';
 import { kafkaBoundOf } from './log-starts.js';
-import { PAGE_BYTES_MAX, type PageReader } from './shared-pages.js';
-
-/** The size of the answers to a consumer that is behind in many partitions. */
-export const SHARED_ANSWER_BYTES = 8 * 1024 * 1024;
-/** Below this share, a partition's read would cost more than its records. */
-const SHARE_BYTES_MIN = 256 * 1024;
+import type { PageReader } from './shared-pages.js';
 
 export interface Room {
   /** The bytes that the answer may still take. */
@@ -42,8 +37,6 @@ export class PartitionRead implements PageReader {
   /** The offset after the last one that readers got, if the consumer is beyond that. */
   private stableEnd: Offset | null = null;
   private readonly partition: string;
-  /** The size of this partition's page in a shared answer, or null if it gets as much as the consumer allows. */
-  private shareBytes: number | null = null;
 
   constructor(
     private readonly server: KafkaServer,
@@ -65,16 +58,6 @@ export class PartitionRead implements PageReader {
   /** Whether waiting could add nothing. */
   get isDone(): boolean {
     return this.isFull || this.errorCode !== KafkaError.none;
-  }
-
-  /**
-   * Gives a consumer that is behind in many partitions one smaller page of each, whole, and reads none ahead. Full pages and their unsent
-   * ends would stay in memory so long that only full garbage collections free them. A consumer that has raised its limit gets what it asks for.
-   */
-  shareAnswer(partitionsBehind: number, { minBytes }: { readonly minBytes: number }): void {
-    const { partitionMaxBytes } = this.asked;
-    const share = Math.max(SHARE_BYTES_MIN, 2 * minBytes, Math.floor(SHARED_ANSWER_BYTES / partitionsBehind));
-    if (share < partitionMaxBytes && partitionMaxBytes <= PAGE_BYTES_MAX) this.shareBytes = share;
   }
 
   /** Adds the available records that fit, without waiting. */
@@ -118,7 +101,7 @@ export class PartitionRead implements PageReader {
 
   /** Begins to convert the records that the consumer will ask for next, if this answer leaves some. */
   readAhead(): void {
-    if (this.isFull && this.shareBytes === null && this.next < this.highWatermark)
+    if (this.isFull && this.next < this.highWatermark)
       this.server.pages.readAhead(this.target, this.next, this.asked.partitionMaxBytes);
   }
 
@@ -135,7 +118,7 @@ export class PartitionRead implements PageReader {
     const { user, target, next: from } = this;
     const { pages, emptyRanges } = this.server;
     user.allowAll('read', target.topic);
-    const page = await pages.pageAt(this, from, this.shareBytes ?? this.asked.partitionMaxBytes);
+    const page = await pages.pageAt(this, from, this.asked.partitionMaxBytes);
     // The user's rights may have changed during the read.
     user.allowAll('read', target.topic);
     // A shared page may be older than the request.
@@ -155,8 +138,6 @@ export class PartitionRead implements PageReader {
     if (this.next > quietFrom) emptyRanges.add(this.partition, { from: quietFrom, next: this.next });
     const isAtEnd = page.nextOffset > commitOffset || page.nextOffset <= from;
     if (isAtEnd) this.highWatermark = this.recordsEnd;
-    // A page ends early at a segment's end, and is then followed by another.
-    else if (this.shareBytes !== null) this.isFull = 2 * this.bytes >= this.shareBytes;
     return isAtEnd;
   }
 

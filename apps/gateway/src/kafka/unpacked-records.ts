@@ -1,13 +1,13 @@
 import { TidelineError } from '#kernel';
-import { UNPACKED_BYTES_MAX, openRecords, type KafkaBatch } from '#kafka';
+import { UNPACKED_BYTES_MAX, openRecords, type KafkaBatch, type KafkaRecord } from '#kafka';
 import { SMALL_BYTES_MAX, type RequestMemory, type Reservation } from '../service/memory/request-memory.js';
 
 /** The memory of a record's objects, from its decoding until it is in a batch of ours. */
 const RECORD_OBJECT_BYTES = 512;
 
 export interface UnpackedRecords {
-  /** The encoded records of each batch. Objects that are made of them must not outlast the turn. */
-  readonly records: readonly Buffer[];
+  /** The records of each batch. */
+  readonly records: readonly (readonly KafkaRecord[])[];
   /** Must be called when the records are appended or refused. */
   release(): void;
 }
@@ -31,7 +31,7 @@ export const unpackRecords = async (
   const atMost = objectBytes + (isPacked ? UNPACKED_BYTES_MAX : 0);
   let reservation: Reservation | null = atMost > SMALL_BYTES_MAX ? await memory.reserve(atMost) : null;
   try {
-    const records: Buffer[] = [];
+    const records: KafkaRecord[][] = [];
     let unpackedBytes = 0;
     for (const batch of batches) {
       const cursor = await openRecords(batch);
@@ -41,7 +41,9 @@ export const unpackRecords = async (
           'record-too-large',
           `the batches of one partition unpack to more than ${UNPACKED_BYTES_MAX} bytes`,
         );
-      records.push(cursor.bytes);
+      const ofBatch: KafkaRecord[] = [];
+      while (cursor.next()) ofBatch.push(cursor.record);
+      records.push(ofBatch);
     }
     // The objects are soon gone, and the unpacked bytes stay until they are appended, beside their copy in our batch.
     reservation = reservation?.resized(2 * unpackedBytes) ?? null;

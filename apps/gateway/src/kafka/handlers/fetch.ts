@@ -24,7 +24,6 @@ export const fetchHandler = handler({
     const arrivedMs = clock.monotonicMs();
     const topics = await Promise.all(request.topics.map((topic) => wantedOf(topic, call)));
     const all = topics.flatMap(({ partitions }) => partitions);
-    for (const read of all) read.shareAnswer(call.client.partitionsBehind, request);
     const waitMsMax = all.some(({ isHeld }) => isHeld) ? HELD_CHECK_MS : fetchWaitMsMax;
     const deadlineMs = arrivedMs + Math.min(Math.max(request.maxWaitMs, 0), waitMsMax);
     for (;;) {
@@ -34,9 +33,8 @@ export const fetchHandler = handler({
       await waitForRecords(all, leftMs, call);
     }
     call.client.fetchedBytes = 0;
-    call.client.partitionsBehind = all.filter(({ isFull }) => isFull).length;
     // The answer is sent first, so that the consumer works on it meanwhile.
-    if (call.client.partitionsBehind > 0) scheduler.defer(() => all.forEach((read) => read.readAhead()));
+    if (all.some(({ isFull }) => isFull)) scheduler.defer(() => all.forEach((read) => read.readAhead()));
     return {
       topics: topics.map(({ asked, partitions }) => ({
         name: asked.name,

@@ -19,8 +19,6 @@ export interface KafkaClient {
   sendsBareTokens: boolean;
   /** Bytes of the records that the running fetch has found so far. */
   fetchedBytes: number;
-  /** The number of partitions in which the last fetch has left records. */
-  partitionsBehind: number;
   readonly heldFetches: HeldFetches;
   /** Switches the connection to this user. The connection closes when the user's credentials become invalid. */
   become(user: User): void;

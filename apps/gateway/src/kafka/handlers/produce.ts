@@ -1,11 +1,10 @@
 import { toTidelineError, type LogTime, type Offset } from '#kernel';
 import { produce, type KafkaBatch, type SkimmedProduce, type WrittenResponseOf } from '#kafka';
-import type { LogTopic, Target } from '#command-log';
+import type { Target } from '#command-log';
 import { checkPartition } from '#view-reads';
-import { producerSession } from '#wire';
 import { compresses, usesAppendTime } from '../config-table.js';
 import { KafkaError, KafkaRefusal, errorNumberOf } from '../errors.js';
-import { plainBatch, producedBatch } from '../produced-batch.js';
+import { producedBatch } from '../produced-batch.js';
 import { unpackRecords } from '../unpacked-records.js';
 import { handler, type KafkaCall } from './handler.js';
 import {
@@ -96,50 +95,38 @@ const produceErrorNumberOf = (error: unknown, { version }: KafkaCall): number =>
   return number === KafkaError.invalidTxnState && version >= ABORTABLE_SINCE ? KafkaError.transactionAbortable : number;
 };
 
-type Append = Promise<{ readonly firstOffset: Offset; readonly logTime: LogTime }>;
-
 interface BegunAppends {
-  readonly appends: readonly Append[];
+  readonly appends: readonly Promise<{ readonly firstOffset: Offset; readonly logTime: LogTime }>[];
   readonly isAppendTime: boolean;
 }
 
 /** Resolves when the appends have begun, which fixes their order in the log. */
-const beginAppends = async (target: Target, batches: readonly KafkaBatch[], call: KafkaCall): Promise<BegunAppends> => {
-  const { topics, memory } = call.server.services;
+const beginAppends = async (
+  target: Target,
+  batches: readonly KafkaBatch[],
+  { server, client, clientId }: KafkaCall,
+): Promise<BegunAppends> => {
+  const { topics, limits, memory, admission, producers, time } = server.services;
   const { topic: name, partition } = target;
-  call.client.user.allowSome('write', name);
+  client.user.allowSome('write', name);
   const topic = topics.known(name) ?? (await topics.topic(name));
   checkPartition(topic, partition);
   const unpacked = await unpackRecords(batches, memory);
   let appends: BegunAppends['appends'] = [];
   try {
-    // No batch is appended unless all are admitted.
-    const admitted = batches.map((batch, i) => admit(batch, unpacked.records[i], { topic, target }, call));
-    appends = admitted.map((append) => append());
+    const decoded = batches.map((batch, i) => {
+      const nowMs = time.clock.wallMs();
+      const { records, createTime } = producedBatch(batch, unpacked.records[i], { topic, limits, nowMs });
+      return { batch, createTime, records: admission.admitProduced(client.user, topic, partition, records, clientId) };
+    });
+    appends = decoded.map(({ batch, records: given, createTime }) => {
+      const { producerId, producerEpoch: epoch, baseSequence: firstNumber } = batch;
+      const packs = compresses(topic, batch.codec !== 'none');
+      if (producerId < 0) return producers.appendPlain(target, given, packs);
+      return producers.append(target, given, { producerId, epoch, firstNumber, createTime, packs });
+    });
     return { isAppendTime: usesAppendTime(topic), appends };
   } finally {
     void Promise.allSettled(appends).then(unpacked.release);
   }
-};
-
-/** Converts and admits a batch. Returns the function that begins its append. */
-const admit = (
-  batch: KafkaBatch,
-  unpacked: Buffer,
-  { topic, target }: { readonly topic: LogTopic; readonly target: Target },
-  { server, client: { user }, clientId }: KafkaCall,
-): (() => Append) => {
-  const { limits, admission, producers, time } = server.services;
-  const { producerId, producerEpoch: epoch, baseSequence: firstNumber } = batch;
-  const producer = { producerId, epoch, firstNumber, packs: compresses(topic, batch.codec !== 'none') };
-  const rules = { topic, limits, nowMs: time.clock.wallMs() };
-  if (producerId >= 0) {
-    const encode = (): Buffer | null => plainBatch(batch, unpacked, rules, producerSession(producer));
-    const plain = admission.admitPlain(user, topic, target.partition, encode, clientId);
-    if (plain !== null) return () => producers.appendEncoded(target, plain, producer);
-  }
-  const { records, createTime } = producedBatch(batch, unpacked, rules);
-  const admitted = admission.admitProduced(user, topic, target.partition, records, clientId);
-  if (producerId < 0) return () => producers.appendPlain(target, admitted, producer.packs);
-  return () => producers.append(target, admitted, { ...producer, createTime });
 };

@@ -7,7 +7,7 @@ import type { User } from '../../access/user.js';
 import { checkUnbound } from './bound-topics.js';
 import { DeclaredWrites } from './declared-writes.js';
 import type { HostMemory } from './host-memory.js';
-import { firstKeyOf, type MisplacedKeys } from './misplaced-keys.js';
+import type { MisplacedKeys } from './misplaced-keys.js';
 import * as rules from './record-rules.js';
 import type { WritePathParts } from './write-path.js';
 
@@ -135,29 +135,9 @@ export class Admission {
   /** Admits the records of a Kafka producer. As in Kafka, the policy `compact` asks for keys at once, even without a view. */
   admitProduced(user: User, topic: LogTopic, partition: number, records: readonly RecordInput[], id = ''): Admitted[] {
     const allowed = this.allow(user, topic.name, records, { throughKafka: false });
-    this.parts.misplacedKeys?.checkProduced(topic, partition, records.find(({ key }) => key)?.key ?? null, id);
+    this.parts.misplacedKeys?.checkProduced(topic, partition, records, id);
     this.schemas.checkPlaces(topic, partition, records);
     return allowed.map(this.into(user, topic, partition, hasCompactPolicy(topic.configs) ? { keys: true } : NONE));
-  }
-
-  /**
-   * Admits a Kafka producer's batch unread, if no rule asks for its records. `encode` returns the batch only if none of them can be
-   * reserved: they have no header, type, command or hidden key. After null, the records must go to `admitProduced`.
-   */
-  admitPlain(
-    user: User,
-    topic: LogTopic,
-    partition: number,
-    encode: () => Buffer | null,
-    id: string,
-  ): Admitted<Buffer> | null {
-    const { topics, declared, misplacedKeys } = this.parts;
-    const { name, configs } = topic;
-    if (user.signs || !user.may('write', name) || topics.intakeOf(name) !== undefined) return null;
-    if (declared.checked(name) !== undefined || hasCompactPolicy(configs)) return null;
-    const batch = this.rulesOf(topic, partition, { view: false }) === null ? encode() : null;
-    if (batch !== null) misplacedKeys?.checkProduced(topic, partition, firstKeyOf(batch), id);
-    return batch as Admitted<Buffer> | null;
   }
 
   /** Admits a batch that a native client has encoded and signed. It is decoded only if a rule asks for its records. */

@@ -2,7 +2,7 @@ import { ownerOfPartials, partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { isScattered } from '#view-reads';
 import type { ViewQuery } from '#views';
-import { RecordCursor } from '#wire';
+import { RecordCursor, type RecordInput } from '#wire';
 
 /** The most topics that get a warning. */
 const WARNED_TOPICS_MAX = 1_000;
@@ -13,11 +13,6 @@ export const NATIVE_REMEDY = 'leave out the partition';
 /** The keys of a topic that was split are forwarded to their partitions, and those of an external Kafka are looked for in all. */
 export const canMisplaceKeys = (topic: LogTopic): boolean =>
   topic.partitions > 1 && topic.splits === undefined && !isScattered(topic);
-
-export const firstKeyOf = (batch: Buffer): Buffer | null => {
-  for (const cursor = new RecordCursor().reset(batch); cursor.next();) if (cursor.keyStart >= 0) return cursor.key;
-  return null;
-};
 
 /**
  * Warns once per topic when a client puts keys into other partitions than a view reads them from. Such records are not refused, because
@@ -32,9 +27,10 @@ export class MisplacedKeys {
   ) {}
 
   /** librdkafka and some other clients use a different hash by default, so the first key of a batch stands for all. */
-  checkProduced(topic: LogTopic, partition: number, key: Uint8Array | null, clientId: string): void {
+  checkProduced(topic: LogTopic, partition: number, records: readonly RecordInput[], clientId: string): void {
     // Kafka Streams writes a changelog record to the partition of its task, whatever the key, and no partitioner changes that.
     if (!this.watches(topic) || topic.name.endsWith('-changelog')) return;
+    const key = records.find((record) => record.key)?.key;
     if (key && partitionOf(key, topic.partitions) !== partition)
       void this.report(topic, `client ${clientId}`, KAFKA_REMEDY);
   }

@@ -59,13 +59,8 @@ export class ProducerAppends {
     records: readonly Admitted[],
     { createTime, ...producer }: PackingProducer & { readonly createTime: number },
   ): Promise<AppendResult> {
-    const batch = encodeBatch(records, { createTime, session: producerSession(producer) });
-    return this.appendEncoded(target, batch as Admitted<Buffer>, producer);
-  }
-
-  /** Appends like `append`. The batch has the producer's session. */
-  async appendEncoded(target: Target, batch: Admitted<Buffer>, producer: PackingProducer): Promise<AppendResult> {
     this.parts.level.assert(LEVEL_OF.producers, 'producers that number their records');
+    const batch = encodeBatch(records, { createTime, session: producerSession(producer) });
     const lane = `${producer.producerId}/${target.partition}/${target.topic}`;
     const before = this.inFlight.get(lane);
     const append = this.appendAfter(before, target, batch, producer);
