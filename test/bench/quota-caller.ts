@@ -1,5 +1,5 @@
 /** A process of the benchmark `quota`. For each message it makes that many calls at once, and answers with what became of them. */
-import { TidelineClient, type Transaction } from '#client';
+import { TidelineClient } from '#client';
 import { QUOTA, balances } from './quota-views.js';
 
 export interface CallerAnswer {
@@ -12,8 +12,9 @@ class UsedUp extends Error {}
 
 const client = await TidelineClient.connect({ addresses: process.argv.slice(2) });
 let transactions = 0;
-const transaction = client.transaction.bind(client);
-client.transaction = ((view: string, given: Transaction) => (transactions++, transaction(view, given))) as never;
+const writer = client['writer'];
+const transaction = writer.transaction.bind(writer);
+writer.transaction = (...given) => (transactions++, transaction(...given));
 
 const use = (key: string, idempotencyKey: string): Promise<number> =>
   client

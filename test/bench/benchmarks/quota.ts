@@ -28,6 +28,7 @@ const races = async (client: TidelineClient, callers: readonly ChildProcess[], s
     times.push(performance.now() - startMs);
     const total = (name: keyof CallerAnswer): number => answers.reduce((sum, answer) => sum + answer[name], 0);
     assert(total('stored') === QUOTA && (await client.view(balances).get(key)) === QUOTA, 'the quota has not held');
+    assert(total('transactions') > 0, 'the callers have counted no transaction');
     transactions.push(total('transactions'));
   }
   return { value: median(transactions), also: { most: Math.max(...transactions), 'all calls ms': median(times) } };
