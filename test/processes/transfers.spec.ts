@@ -4,11 +4,13 @@ import { TidelineClient } from '#client';
 import { during } from '../e2e/repartition/split-node.js';
 import { Bank } from '../e2e/transactions/bank.js';
 import { keysApart, rest } from '../e2e/transactions/doors.js';
+import { JoiningClient } from '../support/joining-client.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
-/** A folder in which release 0.3.0 is built. */
-const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
+/** The folders in which the releases are built. */
+const RELEASE_030 = process.env['TIDELINE_TEST_RELEASE_030'];
+const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
 const TEST_MS = 180_000;
 
 let cluster: RealCluster;
@@ -64,10 +66,10 @@ test.each([
   TEST_MS,
 );
 
-(RELEASE === undefined ? test.skip : test)(
+(RELEASE_030 === undefined ? test.skip : test)(
   'transactions across partitions are refused until the last node of release 0.3.0 is upgraded',
   async () => {
-    await start({ releaseOfLast: join(RELEASE!, 'dist/image') });
+    await start({ releaseOfLast: join(RELEASE_030!, 'dist/image') });
     const { launcher } = cluster;
     const [current, , old] = launcher.processes;
     const refusal = {
@@ -85,6 +87,34 @@ test.each([
     const bank = await openBank();
     await bank.transfer();
     await bank.expectSettled();
+  },
+  TEST_MS,
+);
+
+(RELEASE_040 === undefined ? test.skip : test).each([
+  ['a node', { split: false }],
+  ['the gateway of a split cluster', { split: true }],
+])(
+  'transactions join rounds only when %s no longer runs release 0.4.0, and count once through its upgrade',
+  async (_what, shape) => {
+    cluster = await startRealCluster({
+      ...shape,
+      topics: 'counters:4',
+      releaseOfLast: join(RELEASE_040!, 'dist/image'),
+    });
+    const { launcher } = cluster;
+    const joining = await JoiningClient.connect(cluster.addresses);
+    ({ client } = joining);
+    await joining.countDuring(async () => {
+      await untilTrue('increments', async () => joining.counts.length >= 100);
+      expect([...joining.joinedKeys]).toEqual([]);
+      const old = launcher.processes.at(-1)!;
+      await old.stop();
+      old.dist = launcher.processes[0].dist;
+      old.start();
+      await launcher.ready();
+      await joining.loseAnswer();
+    });
   },
   TEST_MS,
 );

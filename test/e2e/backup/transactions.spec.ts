@@ -6,6 +6,7 @@ import { startTestNode, type TestNode } from '../../../apps/package/src/testing.
 import { restoreBackup, salvageDirectory, type BackupSource, type RestoreResult } from '#backup';
 import { META_GROUP, TidelineError, type GroupId } from '#kernel';
 import { events } from '#views';
+import { JoiningClient } from '../../support/joining-client.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { KafkajsProducers } from '../transactions/kafkajs-producers.js';
@@ -206,4 +207,22 @@ test('no transaction stays open after a salvage, also of a disk that lacks the g
     await salvageDirectory({ ...offlineSite(disk, node.clock), confirm: async () => undefined });
     expect(await stateOf(await startOn(disk))).toEqual(stateWith('1', hasGroups ? 1 : null));
   }
+});
+
+test('a backup among joined transactions has all that were answered before it, and their successors count on', async () => {
+  await node.client.createTopic('counters', { partitions: 4 });
+  const joining = await JoiningClient.connect([node.address]);
+  let answered = 0;
+  await joining
+    .countDuring(async () => {
+      await joining.loseAnswer();
+      answered = Math.max(...joining.counts);
+      await backUpNode(node, root);
+    })
+    .finally(() => joining.client.close());
+  const [{ client }, { notes }] = await restore();
+  const next = await client.transaction((tx) => tx.command<number>('counters', 'busy', 'incrby', [1]));
+  expect(notes).toEqual([]);
+  expect(next.result).toBeGreaterThan(answered);
+  expect(next.result).toBeLessThanOrEqual(joining.counts.length + 1);
 });
