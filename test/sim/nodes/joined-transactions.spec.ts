@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
+import { partitionOf } from '#kernel';
 import { JoiningClient } from '../../support/joining-client.js';
 import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
@@ -57,7 +58,8 @@ test(
       Promise.all(['counters', 'doubled', 'sales'].map(async (view) => (await client.get(view, sold.key))?.text()));
     expect(await values()).toEqual(['7', '14', '2']);
 
-    const { partition, offset } = (await client.get('counters', sold.key))!;
+    const partition = partitionOf(Buffer.from(sold.key), 4);
+    const { offset } = (await client.get('counters', sold.key))!;
     const words = 'topic alter counters --compact --retention 1s'.split(' ');
     expect(await cluster.tideline(node, ...words)).toMatchObject({ code: 0 });
     const isCompacted = async () => {
