@@ -16,12 +16,13 @@ const table = {
   cluster: ['kernel', 'wire', 'raft', 'storage', 'replica', 'access'],
   'command-log': ['kernel', 'wire', 'net'],
   'kafka-log': ['kernel', 'wire', 'kafka', 'net', 'command-log'],
-  views: ['kernel', 'wire'],
+  maps: ['kernel', 'wire'],
+  views: ['kernel', 'wire', 'maps'],
   'view-files': ['kernel', 'views'],
-  'view-reads': ['kernel', 'wire', 'views', 'command-log'],
+  'view-reads': ['kernel', 'wire', 'maps', 'views', 'command-log'],
   catalog: ['kernel', 'sqlite'],
   backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
-  client: ['kernel', 'wire', 'net', 'views'],
+  client: ['kernel', 'wire', 'net', 'maps', 'views'],
   platform: ['kernel', 'net', 'storage', 'catalog'],
 };
 const roots = ['raft-log', 'materializer', 'gateway'];
@@ -34,6 +35,7 @@ const libRules = Object.entries(table).map(([lib, allowed]) => ({
 }));
 
 // Folders within a library or an app, from top to bottom: code imports from its own folder and from those below.
+// The folders of a nested list are one layer, and may import each other.
 const layers = {
   'apps/gateway': [
     'rest',
@@ -63,42 +65,53 @@ const layers = {
   ],
   'libs/backup': ['taking', 'founding', 'format'],
   'libs/client': ['transactions', 'rounds', 'live', 'producer', 'routing'],
+  'libs/maps': ['testing', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
-  'libs/views': [
-    'derived',
-    'projection',
-    'topics',
-    'ranges',
-    'queries',
-    'boundary',
-    'map',
-    'types',
-    'removal',
-    'snapshots',
-    'state',
-    'memory',
-  ],
+  'libs/views': ['package', 'hosts', ['streams', 'derived'], 'projection', 'topics', 'ranges', 'queries', 'boundary'],
 };
-// Elsewhere, a type may be imported from a folder above.
-const layersOfTypes = ['apps/materializer'];
-const layerRules = Object.entries(layers).flatMap(([base, folders]) =>
-  folders.slice(1).map((folder, above) => ({
-    name: `layers-${base.replace('/', '-')}-${folder}`,
-    comment: `${base}/src/${folder} imports nothing from ${folders.slice(0, above + 1).join(', ')}`,
-    severity: 'error',
-    from: { path: `^${base}/src/${folder}/`, pathNot: '\\.spec\\.ts$' },
-    to: {
-      path: `^${base}/src/(${folders.slice(0, above + 1).join('|')})/`,
-      ...(!layersOfTypes.includes(base) && { dependencyTypesNot: ['type-only'] }),
-    },
-  })),
+// In these, every folder must have a layer, and no folder imports the files that lie directly in src.
+const fullyLayered = ['libs/maps', 'libs/views'];
+// In these, the layers also hold for imports of types. Elsewhere, a type may be imported from a folder above.
+const layersOfTypes = [...fullyLayered, 'apps/materializer'];
+const layerRules = Object.entries(layers).flatMap(([base, ordered]) =>
+  ordered.slice(1).flatMap((layer, index) => {
+    const above = ordered.slice(0, index + 1).flat();
+    return [layer].flat().map((folder) => ({
+      name: `layers-${base.replace('/', '-')}-${folder}`,
+      comment: `${base}/src/${folder} imports nothing from ${above.join(', ')}`,
+      severity: 'error',
+      from: { path: `^${base}/src/${folder}/`, pathNot: '\\.spec\\.ts$' },
+      to: {
+        path: `^${base}/src/(${above.join('|')})/`,
+        ...(!layersOfTypes.includes(base) && { dependencyTypesNot: ['type-only'] }),
+      },
+    }));
+  }),
 );
+const fullLayerRules = fullyLayered.flatMap((base) => [
+  {
+    name: `layers-${base.replace('/', '-')}-unlisted-folder`,
+    comment: `every folder of ${base}/src has a layer: add the new folder to \`layers\` in .dependency-cruiser.cjs`,
+    severity: 'error',
+    from: {},
+    to: { path: `^${base}/src/[^/]+/`, pathNot: `^${base}/src/(${layers[base].flat().join('|')})/` },
+  },
+  {
+    name: `layers-${base.replace('/', '-')}-top-level`,
+    comment: `the files directly in ${base}/src put its folders together, so no folder imports them`,
+    severity: 'error',
+    // The entry point `tideline/views` selects its exports from the library's index.
+    from: { path: `^${base}/src/[^/]+/`, pathNot: ['\\.spec\\.ts$', '^libs/views/src/package/'] },
+    to: { path: `^${base}/src/[^/]+$` },
+  },
+]);
 
 module.exports = {
   forbidden: [
     ...libRules,
     ...layerRules,
+    ...fullLayerRules,
     {
       name: 'layers-apps-materializer-host',
       comment: 'the files that put a host together know every kind of view, so no folder imports them',

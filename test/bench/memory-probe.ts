@@ -3,7 +3,7 @@
  *
  *   node --expose-gc memory-probe.js ENTRIES [TTL_MS]
  */
-import { BUILT_IN_TYPES, MapView } from '#views';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import { setsOf } from './stamped-batches.js';
 
 const [entries, ttlMs] = process.argv.slice(2).map(Number);

@@ -1,4 +1,4 @@
-import { BatchSource } from '../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../libs/maps/src/testing/index.js';
 import { VALUE } from './workload.js';
 
 /** A committed log of sets, as a host of views is given it: batches of 1,000 records of a 20-byte key and a 100-byte value. */

@@ -8,12 +8,12 @@
 import { join } from 'node:path';
 import { openCatalog, type Archive } from '#catalog';
 import { ByteWriter, asOffset, systemClock, systemScheduler } from '#kernel';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import { nodeFileSystem } from '#storage';
-import { BUILT_IN_TYPES, MapView } from '#views';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
 import { InMemorySnapshotCatalog } from '../../libs/catalog/src/testing/index.js';
-import { BatchSource } from '../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../libs/maps/src/testing/index.js';
 import { GENERATED, GeneratedLog } from './generated-log.js';
 import { TurnWatch } from './longest-turn.js';
 import { setsOf } from './stamped-batches.js';

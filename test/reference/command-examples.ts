@@ -1,7 +1,7 @@
 /** A section of docs/reference/commands.md. */
 export interface CommandSection {
   readonly title: string;
-  /** The files in libs/views/src/types whose doc comments introduce the section. */
+  /** The files in libs/maps/src/types whose doc comments introduce the section. */
   readonly definitions: readonly string[];
   /**
    * Lines of a key, a command and its arguments, which are run in order. The section lists all commands of the types that its example is the

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { HUGE_COLLECTION_BYTES_MAX, RECORD_BYTES_MAX } from '#kernel';
-import { BUILT_IN_COMMANDS, COLLECTION_BYTES_MAX, RESULTS_BYTES_MAX, RESULTS_MAX, isRead, type DataType } from '#views';
+import { BUILT_IN_COMMANDS, COLLECTION_BYTES_MAX, RESULTS_BYTES_MAX, RESULTS_MAX, isRead, type DataType } from '#maps';
 import { startEmptyNode } from '../support/empty-node.js';
 import { COMMAND_SECTIONS, type CommandSection } from './command-examples.js';
 import { GENERATED, blocks, code, linkTo, table } from './markdown.js';
@@ -44,7 +44,7 @@ const LIMITS = table(
 
 /** Returns the doc comment of the data type that the file exports. */
 const commentOf = (file: string): string => {
-  const source = readFileSync(`libs/views/src/types/${file}`, 'utf8');
+  const source = readFileSync(`libs/maps/src/types/${file}`, 'utf8');
   const comment = /\/\*\*((?:(?!\*\/).)*)\*\/\nexport const \w+: DataType/s.exec(source);
   if (comment === null) throw new Error(`the data type of ${file} has no doc comment`);
   return comment[1].replace(/^ \* ?/gm, '').trim();

@@ -1,6 +1,6 @@
+import type { Entry } from '#maps';
 import { GUARD, RecordCursor, decodeGuard, decodeOp, forEachBatch } from '#wire';
-import { readElements, readScores } from '../../libs/views/src/testing/index.js';
-import type { Entry } from '#views';
+import { readElements, readScores } from '../../libs/maps/src/testing/index.js';
 
 /** The prefix of the keys that only commands of data types change. */
 export const TYPED_PREFIX = 'd.';

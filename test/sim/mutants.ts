@@ -83,7 +83,7 @@ export const MUTANTS = {
   ],
   /** The commands of a transaction take effect though a condition does not hold. */
   'transaction-without-conditions': [
-    { file: 'libs/views/src/map/record-commands.js', find: 'this.skipped = skipped;', replace: '' },
+    { file: 'libs/maps/src/map/record-commands.js', find: 'this.skipped = skipped;', replace: '' },
   ],
   'no-retraction': [{ file: 'libs/views/src/derived/group-by.js', find: 'this.count(before, -1);', replace: ';' }],
   'join-keeps-old-key': [
@@ -178,24 +178,24 @@ export const MUTANTS = {
     },
   ],
   'outcomes-not-in-snapshot': [
-    { file: 'libs/views/src/state/outcome-record.js', find: 'this.rejected.copy();', replace: '[];' },
+    { file: 'libs/maps/src/state/outcome-record.js', find: 'this.rejected.copy();', replace: '[];' },
   ],
   'tombstone-not-kept': [
-    { file: 'libs/views/src/map/compacted-log.js', find: 'this.record.keyStart < 0', replace: 'true' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'this.record.keyStart < 0', replace: 'true' },
   ],
   'tombstones-not-in-snapshot': [
-    { file: 'libs/views/src/memory/tombstones.js', find: 'slot.count === 0', replace: 'true' },
+    { file: 'libs/maps/src/memory/tombstones.js', find: 'slot.count === 0', replace: 'true' },
   ],
   'order-not-rebuilt': [
-    { file: 'libs/views/src/map/compacted-log.js', find: 'this.order.through < from', replace: 'false' },
-    { file: 'libs/views/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'this.order.through < from', replace: 'false' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
   ],
   'read-before-boundary-applied': [
     { file: 'apps/materializer/src/reads/view-reader.js', find: 'asOffset(below - 1)', replace: '0' },
-    { file: 'libs/views/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
   ],
   'effect-of-a-later-command': [
-    { file: 'libs/views/src/map/compacted-log.js', find: 'live.offset === offset', replace: 'true' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'live.offset === offset', replace: 'true' },
   ],
   'deleted-records-are-read': [
     {
@@ -205,16 +205,16 @@ export const MUTANTS = {
     },
   ],
   'entries-keep-their-ttl': [
-    { file: 'libs/views/src/map/view-retention.js', find: 'ttlEnd - logTime === oldMs', replace: 'false' },
+    { file: 'libs/maps/src/map/view-retention.js', find: 'ttlEnd - logTime === oldMs', replace: 'false' },
   ],
   'expired-entries-get-a-new-ttl': [
-    { file: 'libs/views/src/map/view-retention.js', find: 'entry.expiresAt > logTime && ', replace: '' },
+    { file: 'libs/maps/src/map/view-retention.js', find: 'entry.expiresAt > logTime && ', replace: '' },
   ],
   'ttl-not-in-snapshots': [
-    { file: 'libs/views/src/snapshots/snapshot-v3.js', find: 'ttl === null ?', replace: 'true ?' },
+    { file: 'libs/maps/src/snapshots/snapshot-v3.js', find: 'ttl === null ?', replace: 'true ?' },
   ],
   'deleted-records-keep-their-entries': [
-    { file: 'libs/views/src/map/view-retention.js', find: 'entry.offset < before', replace: 'false' },
+    { file: 'libs/maps/src/map/view-retention.js', find: 'entry.offset < before', replace: 'false' },
   ],
   'records-deleted-before-their-time': [
     { file: 'apps/materializer/src/maintenance/retention-upkeep.js', find: 'found !== null ||', replace: 'true ||' },
@@ -261,7 +261,7 @@ export const MUTANTS = {
   /** An element that belongs behind the first one of a block is looked for in the block before it. */
   'elements-in-the-block-before': [
     {
-      file: 'libs/views/src/types/row.js',
+      file: 'libs/maps/src/types/row.js',
       find: 'firstBlockNot(row, isUpToKey) - 1',
       replace: 'firstBlockNot(row, isUpToKey) - 2',
     },
@@ -289,7 +289,7 @@ export const MUTANTS = {
   ],
   'expired-leave-before-they-arrive': [
     {
-      file: 'libs/views/src/removal/removals.js',
+      file: 'libs/maps/src/removal/removals.js',
       find: 'Math.min(this.state.logTime, this.forwarded.time)',
       replace: 'this.state.logTime',
     },
@@ -536,15 +536,15 @@ export const MUTANTS = {
     },
   ],
   'shares-lack-tombstones': [
-    { file: 'libs/views/src/map/view-shares.js', find: '=>this.buried(hash, tombstone)', replace: '=>0' },
+    { file: 'libs/maps/src/map/view-shares.js', find: '=>this.buried(hash, tombstone)', replace: '=>0' },
   ],
   'shares-miss-deletions': [
-    { file: 'libs/views/src/map/compacted-log.js', find: 'state.mirror?.buried(', replace: '(' },
+    { file: 'libs/maps/src/map/compacted-log.js', find: 'state.mirror?.buried(', replace: '(' },
   ],
   'shares-keep-replaced-tombstones': [
-    { file: 'libs/views/src/map/view-shares.js', find: 'share.tombstones?.remove(entry.key);', replace: '' },
+    { file: 'libs/maps/src/map/view-shares.js', find: 'share.tombstones?.remove(entry.key);', replace: '' },
   ],
-  'shares-miss-changes': [{ file: 'libs/views/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
+  'shares-miss-changes': [{ file: 'libs/maps/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
   'shares-of-another-count': [
     {
       file: 'apps/materializer/src/split/host-splits.js',

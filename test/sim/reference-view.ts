@@ -1,5 +1,5 @@
 import { isHiddenKey, type GroupId } from '#kernel';
-import { BUILT_IN_TYPES, MapView } from '#views';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import {
   GUARD,
   RULE_CHANGE,
@@ -11,7 +11,7 @@ import {
   forEachBatch,
   type LogRecord,
 } from '#wire';
-import { ModelView, ONE_BLOCK, withBlocks } from '../../libs/views/src/testing/index.js';
+import { ModelView, ONE_BLOCK, withBlocks } from '../../libs/maps/src/testing/index.js';
 import { ModelOfTypes } from './model-of-types.js';
 import type { ShadowEntry } from './shadow-log.js';
 

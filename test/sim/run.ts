@@ -1,5 +1,5 @@
 import { SeededRng, randomBelow } from '#kernel';
-import { BLOCK_SIZES, TINY_BLOCKS } from '../../libs/views/src/testing/index.js';
+import { BLOCK_SIZES, TINY_BLOCKS } from '../../libs/maps/src/testing/index.js';
 import { ConsumerGroupChecker } from './checkers/consumer-groups.js';
 import { LivenessChecker } from './checkers/liveness.js';
 import { CompactingClient } from './compacting-client.js';

@@ -10,7 +10,8 @@ import {
   type GroupId,
   type NodeId,
 } from '#kernel';
-import type { Entry, ViewStats } from '#views';
+import type { Entry } from '#maps';
+import type { ViewStats } from '#views';
 import { placeKey, type TopicSpec } from '#cluster';
 import { encodeBatch, peerServiceV1, type RecordInput } from '#wire';
 import { decodePeerFrame } from '../../libs/replica/src/testing/index.js';

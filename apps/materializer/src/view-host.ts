@@ -20,20 +20,18 @@ import {
   ownerOfPartials,
   type Layout,
 } from '#kernel';
+import { BUILT_IN_TYPES, type MapView, type MapViewOptions } from '#maps';
 import {
-  BUILT_IN_TYPES,
   FullHosts,
   PlannedViews,
   viewDefinitionOf,
   projectionMapOptions,
   type IntakeCalls,
   type ViewQuery,
-  type MapViewOptions,
   type ProjectionDefinition,
   type DeclaredTopics,
   type ViewDeclaration,
   type ViewDefinition,
-  type MapView,
 } from '#views';
 import { memoryServiceV1, type SplitObstacle, type ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';

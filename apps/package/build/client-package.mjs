@@ -42,7 +42,7 @@ const withoutServerParts = {
   setup: ({ onResolve }) =>
     onResolve({ filter: /^\.\.?\// }, ({ path, resolveDir }) => {
       const file = join(resolveDir, path);
-      return /libs.(views.src.(derived|streams|projection|snapshots)|wire.src.messages)\b/.test(file)
+      return /libs.(views.src.(derived|streams|projection)|maps.src.snapshots|wire.src.messages)\b/.test(file)
         ? { path: file, sideEffects: false }
         : undefined;
     }),

@@ -5,8 +5,8 @@ import { TopicCreation, ViewHost } from '#apps/materializer';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
+import type { MapView } from '#maps';
 import { HealthRegistry } from '#platform';
-import type { MapView } from '#views';
 
 const POLL_MS = 5;
 const START_MS_MAX = 60_000;

@@ -15,7 +15,8 @@ import {
   type Clock,
   type Layout,
 } from '#kernel';
-import { errorsOfRecords, flaggedCommand, isLargeCommand, levelOfCommand } from '#views';
+import { flaggedCommand, isLargeCommand, levelOfCommand } from '#maps';
+import { errorsOfRecords } from '#views';
 import {
   RecordUser,
   decodeOp,

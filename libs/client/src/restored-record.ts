@@ -1,5 +1,5 @@
 import { CONTENT_TYPE_HEADER } from '#kernel';
-import { commandsOfCollection } from '#views';
+import { commandsOfCollection } from '#maps';
 import { RESTORE_ENTRY, type ExportedEntry } from '#wire';
 import type { RecordToAppend } from './client-requests.js';
 

@@ -21,8 +21,9 @@ import {
   type GivenTopicSettings,
   type Scheduler,
 } from '#kernel';
+import { isReadCommand } from '#maps';
 import type { ItemStream } from '#net';
-import { isDeclaredTopic, isDerivedView, isReadCommand, isView, nameOfView } from '#views';
+import { isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
 import type { DeclaredTopic, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,

@@ -1,6 +1,6 @@
 import type { LogTopic } from '#command-log';
 import { TidelineError, partitionOf } from '#kernel';
-import type { Entry } from '#views';
+import type { Entry } from '#maps';
 import { partitionsOf } from './partitions.js';
 import { LINEARIZABLE, type Consistency } from './consistency.js';
 import { ReadPoints, type ReadPointsParts } from './read-points.js';

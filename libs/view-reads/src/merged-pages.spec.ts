@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
-import type { Entry } from '#views';
+import type { Entry } from '#maps';
 import { mergePages } from './merged-pages.js';
 
 const entryOf = (key: string): Entry => ({

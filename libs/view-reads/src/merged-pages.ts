@@ -1,4 +1,4 @@
-import type { Entry, PagedEntry } from '#views';
+import type { Entry, PagedEntry } from '#maps';
 
 /** Returns what a page is ordered by and continued after: an entry's place in a sorted index, or else its key. */
 export const cursorOf = (entry: PagedEntry): Buffer => entry.place ?? entry.key;

@@ -1,15 +1,7 @@
 import { TidelineError } from '#kernel';
+import type { PagedEntry, Position } from '#maps';
 import { QUERY_LIMITS, shareOfPartition } from '#views';
-import type {
-  FindRequest,
-  FindSelection,
-  PageRequest,
-  PagedEntry,
-  Position,
-  ReadPoint,
-  Selection,
-  ViewQuery,
-} from '#views';
+import type { FindRequest, FindSelection, PageRequest, ReadPoint, Selection, ViewQuery } from '#views';
 import type { Consistency } from './consistency.js';
 import { currentPage, isScattered, type KeyPlaces } from './key-places.js';
 import { cursorOf, mergePages } from './merged-pages.js';

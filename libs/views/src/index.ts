@@ -1,35 +1,5 @@
-export type * from './state/view-query.js';
-export * from './types/data-type.js';
-export { commandsOfCollection } from './types/collection-commands.js';
-export { collectionPage } from './types/collection-page.js';
-export { CommandTable } from './types/command-table.js';
-export { FullHosts, type AskedHosts } from './state/full-hosts.js';
-export { answerBytesOf } from './state/answer-bytes.js';
-export { mayGrowView } from './types/growth.js';
-export { wordsOfUsage } from './types/usage.js';
-export {
-  BUILT_IN_COMMANDS,
-  BUILT_IN_TYPES,
-  flaggedCommand,
-  hasLongResult,
-  isLargeCommand,
-  isOnSeveralKeys,
-  isReadCommand,
-  levelOfCommand,
-  otherKeysOf,
-  validateCommand,
-} from './types/built-in-types.js';
-export { EntryCopies, type CopiesSize, MissingCopy, copiedState, hugeLengthOf } from './types/steps/entry-copies.js';
-export { type KeyChangeListener, type ViewChange, type ViewChangeListener } from './map/change-listeners.js';
-export { assertHasValue, withoutHugeValue } from './state/omitted-value.js';
-export { cutCollections } from './map/huge-collections.js';
-export { PrefixTree } from './map/prefix-tree.js';
-export { READER_HOLD_MS } from './map/compacted-log.js';
-export * from './map/map-view.js';
-export { SCANNED_NOTE } from './map/key-scans.js';
-export { orderUses } from './map/use-ordering.js';
-export { blocksOf, ViewState } from './state/view-state.js';
-export { RESULT_AWAITED_MS, RESULTS_BYTES_MAX, RESULTS_MAX } from './state/result-ring.js';
+export type * from './hosts/view-query.js';
+export { FullHosts, type AskedHosts } from './hosts/full-hosts.js';
 export {
   Apply,
   INDEX_VALUES_MAX,
@@ -73,22 +43,12 @@ export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './pro
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
-export { expiryRecordOf } from './map/expiry-record.js';
-export type { Removal, RemovalOutbox, RemovalRound } from './removal/removal-outbox.js';
-export { comparePlaces, type RemovalPlace } from './removal/removal-place.js';
-export { DIGEST_MARK_RECORDS, type DigestMark } from './snapshots/digest-marks.js';
-export { decodeSnapshotTable } from './snapshots/snapshot-v2.js';
-export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js';
-export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';
-export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
-export { COLLECTION_TYPE_PREFIX, consumedValueOf } from './map/expiry-record.js';
 export { groupKey } from './derived/grouping.js';
 export { bytesOfKey, textOfKey } from './projection/key-text.js';
 export { type Work } from './derived/operator.js';
 export { isSelected } from './derived/partials.js';
 export * from './derived/plan.js';
-export { LargeMap } from './memory/large-map.js';
 export { Drift } from './derived/dead-rows.js';
 export { InPlacePartition } from './derived/in-place-partition.js';
 export { type SourceLayout } from './derived/source-rows.js';
@@ -116,12 +76,9 @@ export * from './streams/stream-projection.js';
 export type { Emit, FoldEvent, FoldTimer, StreamOptions } from './streams/stream-steps.js';
 export type { TopicWriter, TopicWriters } from './streams/topic-writers.js';
 export { TopicDifferences } from './derived/topic-differences.js';
-export type { SharedRecords } from './map/map-view.js';
-export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
 export * from './declarations.js';
 export { endsLiveQuery, isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
 export { misfitsOf, validate, type InputOf, type Misfit, type OutputOf, type Schema } from './topics/schema.js';
-export { conditionHolds } from './types/conditions.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/followed-topics.js';
@@ -135,14 +92,10 @@ export * from './topics/invalid-records.js';
 export { unrounded } from './derived/rows.js';
 export { codeOfUpgrade, upgradeOf, upgraded } from './topics/upgrade.js';
 export * from './topics/value-members.js';
-export { failedConditionText } from './types/conditions.js';
-export type { HashScanItems } from './map/hash-scan.js';
-export type { StoredEntry } from './memory/stored-entry.js';
 export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection/version-remedies.js';
-export { sourcesOf } from './state/view-sources.js';
-export { mergeStreamFigures } from './state/stream-figures.js';
-export { encodeErasure, isErasureIn, type Erasure } from './removal/erasure.js';
-export { totalsOf } from './state/view-totals.js';
+export { sourcesOf } from './hosts/view-sources.js';
+export { mergeStreamFigures } from './hosts/stream-figures.js';
+export { totalsOf } from './hosts/view-totals.js';
 export { rowReaderOf } from './topics/topic-rows.js';
 export {
   fieldIn,
@@ -155,6 +108,7 @@ export {
   type RowReader,
 } from './queries/fields.js';
 export * from './queries/query.js';
+export type * from './queries/selection.js';
 export type * from './queries/query-types.js';
 export { QueryMatcher } from './queries/query-matcher.js';
 export { shareOfPartition } from './queries/partition-search.js';

@@ -29,7 +29,7 @@ import { encodeName, readName } from './op-names.js';
  *     rule-change    the projection that the argument names leaves out rejected writes from here on; the record has no key; since level 5
  *
  * Arguments of a guard: varint number of these records, then key and condition in turn.
- * Other names belong to the data types of libs/views.
+ * Other names belong to the data types of libs/maps.
  */
 export const OP_VERSION = 1;
 const ALLOWS_LARGE = 1;
@@ -140,7 +140,7 @@ export const ALSO = 'also';
 /** Restores an exported entry. The record's value is the state of the data type that the argument names. */
 export const RESTORE_ENTRY = 'restore-entry';
 
-/** Applies all changes that a script made to the entry (libs/views, types/steps). */
+/** Applies all changes that a script made to the entry (libs/maps, types/steps). */
 export const STEPS = 'steps';
 /** Returns everything that a command can observe of an entry. */
 export const COPY_ENTRY = 'copy-entry';

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { TurnBudget, asPartitionId, systemClock, systemScheduler } from '#kernel';
 import { openCatalog } from '#catalog';
-import { BUILT_IN_TYPES, MapView } from '#views';
 import { Subject } from 'rxjs';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import { ArchiveWriter } from '../../../apps/materializer/src/archive/archive-writer.js';
 import type { HostEvent } from '../../../apps/materializer/src/host-events.js';
-import { BatchSource } from '../../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../../libs/maps/src/testing/index.js';
 import { FULL_SIZE_SECONDS, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 import { cpuSeconds } from '../processes.js';
 import { setsOf } from '../stamped-batches.js';

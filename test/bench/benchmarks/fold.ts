@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_TERM, asGroupId, asLogTime, asOffset } from '#kernel';
+import * as ownMaps from '#maps';
 import * as ownViews from '#views';
 import { encodeBatch, stampBatch } from '#wire';
 import { FULL_SIZE_SECONDS, type Benchmark, type Contender, type Sample } from '../bench.js';
@@ -12,7 +13,8 @@ const KEYS = 10_000;
 const BATCHES_OF_A_RUN = 15;
 const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
 
-type Views = typeof ownViews;
+/** Releases up to 0.5.0 export `MapView` from libs/views. */
+type Views = typeof ownViews & Pick<typeof ownMaps, 'MapView'>;
 
 const keyOf = (n: number): Buffer => Buffer.from(`account-${n}`);
 
@@ -73,7 +75,7 @@ export const foldEvents: Benchmark = {
   cases: [''],
   peers: [RELEASE.version],
   ours: async ({ release }) => {
-    if (release === undefined) return contenderOf(ownViews);
+    if (release === undefined) return contenderOf({ ...ownViews, MapView: ownMaps.MapView });
     return contenderOf((await import(pathToFileURL(join(release, 'dist/libs/views/src/index.js')).href)) as Views);
   },
 };

@@ -1,5 +1,5 @@
-import { BUILT_IN_TYPES, MapView } from '#views';
 import { TidelineClient } from '#client';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import { FULL_SIZE_SECONDS, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 import { cpuSeconds } from '../processes.js';
 import { untilTrue } from '../../support/until-true.js';

@@ -1,9 +1,9 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { afterAll, beforeAll, test } from '@jest/globals';
 import fc from 'fast-check';
-import { BUILT_IN_TYPES } from '#views';
+import { BUILT_IN_TYPES } from '#maps';
 import type { Result } from '#wire';
-import { TypedEntry } from '../../../libs/views/src/testing/index.js';
+import { TypedEntry } from '../../../libs/maps/src/testing/index.js';
 import { RespClient, type Reply } from '../../support/resp-client.js';
 import { startRealRedis, type RealRedis } from '../redis/support/real-redis.js';
 import { hasProgram } from '../redis/support/redis-program.js';

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { transformSync } from 'esbuild';
 import { THIS_PROGRAM } from '#kernel';
-import { BUILT_IN_TYPES, MapView, type DataType, type Write } from '#views';
+import { BUILT_IN_TYPES, MapView, type DataType, type Write } from '#maps';
 import { result } from '#wire';
-import { TypedEntry } from '../../../libs/views/src/testing/index.js';
-import { dataTypeConformance } from '../../../libs/views/src/testing/data-type.conformance.js';
+import { TypedEntry } from '../../../libs/maps/src/testing/index.js';
+import { dataTypeConformance } from '../../../libs/maps/src/testing/data-type.conformance.js';
 import { blocksOf } from '../../packages/page-steps.js';
 
 /** Runs the example of docs/new-data-type.md, with the row that the page tells its reader to add to LEVEL_OF. */

@@ -1,14 +1,11 @@
 import { ByteWriter, NO_OFFSET, TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
 import type { CommandLog, LogTopic } from '#command-log';
+import type { ApplyResult, Entry, Position, ScanPage } from '#maps';
 import type {
-  ApplyResult,
   ArchivedEntry,
   ArchivePage,
   ArchiveRequest,
-  Entry,
-  Position,
   ReadPoint,
-  ScanPage,
   ViewQuery,
   ViewStats,
   WatchChunk,

@@ -1,4 +1,4 @@
-import type { MapView } from '#views';
+import type { MapView } from '#maps';
 import {
   ControlKind,
   batchControlKind,

@@ -1,5 +1,5 @@
 import { META_GROUP } from '#kernel';
-import { BUILT_IN_TYPES, MapView, type Entry } from '#views';
+import { BUILT_IN_TYPES, MapView, type Entry } from '#maps';
 import { WholeTransactions, batchHasBookmark, batchWriter, decodeRecords } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import { EVENTS, THINGS } from '../place.js';

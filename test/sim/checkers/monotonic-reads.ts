@@ -1,4 +1,4 @@
-import type { Position } from '#views';
+import type { Position } from '#maps';
 import { must } from '../violation.js';
 
 /** 38: a client's reads never go back, through any gateways, when each read names the offset that the client has seen. */

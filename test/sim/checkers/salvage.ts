@@ -1,4 +1,4 @@
-import type { Entry } from '#views';
+import type { Entry } from '#maps';
 import { must } from '../violation.js';
 
 /** An acknowledged write. Its value is unique in the run. */

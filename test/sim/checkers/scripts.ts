@@ -1,6 +1,6 @@
 import { partitionOf } from '#kernel';
-import type { Entry } from '#views';
-import { readElements, readStream } from '../../../libs/views/src/testing/index.js';
+import type { Entry } from '#maps';
+import { readElements, readStream } from '../../../libs/maps/src/testing/index.js';
 import { must } from '../violation.js';
 
 /** The prefix of the keys that only scripts write. */

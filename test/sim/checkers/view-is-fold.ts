@@ -1,6 +1,6 @@
 import { isHiddenKey, asLogTime, randomBelow, randomChance, type Rng } from '#kernel';
-import type { Entry } from '#views';
-import { restoreMapView } from '../../../libs/views/src/testing/index.js';
+import type { Entry } from '#maps';
+import { restoreMapView } from '../../../libs/maps/src/testing/index.js';
 import { ModelOfTypes, TYPED_PREFIX } from '../model-of-types.js';
 import type { Checker, GroupRecord } from '../observer.js';
 import { ReferenceView } from '../reference-view.js';

@@ -12,6 +12,7 @@ import {
   type Rng,
   type Scheduler,
 } from '#kernel';
+import type { Position } from '#maps';
 import { FirstAnswer, type ReconnectingPeer, type Transport } from '#net';
 import { ViewDescriptions } from '#view-reads';
 import { lastingRefusal } from '#views';
@@ -21,7 +22,6 @@ import type {
   CopiedStates,
   CopiesRequest,
   PartitionPlace,
-  Position,
   ProjectionDescription,
   ReadCommandsRequest,
   ReadPoint,

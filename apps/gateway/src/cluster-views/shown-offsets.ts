@@ -1,6 +1,7 @@
 import type { ClusterDescription } from '#command-log';
 import { NO_OFFSET, type GroupId, type Offset } from '#kernel';
-import type { Position, ReadPoint } from '#views';
+import type { Position } from '#maps';
+import type { ReadPoint } from '#views';
 
 interface Reading {
   readonly view: string;

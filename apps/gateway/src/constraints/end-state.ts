@@ -1,5 +1,6 @@
 import { TidelineError, isHiddenKey } from '#kernel';
-import { conditionHolds, rowReaderOf, type ConstrainedTopics } from '#views';
+import { conditionHolds } from '#maps';
+import { rowReaderOf, type ConstrainedTopics } from '#views';
 import {
   DEL_IF,
   GUARD,

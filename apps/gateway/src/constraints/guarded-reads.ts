@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ConcurrencyLimit, TidelineError, isTidelineError } from '#kernel';
+import type { Entry, PagedEntry } from '#maps';
 import { LINEARIZABLE, findSelectionOf } from '#view-reads';
-import { findRequestOf, rangeConditionOf, type Entry, type PagedEntry, type Query, type RangeCondition } from '#views';
+import { findRequestOf, rangeConditionOf, type Query, type RangeCondition } from '#views';
 import type { EntryCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryRead, ReadPath, ScanRead } from '../service/reads/read-path.js';

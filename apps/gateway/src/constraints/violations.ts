@@ -1,14 +1,6 @@
 import { KEY_BYTES_MAX, TidelineError, isHiddenKey, type ErrorCode } from '#kernel';
-import {
-  formOfValues,
-  parentKeyIn,
-  rowReaderOf,
-  valuesIn,
-  type Entry,
-  type FieldValue,
-  type Query,
-  type Reference,
-} from '#views';
+import type { Entry } from '#maps';
+import { formOfValues, parentKeyIn, rowReaderOf, valuesIn, type FieldValue, type Query, type Reference } from '#views';
 import type { Judged } from './cascade.js';
 import type { Change } from './end-state.js';
 import { isMissingTopic } from './guarded-reads.js';

@@ -1,6 +1,6 @@
 import type { LogTopic } from '#command-log';
 import { asOffset, isTidelineError, keyDigest, partitionOf } from '#kernel';
-import { isErasureIn } from '#views';
+import { isErasureIn } from '#maps';
 import { SYSTEM_USER } from '../access/user.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 

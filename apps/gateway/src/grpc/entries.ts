@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
+import type { Entry } from '#maps';
 import { cursorOf } from '#view-reads';
-import type { Entry } from '#views';
 import type { KeyCondition } from '#wire';
 import { reject, text, wholeNumber } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, scanOf, scanParameters, tagOf } from '../json/requests.js';

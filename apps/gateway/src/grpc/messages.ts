@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { Type, type TProperties } from 'typebox';
-import type { ApplyResult, Entry } from '#views';
+import type { ApplyResult, Entry } from '#maps';
 import { decodeOp, type LogRecord, type RecordInput, type Result } from '#wire';
 import { parameters, reject, requestCheck, type Given } from '../json/request-schema.js';
 import type { GatewayLimits } from '../service/gateway-options.js';

@@ -1,7 +1,8 @@
 import type { RecordResult, Transacted } from '#api';
+import type { ApplyResult } from '#maps';
 import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ApplyResult, ArchivePage } from '#views';
+import type { ArchivePage } from '#views';
 import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson, type JsonCheck } from '#wire';
 import type { GatewayServices } from '../service/gateway-services.js';

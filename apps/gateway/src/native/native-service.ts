@@ -7,6 +7,7 @@ import {
   disclosedError,
   type TidelineError,
 } from '#kernel';
+import type { PagedEntry } from '#maps';
 import {
   parseAddress,
   sendChunks,
@@ -38,7 +39,7 @@ import { checkRecord } from '../service/records/record-json.js';
 import type { ChangeStream } from '../service/streams/change-stream.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
-import { findRequestOf, queryOf, type PagedEntry } from '#views';
+import { findRequestOf, queryOf } from '#views';
 import { withCheckedQueries } from '../transactions/transaction-request.js';
 import { ReleasedClients, asInvalidValue, wholeBatchRefusal } from './released-clients.js';
 

@@ -2,8 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import { Type } from 'typebox';
 import type { ItemElement, ItemPage } from '#api';
 import { TidelineError, asOffset, type Offset } from '#kernel';
+import { collectionPage } from '#maps';
 import type { JsonCheck } from '#wire';
-import { collectionPage } from '#views';
 import type { User } from '../access/user.js';
 import {
   array,

@@ -8,7 +8,7 @@ import {
   type Offset,
 } from '#kernel';
 import type { LogTopic } from '#command-log';
-import { hasLongResult, type ApplyResult } from '#views';
+import { hasLongResult, type ApplyResult } from '#maps';
 import type { Reply } from '#redis';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
 import { EXCEPTIONS, type Admitted, type Allowed } from '../service/writes/admission.js';

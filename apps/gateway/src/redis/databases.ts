@@ -1,8 +1,9 @@
 import { Subscription, type Observable } from 'rxjs';
 import { asLogTime, isTidelineError, toTidelineError } from '#kernel';
 import type { LogTopic } from '#command-log';
+import { BUILT_IN_COMMANDS, EntryCopies } from '#maps';
 import type { Reply } from '#redis';
-import { BUILT_IN_COMMANDS, EntryCopies, isLasting } from '#views';
+import { isLasting } from '#views';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { EntryPlan } from './commands/command.js';
 import { replyOfResult } from './errors.js';

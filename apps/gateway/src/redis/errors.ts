@@ -1,6 +1,6 @@
 import { TidelineError, emptyKey, toTidelineError, disclosedError, type ErrorCode } from '#kernel';
+import type { ApplyResult } from '#maps';
 import type { Reply } from '#redis';
-import type { ApplyResult } from '#views';
 
 const SYNTAX_ERROR = 'ERR syntax error';
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";

@@ -1,6 +1,6 @@
 import { NO_OFFSET, TidelineError, partitionOf, toTidelineError } from '#kernel';
+import type { ApplyResult } from '#maps';
 import type { Reply } from '#redis';
-import type { ApplyResult } from '#views';
 import { keysOfRecord, type KeyCommand } from '#wire';
 import { User } from '../access/user.js';
 import { GatewayServices } from '../service/gateway-services.js';

@@ -1,6 +1,6 @@
 import { LEVEL_OF, RECORD_BYTES_MAX, THIS_PROGRAM, assertLevel, isHiddenKey } from '#kernel';
 import type { ClusterAdmin } from '#command-log';
-import { flaggedCommand, isLargeCommand, levelOfCommand } from '#views';
+import { flaggedCommand, isLargeCommand, levelOfCommand } from '#maps';
 import { decodeOp, keysOfRecord, type Op, type RecordInput } from '#wire';
 
 /** The last known level that all nodes of the cluster support. LEVEL_OF in libs/kernel lists the features of each level. */

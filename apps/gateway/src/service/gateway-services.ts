@@ -1,9 +1,10 @@
 import { LEVEL_OF, TidelineError, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type Beats, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
+import { isReadCommand } from '#maps';
 import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
 import type { Consistency } from '#view-reads';
-import { DeclaredTopics, isReadCommand, type ViewQuery } from '#views';
+import { DeclaredTopics, type ViewQuery } from '#views';
 import { decodeOp, groupServiceV1 } from '#wire';
 import type { JsonCheck } from '#wire';
 import { Administration } from './administration.js';

@@ -1,7 +1,7 @@
 import { GROUPS_TOPIC, LEVEL_OF, isTidelineError, type GivenTopicSettings } from '#kernel';
 import type { LogTopic, PartitionLeader, Target } from '#command-log';
+import type { Entry } from '#maps';
 import { LINEARIZABLE } from '#view-reads';
-import type { Entry } from '#views';
 import { SYSTEM_USER } from '../access/user.js';
 import type { ClusterLevel } from './cluster-level.js';
 import type { ReadPath } from './reads/read-path.js';

@@ -10,7 +10,8 @@ import {
   pause,
   type TransactionMarker,
 } from '#kernel';
-import type { ApplyResult, CheckedPart, KeyCommand, ReadPoint, ViewQuery } from '#views';
+import type { ApplyResult, KeyCommand } from '#maps';
+import type { CheckedPart, ReadPoint, ViewQuery } from '#views';
 import { CHECK_IF, encodeCondition, encodeRound, type RecordInput } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import { rejectionOf } from '../service/records/commands.js';

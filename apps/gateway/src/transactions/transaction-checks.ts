@@ -1,5 +1,6 @@
 import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, isErrorCode, isTidelineError } from '#kernel';
-import { isReadCommand, failedConditionText, type RangeCondition } from '#views';
+import { failedConditionText, isReadCommand } from '#maps';
+import type { RangeCondition } from '#views';
 import { decodeOp, nameOfOp } from '#wire';
 import type { User } from '../access/user.js';
 import type { GatewayLimits } from '../service/gateway-options.js';

@@ -1,5 +1,6 @@
 import { TidelineError, type ErrorCode, type Offset } from '#kernel';
-import { queryOf, type ApplyResult, type RangeCondition } from '#views';
+import type { ApplyResult } from '#maps';
+import { queryOf, type RangeCondition } from '#views';
 import type { KeyCondition, RecordInput } from '#wire';
 
 export interface TopicCondition extends KeyCondition {

@@ -11,7 +11,7 @@ import {
   type Scheduler,
   type ConcurrencyLimit,
 } from '#kernel';
-import type { Position } from '#views';
+import type { Position } from '#maps';
 import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest, type EntryToArchive } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { Subject } from 'rxjs';

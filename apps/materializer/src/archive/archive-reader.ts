@@ -1,6 +1,7 @@
 import type { Archive, ArchivedEntry as StoredInArchive } from '#catalog';
 import { TidelineError, asPartitionId } from '#kernel';
-import { withoutHugeValue, type ArchivedEntry, type ArchivePage, type ArchiveRequest } from '#views';
+import { withoutHugeValue } from '#maps';
+import type { ArchivedEntry, ArchivePage, ArchiveRequest } from '#views';
 import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 
 type ArchivedView = Pick<SnapshotSource, 'topicId' | 'view'>;

@@ -9,7 +9,8 @@ import {
   type TidelineError,
   type TurnBudget,
 } from '#kernel';
-import type { EntryToArchive, MapView } from '#views';
+import type { MapView } from '#maps';
+import type { EntryToArchive } from '#views';
 import { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';

@@ -1,15 +1,15 @@
 import { asLogTime, type TidelineError, type TurnBudget } from '#kernel';
 import {
-  blocksOf,
-  consumedValueOf,
-  isSelected,
   COLLECTION_TYPE_PREFIX,
   LargeMap,
+  blocksOf,
+  consumedValueOf,
   type Entry,
   type HashScanItems,
   type StoredEntry,
   type ViewChange,
-} from '#views';
+} from '#maps';
+import { isSelected } from '#views';
 import type { FeedChange, FeedChunk, FeedRequest } from '#wire';
 import { Observable, type Subscriber } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';

@@ -1,6 +1,7 @@
 import { viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, murmur2, partitionOf, type NodeId, type Offset } from '#kernel';
-import { TopicDifferences, bytesOfKey, type Entry, type IndexedTable, type ReadPoint, type Work } from '#views';
+import type { Entry } from '#maps';
+import { TopicDifferences, bytesOfKey, type IndexedTable, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import type { BookmarkedWriter } from '../partition/bookmarked-writer.js';

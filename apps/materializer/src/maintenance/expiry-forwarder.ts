@@ -1,5 +1,5 @@
 import { partitionOf } from '#kernel';
-import { expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#views';
+import { expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#maps';
 import type { RecordInput } from '#wire';
 import { repeat } from 'rxjs';
 import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';

@@ -1,5 +1,5 @@
 import { repeatWithin } from '#kernel';
-import { SCANNED_NOTE, type MapView } from '#views';
+import { SCANNED_NOTE, type MapView } from '#maps';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 
 /** Keys sorted between two clock checks. */

@@ -1,5 +1,5 @@
 import { ConcurrencyLimit, asOffset, isTidelineError, pause, type Offset } from '#kernel';
-import { MapView, type MapViewOptions } from '#views';
+import { MapView, type MapViewOptions } from '#maps';
 import { WholeTransactions, conditionalBatches } from '#wire';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 

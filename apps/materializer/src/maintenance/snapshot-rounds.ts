@@ -9,8 +9,8 @@ import {
   type Retention,
   type Scheduler,
 } from '#kernel';
-import { RESULT_AWAITED_MS, snapshotVersionAt } from '#views';
 import { filter, startWith, take, type Subject } from 'rxjs';
+import { RESULT_AWAITED_MS, snapshotVersionAt } from '#maps';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';

@@ -1,4 +1,4 @@
-import type { MapView } from '#views';
+import type { MapView } from '#maps';
 import type { MemoryParts } from '#wire';
 
 /** A sum of bytes, divided by their purposes. */

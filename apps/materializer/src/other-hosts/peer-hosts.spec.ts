@@ -6,7 +6,7 @@ import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/in
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryNetwork } from '../../../../libs/net/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
-import { bytesInMemory } from '../../../../libs/views/src/testing/index.js';
+import { bytesInMemory } from '../../../../libs/maps/src/testing/index.js';
 import type { DigestMismatch } from '../host-events.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { PeerHosts } from './peer-hosts.js';

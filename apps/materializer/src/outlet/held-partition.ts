@@ -8,7 +8,7 @@ import {
   type OutletChange,
   type OutletWriter,
 } from '#kernel';
-import { consumedValueOf, type Entry } from '#views';
+import { consumedValueOf, type Entry } from '#maps';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { KeySet } from './key-set.js';
 import { SWEEP, type OutletPosition, type Progress } from './outlet-position.js';

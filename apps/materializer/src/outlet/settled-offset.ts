@@ -1,4 +1,4 @@
-import type { MapView } from '#views';
+import type { MapView } from '#maps';
 
 /**
  * The last offset of a view up to which its listeners have heard of every change. Hosts remove expired entries at different times, so an

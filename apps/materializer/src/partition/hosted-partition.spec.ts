@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TidelineError, TurnBudget, asPartitionId } from '#kernel';
-import { BUILT_IN_TYPES, MapView } from '#views';
 import { NEVER, Subject } from 'rxjs';
+import { BUILT_IN_TYPES, MapView } from '#maps';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 

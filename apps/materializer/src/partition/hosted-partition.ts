@@ -11,6 +11,7 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
+import type { MapView, Position } from '#maps';
 import {
   IndexedTable,
   STREAM_SIZES,
@@ -19,8 +20,6 @@ import {
   noteCode,
   type CodeChange,
   type DeclaredTopics,
-  type MapView,
-  type Position,
   type Projection,
 } from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { TurnBudget, asLogTime, asOffset } from '#kernel';
-import { MapView } from '#views';
+import { MapView } from '#maps';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';

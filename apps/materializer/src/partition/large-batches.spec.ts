@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { asOffset } from '#kernel';
-import { Apply, MapView, Projection, View, definitionOf, projectionMapOptions } from '#views';
+import { MapView } from '#maps';
+import { Apply, Projection, View, definitionOf, projectionMapOptions } from '#views';
 import { RecordCursor } from '#wire';
-import { BatchSource } from '../../../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../../../libs/maps/src/testing/index.js';
 import { Backlog } from './log-pipeline.js';
 
 const EVENTS = 300;

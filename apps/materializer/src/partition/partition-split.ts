@@ -1,13 +1,6 @@
 import { childrenOf, pause, repeatWithin, ownerOfPartials } from '#kernel';
-import {
-  ViewShares,
-  ViewState,
-  isReservedKey,
-  shareNotes,
-  sharePartitionOf,
-  type MapViewOptions,
-  type SharePlace,
-} from '#views';
+import { ViewShares, ViewState, sharePartitionOf, type MapViewOptions, type SharePlace } from '#maps';
+import { isReservedKey, shareNotes } from '#views';
 import type { SplitCounts } from '#wire';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 

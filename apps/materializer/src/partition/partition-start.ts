@@ -9,13 +9,12 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
+import { ViewState, type MapViewOptions } from '#maps';
 import {
-  ViewState,
   isLasting,
   isRejection,
   projectionOf,
   type Projection,
-  type MapViewOptions,
   type PartitionHealth,
   type ProjectionDefinition,
 } from '#views';

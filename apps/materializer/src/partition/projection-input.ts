@@ -17,7 +17,7 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import type { MapView } from '#views';
+import type { MapView } from '#maps';
 import { OffsetSet, RULE_CHANGE, encodeBatch, encodeOp } from '#wire';
 import type { Observable, Observer } from 'rxjs';
 
@@ -49,7 +49,7 @@ interface ProjectedPartition {
   readonly diverged: Observer<Offset>;
 }
 
-/** Gives one partition of a projection the writes that the map view of its own host has accepted. See OutcomeRule in libs/views. */
+/** Gives one partition of a projection the writes that the map view of its own host has accepted. See OutcomeRule in libs/maps. */
 export class ProjectionInput implements OutcomeSource {
   constructor(
     private readonly hosted: ProjectedPartition,

@@ -1,5 +1,6 @@
 import { NO_OFFSET, asOffset, type Offset, type Scheduler } from '#kernel';
-import type { IndexedTable, ViewChange } from '#views';
+import type { ViewChange } from '#maps';
+import type { IndexedTable } from '#views';
 
 /** Changes that are kept, and the bytes they take. */
 export const RECENT_CHANGES_MAX = 16_384;

@@ -1,6 +1,7 @@
 import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
-import { MapView, hasRemedyInLog, projectionOf, type Halt, type MapViewOptions, type ViewState } from '#views';
+import { MapView, type MapViewOptions, type ViewState } from '#maps';
+import { hasRemedyInLog, projectionOf, type Halt } from '#views';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
 import { hasRemedyAhead } from './remedy-ahead.js';

@@ -7,7 +7,7 @@ import {
   type Target,
 } from '#command-log';
 import { toTidelineError, type LogTime, type Offset } from '#kernel';
-import type { MapView, SharedRecords } from '#views';
+import type { MapView, SharedRecords } from '#maps';
 import { batchFirstOffset, batchTerm, forEachBatch, type RecordCursor } from '#wire';
 import { Subject, tap, type Observable } from 'rxjs';
 

@@ -14,7 +14,8 @@ import {
   repeatWithin,
   type TurnBudget,
 } from '#kernel';
-import { isLasting, lastingRefusal, MapView, orderUses, ViewState, type MapViewOptions } from '#views';
+import { MapView, ViewState, orderUses, type MapViewOptions } from '#maps';
+import { isLasting, lastingRefusal } from '#views';
 import { snapshotServiceV1 } from '#wire';
 import type { PeerHosts, PeerSnapshot } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';

@@ -1,6 +1,6 @@
 import type { LogTopic } from '#command-log';
 import { LEVEL_OF, type Split } from '#kernel';
-import { comparePlaces, type RemovalPlace } from '#views';
+import { comparePlaces, type RemovalPlace } from '#maps';
 import { NO_BOOKMARK, type Bookmark } from '#wire';
 import { BookmarkedWriter, type WriterHost, type WriterIdentity } from './bookmarked-writer.js';
 

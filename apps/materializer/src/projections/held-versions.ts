@@ -1,5 +1,5 @@
 import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
-import type { MapViewOptions, ViewState } from '#views';
+import type { MapViewOptions, ViewState } from '#maps';
 import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';

@@ -1,7 +1,6 @@
 import { LEVEL_OF, THIS_PROGRAM, asOffset, repeatWithin, toTidelineError, type ConcurrencyLimit } from '#kernel';
+import { MapView, ViewState, type MapViewOptions } from '#maps';
 import {
-  MapView,
-  ViewState,
   isLasting,
   lastingRefusal,
   migrateStates,
@@ -9,7 +8,6 @@ import {
   projectionMapOptions,
   startOf,
   versionRejection,
-  type MapViewOptions,
   type ProjectionDefinition,
   type Reshape,
   type StateForms,

@@ -14,9 +14,8 @@ import {
   type Offset,
   type Retention,
 } from '#kernel';
+import { MapView, ViewState, type MapViewOptions } from '#maps';
 import {
-  MapView,
-  ViewState,
   lastingRefusal,
   noteStart,
   startOf,
@@ -24,7 +23,6 @@ import {
   mayForget,
   remedyForForgetting,
   remedyForGoingBack,
-  type MapViewOptions,
   type ProjectionDefinition,
 } from '#views';
 import type { HeldVersion, StartRecord } from '#wire';

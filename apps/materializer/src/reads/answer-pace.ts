@@ -1,5 +1,5 @@
 import type { Scheduler } from '#kernel';
-import { answerBytesOf } from '#views';
+import { answerBytesOf } from '#maps';
 
 /** Bytes of answers that a host builds before it lets the event loop send them. */
 const TURN_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { asOffset, type Clock } from '#kernel';
-import { table, type MapView, type ReadPoint, type Selection } from '#views';
+import type { MapView } from '#maps';
+import { table, type ReadPoint, type Selection } from '#views';
 import { CLEAR, encodeOp } from '#wire';
 import { Counts, World, event } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';

@@ -1,9 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { TidelineError, type Offset } from '#kernel';
-import { IndexedTable, MapView, type WatchChunk } from '#views';
+import { MapView } from '#maps';
+import { IndexedTable, type WatchChunk } from '#views';
 import { Subject, takeUntil } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
-import { BatchSource } from '../../../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../../../libs/maps/src/testing/index.js';
 import { watchPartition } from './partition-watch.js';
 import { KEPT_AFTER_LAST_READER_MS, RECENT_CHANGES_MAX, RecentChanges } from '../partition/recent-changes.js';
 

@@ -1,5 +1,6 @@
 import { TidelineError, type Offset, type Scheduler } from '#kernel';
-import { blocksOf, type IndexedTable, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
+import { blocksOf, type ViewChange } from '#maps';
+import type { IndexedTable, WatchChunk, WatchEvent } from '#views';
 import { bytesOfChange, type RowChange } from '#wire';
 import { Observable } from 'rxjs';
 import type { RecentChanges } from '../partition/recent-changes.js';

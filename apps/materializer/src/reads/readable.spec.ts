@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { asLogTime } from '#kernel';
-import { IndexedTable, MapView } from '#views';
-import { BatchSource } from '../../../../libs/views/src/testing/index.js';
+import { MapView } from '#maps';
+import { IndexedTable } from '#views';
+import { BatchSource } from '../../../../libs/maps/src/testing/index.js';
 import { entryAt } from './readable.js';
 
 test('an entry expires by a logged time, and not by an unlogged one, which a later leader may fall short of', () => {

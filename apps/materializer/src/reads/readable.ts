@@ -1,16 +1,6 @@
 import { ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
-import {
-  withoutHugeValue,
-  type ApplyResult,
-  type RemovedEntry,
-  type Entry,
-  type MapView,
-  type Position,
-  type ReadCommandsRequest,
-  type ReadPoint,
-  type CopiedStates,
-  type CopiesRequest,
-} from '#views';
+import { withoutHugeValue, type ApplyResult, type Entry, type MapView, type Position } from '#maps';
+import type { RemovedEntry, ReadCommandsRequest, ReadPoint, CopiedStates, CopiesRequest } from '#views';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { ReadablePartition } from '../partition/served-view.js';
 

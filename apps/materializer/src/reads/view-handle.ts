@@ -2,6 +2,7 @@ import { Inject } from '@nestjs/common';
 // oxlint-disable-next-line no-restricted-imports -- Applications may call the constructor without a clock.
 import { TidelineError, systemClock, systemScheduler, type LogTime, type Offset } from '#kernel';
 import type { CommandLog } from '#command-log';
+import type { Entry } from '#maps';
 import { ItemStream } from '#net';
 import {
   KeyPlaces,
@@ -18,7 +19,7 @@ import {
   type ScannedPage,
 } from '#view-reads';
 import { cursorAfter, findRequestOf, type OrderFieldOf, type QueryOptions } from '#views';
-import type { Entry, Selection, ViewQuery, WatchEvent } from '#views';
+import type { Selection, ViewQuery, WatchEvent } from '#views';
 import { defer, endWith, map, merge, mergeMap, takeWhile, type Observable } from 'rxjs';
 
 /** A state as it is served. */

@@ -10,13 +10,13 @@ import {
   type Offset,
   type TurnBudget,
 } from '#kernel';
+import type { MapView } from '#maps';
 import {
   RangeCheck,
   StreamDefinition,
   queryOf,
   type CopiedStates,
   type FindSelection,
-  type MapView,
   type ViewQuery,
   type WatchChunk,
 } from '#views';

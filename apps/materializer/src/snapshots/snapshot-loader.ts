@@ -1,5 +1,5 @@
 import { TidelineError, toTidelineError } from '#kernel';
-import { SnapshotReader, cutCollections, type MapViewOptions, type ViewState } from '#views';
+import { SnapshotReader, cutCollections, type MapViewOptions, type ViewState } from '#maps';
 
 /** Bytes of one read. Other work runs between two reads. */
 const READ_BYTES = 512 * 1024;

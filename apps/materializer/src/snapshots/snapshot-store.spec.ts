@@ -1,12 +1,12 @@
 import { basename, dirname } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { TidelineError, asOffset, asPartitionId } from '#kernel';
-import { MapView } from '#views';
+import { MapView } from '#maps';
 import { encodeBatch, type RecordInput } from '#wire';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem, addStrayFiles } from '../../../../libs/storage/src/testing/index.js';
-import { BatchSource } from '../../../../libs/views/src/testing/index.js';
+import { BatchSource } from '../../../../libs/maps/src/testing/index.js';
 import { SnapshotStore, type SnapshotStoreOptions } from './snapshot-store.js';
 import { ViewHost } from '../view-host.js';
 

@@ -13,6 +13,7 @@ import {
   type PartitionId,
   type Scheduler,
 } from '#kernel';
+import { decodeSnapshotTable, type MapView, type SnapshotWriter } from '#maps';
 import {
   LargeFileReader,
   LargeFileWriter,
@@ -26,7 +27,7 @@ import {
   type DiskFile,
   type FileSystem,
 } from '#storage';
-import { decodeSnapshotTable, type MapView, type SnapshotInfo, type SnapshotWriter } from '#views';
+import type { SnapshotInfo } from '#views';
 import type { SnapshotPace } from './snapshot-pace.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 

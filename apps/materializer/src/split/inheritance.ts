@@ -1,5 +1,5 @@
 import { TidelineError, pause, asOffset, type Birth } from '#kernel';
-import type { MapView, ViewState } from '#views';
+import type { MapView, ViewState } from '#maps';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';

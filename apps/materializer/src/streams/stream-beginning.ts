@@ -1,16 +1,15 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset, birthOf, isTidelineError } from '#kernel';
 import { pause, viewVersionOf, type Offset } from '#kernel';
+import { comparePlaces, type MapView } from '#maps';
 import {
   Projection,
   clockNoteOf,
   columnMover,
-  comparePlaces,
   formOfStatesIn,
   lastPlaceOf,
   streamNoteOf,
   versionRejection,
   waitingEntriesOf,
-  type MapView,
   type StreamDefinition,
 } from '#views';
 import { NO_BOOKMARK, type HeldVersion, type StartRecord, type StreamTurn } from '#wire';

@@ -1,15 +1,15 @@
 import { TidelineError, asOffset } from '#kernel';
+import { comparePlaces, type RemovalPlace } from '#maps';
 import {
   STREAM_SIZES,
   batchOfFailure,
   byPlace,
   bytesOfRecord,
-  comparePlaces,
   failureMarkOf,
   textOfFailure,
   unpackedFailure,
 } from '#views';
-import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace } from '#views';
+import type { FullHosts, OutboxItem, OutboxRound } from '#views';
 import type { StreamDefinition, StreamProjection, StreamRecord, TopicWriters } from '#views';
 import { encodeFailure, encodeSendTimes, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset } from '#kernel';
-import { STREAM_SIZES, count, encodeErasure, events, type Events, type StreamOptions } from '#views';
+import { encodeErasure } from '#maps';
+import { STREAM_SIZES, count, events, type Events, type StreamOptions } from '#views';
 import { batchHasBookmark, batchWriter, decodeFrom, encodeBatch, type RecordInput } from '#wire';
 import { World, errorOf } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';

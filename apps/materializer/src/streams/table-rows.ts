@@ -1,7 +1,8 @@
 import type { CommandLog } from '#command-log';
 import { TidelineError, partitionOf, toTidelineError, type Clock, type Scheduler } from '#kernel';
+import { consumedValueOf } from '#maps';
 import { KeyPlaces, LINEARIZABLE, ReadPoints, ViewDirectory, isScattered, type ReadableView } from '#view-reads';
-import { consumedValueOf, type ViewQuery, type WantedRows } from '#views';
+import type { ViewQuery, WantedRows } from '#views';
 import { readAllFound, viewServiceV1, type IntakeDrainRequest } from '#wire';
 import type { SourceHosts } from '../derived/source-hosts.js';
 

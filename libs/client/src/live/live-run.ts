@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { TidelineError, isTidelineError } from '#kernel';
-import { endsLiveQuery, otherKeysOf } from '#views';
+import { otherKeysOf } from '#maps';
+import { endsLiveQuery } from '#views';
 import type { ReadOptions } from '../client-requests.js';
 import { checkedFind } from '../finds.js';
 import { keyBytes, type KeyInput } from '../values.js';

@@ -8,6 +8,7 @@ import {
   type Clock,
   type Scheduler,
 } from '#kernel';
+import { hasLongResult } from '#maps';
 import {
   BATCH_HEADER_BYTES,
   BatchBuilder,
@@ -19,7 +20,7 @@ import {
   type BatchMemory,
   type RecordInput,
 } from '#wire';
-import { errorsOfRecords, hasLongResult } from '#views';
+import { errorsOfRecords } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
 
 /** Called once, never before `send` has returned. `index` is the position of the caller's first record in the batch. */

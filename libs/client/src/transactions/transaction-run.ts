@@ -1,14 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError, asLogTime, asOffset } from '#kernel';
-import {
-  QueryMatcher,
-  findRequestOf,
-  isDeclaredTopic,
-  isReadCommand,
-  otherKeysOf,
-  parsedValue,
-  readJsonRow,
-} from '#views';
+import { isReadCommand, otherKeysOf } from '#maps';
+import { QueryMatcher, findRequestOf, isDeclaredTopic, parsedValue, readJsonRow } from '#views';
 import type { DeclaredTopic, FindRequest, RangeCondition, ValueTopic } from '#views';
 import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
 import { CONDITIONS, wrongKind } from '../argument-checks.js';

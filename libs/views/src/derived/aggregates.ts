@@ -1,7 +1,13 @@
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { SortedLoad } from '../memory/sorted-load.js';
-import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
-import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../memory/sortable-numbers.js';
+import {
+  SORTABLE_NUMBER_CHARS,
+  SortedBytes,
+  SortedLoad,
+  TEXT_END,
+  numberOfSortable,
+  sortableNumber,
+  sortedBytesOf,
+  textOfSortedBytes,
+} from '#maps';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import type { Work } from './operator.js';
 import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';

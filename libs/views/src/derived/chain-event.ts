@@ -1,7 +1,7 @@
 import { CONTENT_TYPE_HEADER } from '#kernel';
+import { parseJson } from '#maps';
 import { textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
-import { parseJson } from '../types/json/json-text.js';
 import { unrounded } from './rows.js';
 
 /** Returns an event that has a value, with the key and the value that `table` has for its record. A value that is not JSON stays bytes. */

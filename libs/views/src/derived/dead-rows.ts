@@ -1,11 +1,8 @@
 import { JSON_TYPE, TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import { LargeMap, SortedBytes, sortableNumber, sortedBytesOf } from '#maps';
 import type { ParkedEvent } from '#wire';
 import { Overrun, textOfFailure, type Boundary } from '../boundary/boundary.js';
-import { LargeMap } from '../memory/large-map.js';
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { sortedBytesOf } from '../memory/text-bytes.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import { sortableNumber } from '../memory/sortable-numbers.js';
 import type { RowTime, TimedRow } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
 

@@ -1,6 +1,11 @@
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
-import { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableNumber } from '../memory/sortable-numbers.js';
+import {
+  SORTABLE_NUMBER_CHARS,
+  SortedBytes,
+  numberOfSortable,
+  sortableNumber,
+  sortedBytesOf,
+  textOfSortedBytes,
+} from '#maps';
 
 /** Keys in the order in which they expire. */
 export class Expiries {

@@ -1,5 +1,4 @@
-import { LargeMap } from '../memory/large-map.js';
-import type { SortedBytes } from '../memory/sorted-bytes.js';
+import { LargeMap, type SortedBytes } from '#maps';
 import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';

@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
-import { MapView } from '../map/map-view.js';
+import { MapView } from '#maps';
 import { Dataflow } from './dataflow.js';
 import { Drift } from './dead-rows.js';
 import type { InPlacePartition } from './in-place-partition.js';

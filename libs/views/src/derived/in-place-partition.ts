@@ -1,9 +1,6 @@
 import { asLogTime } from '#kernel';
+import { LargeMap, type MapView, type StoredEntry, type ViewChange } from '#maps';
 import type { FeedChange, FeedChunk } from '#wire';
-import type { ViewChange } from '../map/change-listeners.js';
-import type { MapView } from '../map/map-view.js';
-import { LargeMap } from '../memory/large-map.js';
-import type { StoredEntry } from '../memory/stored-entry.js';
 import { RESERVED_KEY_PREFIX } from '../projection/definition.js';
 import { scratchOf } from '../projection/key-text.js';
 import type { Work } from './operator.js';

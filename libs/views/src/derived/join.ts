@@ -1,8 +1,5 @@
+import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
-import { LargeMap } from '../memory/large-map.js';
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { SortedLoad } from '../memory/sorted-load.js';
-import { TEXT_END, sortedBytesOf, textOfSortedBytes } from '../memory/text-bytes.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';

@@ -1,4 +1,4 @@
-import { LargeMap } from '../memory/large-map.js';
+import { LargeMap } from '#maps';
 import type { Input } from './aggregates.js';
 import { NO_INPUTS, type Contribution } from './grouping.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';

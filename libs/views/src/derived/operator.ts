@@ -1,6 +1,6 @@
+import { LargeMap } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import { settled } from '../boundary/json-changes.js';
-import { LargeMap } from '../memory/large-map.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';

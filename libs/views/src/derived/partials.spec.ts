@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { MapView } from '../map/map-view.js';
+import { MapView } from '#maps';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { Projection } from '../projection/projection.js';
-import { BatchSource } from '../testing/index.js';
+import { BatchSource } from '../../../maps/src/testing/index.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { events } from './sources.js';
 import { count, countDistinct, max, sum } from './table.js';

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
+import { MapView } from '#maps';
 import type { FeedChange } from '#wire';
-import { MapView } from '../map/map-view.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { Dataflow } from './dataflow.js';

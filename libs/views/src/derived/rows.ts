@@ -1,7 +1,7 @@
 import { JSON_DEPTH_MAX } from '#kernel';
+import { depthOfText } from '#maps';
 import { checkStored } from '../boundary/json-changes.js';
 import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
-import { depthOfText } from '../types/json/json-text.js';
 
 /** The conversions between rows and their JSON texts, and estimates of the heap that rows take. */
 

@@ -1,6 +1,6 @@
 import { NO_OFFSET, type Offset } from '#kernel';
+import { LargeMap } from '#maps';
 import type { FeedChange, FeedChunk, FeedSelection } from '#wire';
-import { LargeMap } from '../memory/large-map.js';
 import { Expiries } from './expiries.js';
 import type { Work } from './operator.js';
 import type { PlannedSource } from './plan.js';

@@ -1,8 +1,7 @@
 import { partitionOf } from '#kernel';
+import { LargeMap, isAscii } from '#maps';
 import type { FeedChange, FeedSelection } from '#wire';
 import { ownCopy } from '../boundary/copies.js';
-import { LargeMap } from '../memory/large-map.js';
-import { isAscii } from '../memory/text-bytes.js';
 import { bytesOfKey, scratchOf, textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
 import { InPlacePartition } from './in-place-partition.js';

@@ -1,11 +1,8 @@
 import { SLOTS, asLogTime, hashKey, slotOf } from '#kernel';
+import { COLLECTION_TYPE_PREFIX, consumedValueOf, type MapView, type StoredEntry } from '#maps';
 import type { FeedChange } from '#wire';
-import { consumedValueOf } from '../map/expiry-record.js';
-import type { MapView } from '../map/map-view.js';
-import type { StoredEntry } from '../memory/stored-entry.js';
-import { COLLECTION_TYPE_PREFIX } from '../map/expiry-record.js';
 
-/** The number of cursor positions (map/hash-scan.ts). */
+/** The number of cursor positions (libs/maps/src/map/hash-scan.ts). */
 const POSITIONS = 2 ** 32;
 /** The size of a page, which the partitions of a source divide among them. */
 const PAGE_ROWS = { all: 2048, min: 64 };

@@ -8,6 +8,7 @@ import {
   viewOfStream,
   revealed,
 } from '#kernel';
+import type { ScanPage, ViewChange } from '#maps';
 import { batchRecordCount, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
@@ -16,9 +17,7 @@ import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { textOfKey } from '../projection/key-text.js';
-import type { ViewChange } from '../map/change-listeners.js';
 import type { IndexedTable } from '../projection/indexed-table.js';
-import type { ScanPage } from '../state/view-query.js';
 import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { TestStream, type SentRecord, type TestDeadLetter } from '../streams/test-stream.js';

@@ -1,9 +1,8 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE } from '#kernel';
+import { LargeMap, type Entry } from '#maps';
 import type { FeedChange, RecordInput } from '#wire';
-import { LargeMap } from '../memory/large-map.js';
 import type { IndexedTable } from '../projection/indexed-table.js';
 import { textOfKey } from '../projection/key-text.js';
-import type { Entry } from '../state/view-query.js';
 import type { PlannedSource } from './plan.js';
 import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
 import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';

@@ -1,5 +1,5 @@
 import { keyDigest } from '#kernel';
-import type { MapView } from '../map/map-view.js';
+import type { MapView } from '#maps';
 import type { ProjectionDefinition } from './definition.js';
 import { startOf } from './version-start.js';
 

@@ -1,4 +1,5 @@
 import { KEY_BYTES_MAX, TOPIC_NAME_PATTERN, TidelineError, JSON_DEPTH_MAX, nameProblem } from '#kernel';
+import { depthOfText, type Entry } from '#maps';
 import { TTL_MS_MAX } from '#wire';
 import { Boundary, Overrun, type Failure } from '../boundary/boundary.js';
 import { checkStored, isPromise, settled } from '../boundary/json-changes.js';
@@ -6,10 +7,8 @@ import { DECLARED_AT, placeOfCaller, type Placed } from '../boundary/places.js';
 import { running, type Subject } from '../boundary/running-call.js';
 import { byProblem, type FieldLists } from '../queries/fields.js';
 import type { Indexed } from '../queries/query-types.js';
-import type { Entry } from '../state/view-query.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
-import { depthOfText } from '../types/json/json-text.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
 import type { IndexedValues } from './state-index.js';

@@ -1,6 +1,6 @@
 import { TidelineError, asOffset, type Offset } from '#kernel';
+import { parseJson } from '#maps';
 import { RecordCursor, forEachBatch, type RecordInput } from '#wire';
-import { parseJson } from '../types/json/json-text.js';
 import type { Halt } from './halt.js';
 import { stoppedCallOf } from './skips.js';
 

@@ -1,28 +1,31 @@
 import { JSON_TYPE, TidelineError, type ByteWriter, type LogTime, type Offset } from '#kernel';
+import {
+  BUILT_IN_TYPES,
+  FillingPage,
+  keyStartOf,
+  latin1Of,
+  prefixOf,
+  type ApplyResult,
+  type Entry,
+  type HashScanPage,
+  type HashScanRequest,
+  type KeyChangeListener,
+  type KeyCommand,
+  type MapView,
+  type MapViewOptions,
+  type PageBounds,
+  type Position,
+  type ScanPage,
+  type ScanRequest,
+  type ViewChangeListener,
+} from '#maps';
 import { writeFound, writeNotAnswered, type EntryToArchive } from '#wire';
-import type { KeyChangeListener, ViewChangeListener } from '../map/change-listeners.js';
-import { FillingPage, type PageBounds } from '../map/filling-page.js';
-import type { HashScanRequest } from '../map/hash-scan.js';
-import type { ScanRequest } from '../map/key-scans.js';
-import type { MapView, MapViewOptions } from '../map/map-view.js';
-import { latin1Of } from '../memory/sorted-page.js';
 import { FieldIndexes } from '../queries/field-indexes.js';
 import { readJsonRow, type FieldLists, type RowReader } from '../queries/fields.js';
 import { PartitionSearch, type SearchedRows } from '../queries/partition-search.js';
 import { RowChanges } from '../queries/row-changes.js';
-import type {
-  ApplyResult,
-  Entry,
-  FindSelection,
-  HashScanPage,
-  KeyCommand,
-  Position,
-  ScanPage,
-  ListedSelection,
-} from '../state/view-query.js';
-import { BUILT_IN_TYPES } from '../types/built-in-types.js';
+import type { FindSelection, ListedSelection } from '../queries/selection.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
-import { keyStartOf, prefixOf } from '../memory/index-items.js';
 import { walkRange } from './sorted-range.js';
 import type { StateIndex } from './state-index.js';
 import { StateIndexes } from './state-indexes.js';

@@ -1,7 +1,6 @@
 import { JSON_TYPE } from '#kernel';
+import type { Entry, MadeValue, MapView } from '#maps';
 import { textOfFailure, type Failure } from '../boundary/boundary.js';
-import type { MadeValue, MapView } from '../map/map-view.js';
-import type { Entry } from '../state/view-query.js';
 import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 
 /** Keys that are carried over in one step. */

@@ -1,5 +1,5 @@
+import type { MapView } from '#maps';
 import type { Mistake, MistakeKind } from '../boundary/boundary.js';
-import type { MapView } from '../map/map-view.js';
 import { codeHashOf } from './code-hash.js';
 import type { ProjectionDefinition } from './definition.js';
 

@@ -1,9 +1,7 @@
 import { NO_OFFSET, assert, type Offset } from '#kernel';
+import { MapView, type Position, type ViewState } from '#maps';
 import { RecordCursor, type ParkedEvent } from '#wire';
 import type { Failure } from '../boundary/boundary.js';
-import { MapView } from '../map/map-view.js';
-import type { Position } from '../state/view-query.js';
-import type { ViewState } from '../state/view-state.js';
 import {
   PARKED_DIRECTORY_KEY,
   cursorAt,

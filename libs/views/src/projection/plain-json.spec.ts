@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { parseJson } from '../types/json/json-text.js';
+import { parseJson } from '#maps';
 import { readPlainJson } from './plain-json.js';
 
 const SAMPLE = '{"user":"a b","at":1790000000000,"n":[-0,0.25,10,[],{}],"1":true,"":false,"user":null}';

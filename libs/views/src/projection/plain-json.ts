@@ -5,7 +5,7 @@
  * No check of `parseJson` refuses such JSON, so one pass replaces the decoding, JSON.parse and the checks. JSON.parse would also look up each
  * short text in the engine's table of names, which is slow for the many ids in a log.
  */
-import { isSafeMember } from '../types/json/json-text.js';
+import { isSafeMember } from '#maps';
 
 /** The engine's JSON is as fast for longer texts. */
 const BYTES_MAX = 256;

@@ -1,10 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
+import { MapView } from '#maps';
 import type { RecordInput } from '#wire';
-import { MapView } from '../map/map-view.js';
-import { restoreMapView } from '../testing/snapshot-bytes.js';
-import { BatchSource } from '../testing/batch-source.js';
+import { BatchSource, restoreMapView } from '../../../maps/src/testing/index.js';
 import { Apply, View, definitionOf, expiring, type Expiring, type Next } from './definition.js';
 import { foldView, type FoldedEvent } from './fold-view.js';
 import { PARKED_EVENTS_MAX } from './parked-events.js';

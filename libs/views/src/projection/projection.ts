@@ -10,6 +10,7 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
+import { ERASURE_TYPE, isErasureIn, type MapView, type Position, type ViewState } from '#maps';
 import {
   batchIsOfIntake,
   BATCH_HEADER_BYTES,
@@ -22,10 +23,6 @@ import {
   startRecordAt,
 } from '#wire';
 import { textOfFailure, type Failure } from '../boundary/boundary.js';
-import type { MapView } from '../map/map-view.js';
-import { ERASURE_TYPE, isErasureIn } from '../removal/erasure.js';
-import type { Position } from '../state/view-query.js';
-import type { ViewState } from '../state/view-state.js';
 import { DeferredStates } from './deferred-states.js';
 import { isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { DISCARD_TYPE, discardIn, type DiscardCommand } from './discard-command.js';

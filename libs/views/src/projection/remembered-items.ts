@@ -1,5 +1,4 @@
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { keyStartOf } from '../memory/index-items.js';
+import { SortedBytes, keyStartOf } from '#maps';
 
 /** Items that each change remembers beside its own, until all are remembered. */
 export const SLICE_ITEMS = 32;

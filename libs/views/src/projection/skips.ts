@@ -1,6 +1,6 @@
 import { asOffset, viewNameOf, type Offset } from '#kernel';
+import type { MapView } from '#maps';
 import type { Failure } from '../boundary/boundary.js';
-import type { MapView } from '../map/map-view.js';
 
 /*
  * A projection halts at a call that was stopped, since a faster host may have finished it. A *skip* in the log (discard-command.ts) then

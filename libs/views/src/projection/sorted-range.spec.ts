@@ -1,9 +1,9 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { expect, test } from '@jest/globals';
 import { SeededRng, randomBelow } from '#kernel';
-import { MapView } from '../map/map-view.js';
-import type { SortedRange } from '../state/view-query.js';
-import { BatchSource } from '../testing/batch-source.js';
+import { MapView } from '#maps';
+import { BatchSource } from '../../../maps/src/testing/index.js';
+import type { SortedRange } from '../queries/selection.js';
 import { Apply, View, definitionOf } from './definition.js';
 import { projectionMapOptions } from './indexed-table.js';
 import { Projection } from './projection.js';

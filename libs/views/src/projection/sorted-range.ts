@@ -1,8 +1,6 @@
 import { TidelineError } from '#kernel';
-import type { SortedBytes } from '../memory/sorted-bytes.js';
-import type { SortedRange } from '../state/view-query.js';
-import { prefixOf } from '../memory/index-items.js';
-import { sortableNumber } from '../memory/sortable-numbers.js';
+import { prefixOf, sortableNumber, type SortedBytes } from '#maps';
+import type { SortedRange } from '../queries/selection.js';
 
 /*
  * A sorted index is an index (index-items.ts) with one value per state, in a form that sorts:

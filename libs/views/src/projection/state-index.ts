@@ -1,6 +1,4 @@
-import { SortedBytes } from '../memory/sorted-bytes.js';
-import { prefixOf } from '../memory/index-items.js';
-import { ItemChecksums } from '../memory/item-checksums.js';
+import { ItemChecksums, SortedBytes, prefixOf } from '#maps';
 import { RememberedItems } from './remembered-items.js';
 
 /** The values of a state in each index, as `ProjectionDefinition.indexedBy` returns them. */

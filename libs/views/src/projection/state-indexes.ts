@@ -1,9 +1,6 @@
 import { TidelineError, asLogTime } from '#kernel';
+import type { Entry, MapView, StoredEntry, ViewChange } from '#maps';
 import type { Failure } from '../boundary/boundary.js';
-import type { ViewChange } from '../map/change-listeners.js';
-import type { MapView } from '../map/map-view.js';
-import type { StoredEntry } from '../memory/stored-entry.js';
-import type { Entry } from '../state/view-query.js';
 import { isReservedKey, type ProjectionDefinition } from './definition.js';
 import { StateIndex, type IndexedValues } from './state-index.js';
 

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { NO_OFFSET } from '#kernel';
+import { MapView } from '#maps';
+import { BatchSource } from '../../../maps/src/testing/index.js';
 import { count, events, fold, foldView, testViews, topic } from '../index.js';
-import { MapView } from '../map/map-view.js';
-import { BatchSource } from '../testing/batch-source.js';
 import { definitionOf, type ViewType } from './definition.js';
 import { projectionMapOptions } from './indexed-table.js';
 import { Projection } from './projection.js';

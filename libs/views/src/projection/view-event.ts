@@ -8,10 +8,10 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
+import { parseJson } from '#maps';
 import type { RecordCursor, RecordHeader } from '#wire';
 import { checkedValue, parsedValue } from '../topics/topic-values.js';
 import type { DeclaredTopic } from '../topics/topic.js';
-import { parseJson } from '../types/json/json-text.js';
 import { readPlainJson } from './plain-json.js';
 
 /** An event as a projection's methods see it: a record of the topic that carries no command of a data type. */

@@ -1,4 +1,4 @@
-import { SortedBytes } from '../memory/sorted-bytes.js';
+import { SortedBytes } from '#maps';
 import { fieldIn, formsOf } from './fields.js';
 
 /** The most items of one row in one index, and the most bytes of their forms. */

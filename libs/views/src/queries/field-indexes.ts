@@ -1,11 +1,14 @@
 import { asLogTime } from '#kernel';
-import type { ViewChange } from '../map/change-listeners.js';
-import { HASH_POSITIONS, hashPositionOf } from '../map/hash-scan.js';
-import type { MapView } from '../map/map-view.js';
-import { ItemChecksums } from '../memory/item-checksums.js';
-import { LargeMap } from '../memory/large-map.js';
-import type { StoredEntry } from '../memory/stored-entry.js';
-import { blocksOf } from '../state/view-state.js';
+import {
+  HASH_POSITIONS,
+  ItemChecksums,
+  LargeMap,
+  blocksOf,
+  hashPositionOf,
+  type MapView,
+  type StoredEntry,
+  type ViewChange,
+} from '#maps';
 import { FieldIndex, itemsOfRow, type RowItems } from './field-index.js';
 import { readJsonRow, type FieldLists, type RowReader } from './fields.js';
 

@@ -5,8 +5,7 @@
  *     false                    02           a text     05, then `prefixOf`
  *     true                     03           other      06: an object, or a list as a whole. No condition has this form
  */
-import { prefixOf } from '../memory/index-items.js';
-import { sortableBitsOf } from '../memory/sortable-numbers.js';
+import { prefixOf, sortableBitsOf } from '#maps';
 
 /** A value that a query can compare. A `Date` stands for its ISO text. */
 export type FieldValue = string | number | boolean | null;

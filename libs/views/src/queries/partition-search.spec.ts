@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
+import { MapView } from '#maps';
 import { CLEAR, encodeOp } from '#wire';
+import { BatchSource } from '../../../maps/src/testing/index.js';
 import { Overrun } from '../boundary/boundary.js';
-import { MapView } from '../map/map-view.js';
 import { ProjectionDefinition, RESERVED_KEY_PREFIX, emptyView } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions } from '../projection/indexed-table.js';
-import { BatchSource } from '../testing/batch-source.js';
 import { rowReaderOf } from '../topics/topic-rows.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { topic } from '../topics/topic.js';

@@ -1,9 +1,13 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
-import { FillingPage, type PageBounds } from '../map/filling-page.js';
-import type { MapView } from '../map/map-view.js';
-import type { SortedBytes } from '../memory/sorted-bytes.js';
-import { latin1Of } from '../memory/sorted-page.js';
-import type { Entry, FindSelection, ScanPage } from '../state/view-query.js';
+import {
+  FillingPage,
+  latin1Of,
+  type Entry,
+  type MapView,
+  type PageBounds,
+  type ScanPage,
+  type SortedBytes,
+} from '#maps';
 import type { FieldIndexes } from './field-indexes.js';
 import { formEndIn, textAbove, type RowReader } from './fields.js';
 import { FirstPlaces } from './first-places.js';
@@ -21,6 +25,7 @@ import {
   rangeIn,
 } from './query-plan.js';
 import type { ItemRange, PlanNeeds, QueryPlan, SearchLimits } from './query-plan.js';
+import type { FindSelection } from './selection.js';
 
 const ALWAYS = asLogTime(0);
 const NO_VALUE = Buffer.alloc(0);

@@ -1,5 +1,5 @@
 import { TidelineError } from '#kernel';
-import type { SortedBytes } from '../memory/sorted-bytes.js';
+import type { SortedBytes } from '#maps';
 import type { FieldIndex } from './field-index.js';
 import { textAbove } from './fields.js';
 import type { QueryMatcher } from './query-matcher.js';

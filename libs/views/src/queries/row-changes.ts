@@ -1,7 +1,5 @@
+import { blocksOf, type StoredEntry, type ViewChange } from '#maps';
 import type { RowChange } from '#wire';
-import type { ViewChange } from '../map/change-listeners.js';
-import type { StoredEntry } from '../memory/stored-entry.js';
-import { blocksOf } from '../state/view-state.js';
 import type { IndexedRows } from './field-indexes.js';
 import { fieldIn, type RowReader } from './fields.js';
 

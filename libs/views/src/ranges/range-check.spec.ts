@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
+import { MapView } from '#maps';
 import { encodeOp, type RecordInput } from '#wire';
-import { MapView } from '../map/map-view.js';
+import { BatchSource } from '../../../maps/src/testing/index.js';
 import { IndexedTable } from '../projection/indexed-table.js';
 import type { QueryOptions } from '../queries/query-types.js';
 import { findRequestOf } from '../queries/query.js';
-import { BatchSource } from '../testing/batch-source.js';
 import { RangeCheck, type RangePart } from './range-check.js';
 import { rangeConditionOf } from './range-condition.js';
 

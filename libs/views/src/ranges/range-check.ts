@@ -1,10 +1,9 @@
 import { TidelineError, type LogTime } from '#kernel';
+import { latin1Of, type PagedEntry } from '#maps';
 import { conditionOpAt, type RecordInput } from '#wire';
-import { latin1Of } from '../memory/sorted-page.js';
 import { PartitionSearch, shareOfPartition, type SearchedRows } from '../queries/partition-search.js';
 import { QueryMatcher } from '../queries/query-matcher.js';
 import { SEARCH_LIMITS } from '../queries/query-plan.js';
-import type { PagedEntry } from '../state/view-query.js';
 import { digestOfEntries, type ReadRange } from './range-condition.js';
 
 /** One check may take the work of this many queries that are at their limit. */

@@ -1,5 +1,5 @@
 import type { Offset } from '#kernel';
-import type { MapView } from '../map/map-view.js';
+import type { MapView } from '#maps';
 import type { ParkedEvents } from '../projection/parked-events.js';
 
 /** The map's note `full`, in JSON. */

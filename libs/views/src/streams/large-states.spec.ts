@@ -1,21 +1,21 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { NO_OFFSET, SeededRng, asLogTime, randomBelow } from '#kernel';
+import { DUE_STEP_ITEMS, MapView, blocksOf, encodeErasure, type ViewChange } from '#maps';
 import { encodeTimeNote, type RecordInput } from '#wire';
+import {
+  BLOCK_SIZES,
+  BatchSource,
+  TINY_BLOCKS,
+  restoreMapView,
+  snapshotOf,
+  withBlocks,
+} from '../../../maps/src/testing/index.js';
 import { count, countDistinct, events, max, sum, testViews, top, type Events } from '../index.js';
-import type { ViewChange } from '../map/change-listeners.js';
-import { MapView } from '../map/map-view.js';
 import { encodeDiscard } from '../projection/discard-command.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { migrateStates } from '../projection/migration.js';
 import { encodeReplay } from '../projection/replay-command.js';
-import { DUE_STEP_ITEMS } from '../removal/due-entries.js';
-import { encodeErasure } from '../removal/erasure.js';
-import { blocksOf } from '../state/view-state.js';
-import { BatchSource } from '../testing/batch-source.js';
-import { TINY_BLOCKS, withBlocks } from '../testing/block-sizes.js';
-import { restoreMapView, snapshotOf } from '../testing/snapshot-bytes.js';
-import { BLOCK_SIZES } from '../types/row.js';
 import { PARTNERS_MAX } from './folds.js';
 import { STATE_SIZES } from './state-table.js';
 import { isTable } from './stored-states.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { asOffset } from '#kernel';
-import { MapView } from '../map/map-view.js';
+import { MapView } from '#maps';
 import { SentSessions } from './sent-sessions.js';
 
 test('a key remembers its last eight sessions, in the order in which they were sent', () => {

@@ -1,5 +1,5 @@
 import { hiddenKey, type Offset } from '#kernel';
-import type { MapView } from '../map/map-view.js';
+import type { MapView } from '#maps';
 import type { Extent } from './stream-steps.js';
 
 /** The stream time for which a key's sessions are remembered after the last one was sent, and their number. */

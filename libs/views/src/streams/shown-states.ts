@@ -1,9 +1,16 @@
 import { JSON_TYPE, type LogTime } from '#kernel';
-import type { ViewChange, ViewChangeListener } from '../map/change-listeners.js';
-import type { PageBounds } from '../map/filling-page.js';
-import { MapView } from '../map/map-view.js';
+import {
+  MapView,
+  type ApplyResult,
+  type Entry,
+  type KeyCommand,
+  type PageBounds,
+  type ScanPage,
+  type ViewChange,
+  type ViewChangeListener,
+} from '#maps';
 import { IndexedTable, projectionMapOptions } from '../projection/indexed-table.js';
-import type { ApplyResult, Entry, KeyCommand, ListedSelection, ScanPage } from '../state/view-query.js';
+import type { ListedSelection } from '../queries/selection.js';
 import { isTable, shownEntry } from './stored-states.js';
 
 /** The states of one partition of a stream as its readers see them: all in JSON. */

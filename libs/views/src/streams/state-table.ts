@@ -1,8 +1,18 @@
 import { copyBytes, varintSize, writeVarint } from '#kernel';
-import type { BlockedValue } from '../memory/blocked-value.js';
-import { sortableBitsOf } from '../memory/sortable-numbers.js';
-import { elementAt, elementEnd, elementStart } from '../types/elements.js';
-import { HASH_ROW, editedRow, placesOf, rowOf, type Edit, type Place, type Row } from '../types/row.js';
+import {
+  HASH_ROW,
+  editedRow,
+  elementAt,
+  elementEnd,
+  elementStart,
+  placesOf,
+  rowOf,
+  sortableBitsOf,
+  type BlockedValue,
+  type Edit,
+  type Row,
+  type RowPosition,
+} from '#maps';
 
 /** All hosts must have the same sizes. Tests make them small. */
 export const STATE_SIZES = {
@@ -84,7 +94,7 @@ export class TableItem {
 
 /**
  * A large state of a built-in fold: texts in the order of their fields, which have one character per byte. It is stored like a hash
- * (types/row.ts), so snapshots, digests and splits know its blocks, and a change copies only the blocks that it affects. The value that a
+ * (row.ts in libs/maps), so snapshots, digests and splits know its blocks, and a change copies only the blocks that it affects. The value that a
  * table was made from never changes, so a call that fails just drops its table.
  */
 export class StateTable {
@@ -125,7 +135,7 @@ export class StateTable {
     return this.placesOf(fields).map(({ block, from }) => valueAt(this.row.blocks[block].bytes, from));
   }
 
-  private placesOf(fields: readonly string[]): Place[] {
+  private placesOf(fields: readonly string[]): RowPosition[] {
     return placesOf(
       this.row,
       fields.map((field) => Buffer.from(field, 'latin1')),

@@ -1,10 +1,6 @@
 import { JSON_TYPE, asLogTime } from '#kernel';
-import { COLLECTION_TYPE_PREFIX } from '../map/expiry-record.js';
-import type { MadeValue, MapView } from '../map/map-view.js';
+import { BLOCK_SIZES, COLLECTION_TYPE_PREFIX, blocksOf, type Entry, type MadeValue, type MapView } from '#maps';
 import { TooLarge } from '../projection/definition.js';
-import { BLOCK_SIZES } from '../types/row.js';
-import type { Entry } from '../state/view-query.js';
-import { blocksOf } from '../state/view-state.js';
 import { jsonOfTable, type LargeState, type Spans } from './large-states.js';
 import { readSpans } from './span-json.js';
 import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';

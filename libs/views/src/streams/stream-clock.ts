@@ -1,9 +1,8 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
+import type { MapView, RemovalPlace } from '#maps';
 import { ControlKind, RecordCursor, batchControlKind, batchIsControl } from '#wire';
 import { batchIsOfIntake, batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
 import type { Delays, Mark, TimeMode, TimeNote } from '#wire';
-import type { MapView } from '../map/map-view.js';
-import type { RemovalPlace } from '../removal/removal-place.js';
 
 /** An event is *punctual* if it is appended this soon after its timestamp. */
 export const PUNCTUAL_MS = 1_000;

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
+import { MapView } from '#maps';
 import { events, sum } from '../index.js';
-import { MapView } from '../map/map-view.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { StreamDefinition } from './stream-definition.js';
 import { formOfStatesIn } from './stream-note.js';

@@ -1,5 +1,5 @@
+import type { MapView } from '#maps';
 import { RecordCursor } from '#wire';
-import type { MapView } from '../map/map-view.js';
 import { isReservedKey } from '../projection/definition.js';
 import type { Reshape } from '../projection/migration.js';
 import { cursorAt, isParkedKey, withValue } from '../projection/parked-event.js';

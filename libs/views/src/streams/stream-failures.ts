@@ -1,6 +1,6 @@
+import type { Entry } from '#maps';
 import { encodeBatch, type RecordCursor, type RecordHeader } from '#wire';
 import { JSON_HEADER } from '../projection/view-event.js';
-import type { Entry } from '../state/view-query.js';
 import type { Outcome, StateReader, StreamChain } from './stream-chain.js';
 import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
 import type { OutboxItem } from './stream-outbox.js';

@@ -1,5 +1,5 @@
 import type { LogTime, Offset } from '#kernel';
-import type { MapView } from '../map/map-view.js';
+import type { MapView } from '#maps';
 import { clockNoteOf } from './stream-clock.js';
 import { columnsNoteOf } from './stream-columns.js';
 import type { StatesForm } from './stream-definition.js';

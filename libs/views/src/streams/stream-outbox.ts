@@ -1,5 +1,5 @@
 import { assert, partitionOf, type Offset } from '#kernel';
-import { comparePlaces, type RemovalPlace } from '../removal/removal-place.js';
+import { comparePlaces, type RemovalPlace } from '#maps';
 import type { Output } from './stream-chain.js';
 import { bytesOfRecord } from './stream-output.js';
 

@@ -1,4 +1,5 @@
 import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
+import { parseJson } from '#maps';
 import type { RecordHeader, RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
@@ -7,7 +8,6 @@ import { bytesOfKey } from '../projection/key-text.js';
 import { JSON_HEADER, ONLY_JSON } from '../projection/view-event.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
-import { parseJson } from '../types/json/json-text.js';
 import type { StreamEvent } from './stream-event.js';
 import { stepsUpTo, type StreamStep } from './stream-steps.js';
 

@@ -1,17 +1,14 @@
 import { NO_OFFSET, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
+import type { Entry, MapView, Position, RemovalPlace, ViewState } from '#maps';
 import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength } from '#wire';
 import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
-import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { textOfKey } from '../projection/key-text.js';
 import { batchOfEvent, encodeParked } from '../projection/parked-event.js';
 import { Projection, isEventAt } from '../projection/projection.js';
 import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
-import type { RemovalPlace } from '../removal/removal-place.js';
-import type { Entry, Position } from '../state/view-query.js';
-import type { ViewState } from '../state/view-state.js';
 import { FullKeys } from './full-keys.js';
 import { SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';

@@ -1,9 +1,9 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError, revealed } from '#kernel';
 import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
+import { MapView } from '#maps';
 import { NO_BOOKMARK, batchRecordCount, encodeBatch, sequenceAfter, stampBatch, streamWriterOf } from '#wire';
 import { encodeBookmarkedBatch, encodeSendTimes } from '#wire';
 import { unpackedFailure } from '../boundary/boundary.js';
-import { MapView } from '../map/map-view.js';
 import type { FoldedEvent } from '../projection/fold-view.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import type { ViewEvent } from '../projection/view-event.js';

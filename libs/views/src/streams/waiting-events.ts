@@ -1,9 +1,8 @@
 import { TidelineError, type Offset } from '#kernel';
+import { MapView, type ViewState } from '#maps';
 import { RecordCursor, batchFirstOffset, batchLastOffset } from '#wire';
-import { MapView } from '../map/map-view.js';
 import { RESERVED_KEY_PREFIX } from '../projection/definition.js';
 import { isEventAt } from '../projection/projection.js';
-import type { ViewState } from '../state/view-state.js';
 
 /**
  * The events of a stream that wait for a mark are entries of its own map, so that they are in its snapshots. One entry has a whole batch.

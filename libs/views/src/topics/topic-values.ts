@@ -1,5 +1,5 @@
 import { TidelineError, isTidelineError } from '#kernel';
-import { parseJson } from '../types/json/json-text.js';
+import { parseJson } from '#maps';
 import { generatedMember } from './generated-members.js';
 import { misfitsOf, validate, type Misfit, type Schema } from './schema.js';
 import { schemaOf, type DeclaredTopic } from './topic.js';

@@ -1,7 +1,6 @@
 import { isHiddenKey } from '#kernel';
+import { decodeStep, isReadCommand, otherKeysOf } from '#maps';
 import { ALSO, CLEAR, DEL_IF, GUARD, PUT_IF, STEPS, decodeOp, type Op, type RecordInput } from '#wire';
-import { isReadCommand, otherKeysOf } from '../types/built-in-types.js';
-import { decodeStep } from '../types/steps/step.js';
 import {
   acceptedValue,
   checkNotGenerated,

@@ -1,4 +1,4 @@
-import { wordsOfUsage } from '#views';
+import { wordsOfUsage } from '#maps';
 
 /** How many arguments a usage allows, and where among them keys are. */
 export interface CommandShape {

@@ -1,5 +1,5 @@
 import { SMALL_RECORD_BYTES_MAX } from '#kernel';
-import { isReadCommand, otherKeysOf, validateCommand } from '#views';
+import { isReadCommand, otherKeysOf, validateCommand } from '#maps';
 import { encodeOp, result, type RecordInput } from '#wire';
 import type { Reply } from '#redis';
 import { recordsOfOtherKeys } from '../../service/records/commands.js';
@@ -9,7 +9,7 @@ import type { ScriptedCommands } from '../scripts/scripted-commands.js';
 import type { TrackedCommand } from '../tracking/tracked-command.js';
 import { partsOf, replyOfParts } from './long-commands.js';
 
-/** A read command of a data type on one entry (libs/views/src/types). */
+/** A read command of a data type on one entry (libs/maps/src/types). */
 export interface KeyCall {
   readonly key: Buffer;
   readonly name: string;

@@ -1,6 +1,6 @@
 import { CONTENT_TYPE_HEADER } from '#kernel';
+import { copiedState, type CommandState } from '#maps';
 import type { Reply } from '#redis';
-import { copiedState, type CommandState } from '#views';
 import { COPY_ENTRY, RESTORE_ENTRY, encodeGuard, encodeOp, result, type Result } from '#wire';
 import { CONDITION_FAILED, RedisError, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';

@@ -1,6 +1,6 @@
 import { fixedPrefixOf, matchesGlob, randomBelow } from '#kernel';
 import type { LogTopic } from '#command-log';
-import type { HashScanPage } from '#views';
+import type { HashScanPage } from '#maps';
 import { CLEAR, encodeOp, result } from '#wire';
 import type { Reply } from '#redis';
 import type { Consistency } from '#view-reads';

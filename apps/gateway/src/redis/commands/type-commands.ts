@@ -1,4 +1,4 @@
-import { BUILT_IN_COMMANDS, isReadCommand } from '#views';
+import { BUILT_IN_COMMANDS, isReadCommand } from '#maps';
 import { RedisError, wrongKeyCount } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
 import { integerOf, wordOf } from './arguments.js';

@@ -1,5 +1,6 @@
 import { COMMANDS_MAX, TidelineError, asLogTime, isHiddenKey, type ErrorCode } from '#kernel';
-import { BUILT_IN_COMMANDS, EntryCopies, copiedState, hugeLengthOf, type CommandState, type ReadPoint } from '#views';
+import { BUILT_IN_COMMANDS, EntryCopies, copiedState, hugeLengthOf, type CommandState } from '#maps';
+import type { ReadPoint } from '#views';
 import { encodeGuard, type KeyCondition, type RecordInput, type Result, type ScriptIdentity } from '#wire';
 import { ScriptInterrupted, type Reply, type RespVersion } from '#redis';
 import type { User } from '../../access/user.js';

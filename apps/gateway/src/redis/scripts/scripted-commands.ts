@@ -1,5 +1,5 @@
 import { TidelineError, emptyKey, isHiddenKey } from '#kernel';
-import { MissingCopy, mayGrowView, type ApplyResult, type CopiesSize, type EntryCopies } from '#views';
+import { MissingCopy, mayGrowView, type ApplyResult, type CopiesSize, type EntryCopies } from '#maps';
 import {
   SCRIPT_MEMORY_BYTES_MAX,
   ScriptStopped,

@@ -1,5 +1,5 @@
 import type { Offset } from '#kernel';
-import type { PrefixTree } from '#views';
+import type { PrefixTree } from '#maps';
 import { result, type Result } from '#wire';
 import type { Reply } from '#redis';
 import { isCreatedOnUse } from '../databases.js';

@@ -1,5 +1,5 @@
 import { Subscription } from 'rxjs';
-import { PrefixTree } from '#views';
+import { PrefixTree } from '#maps';
 import { watchDatabase } from '../databases.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession } from '../redis-session.js';

@@ -1,7 +1,7 @@
 import { TidelineError, asLogTime, asOffset, partitionOf, type LogTime, type Offset } from '#kernel';
 import { stableOffsetOf, viewOffsetOf, type CommandLog, type LogTopic, type Target, type Barrier } from '#command-log';
+import { isErasureIn } from '#maps';
 import { LINEARIZABLE, isScattered } from '#view-reads';
-import { isErasureIn } from '#views';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
 import { foldVersions, isWholeWrite, type EntryVersion } from './entry-versions.js';

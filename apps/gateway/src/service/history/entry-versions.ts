@@ -1,5 +1,5 @@
 import { TidelineError, asGroupId, asTerm, type LogTime, type ViewSettings } from '#kernel';
-import { BUILT_IN_TYPES, MapView, isOnSeveralKeys, type Entry } from '#views';
+import { BUILT_IN_TYPES, MapView, isOnSeveralKeys, type Entry } from '#maps';
 import { asEvent, decodeOp, encodeBatch, stampBatch, type LogRecord } from '#wire';
 
 /** The change that one record made to the entry of its key. */

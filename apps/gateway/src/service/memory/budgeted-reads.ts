@@ -1,4 +1,5 @@
-import { answerBytesOf, type ViewQuery } from '#views';
+import { answerBytesOf } from '#maps';
+import type { ViewQuery } from '#views';
 import type { RequestMemory } from './request-memory.js';
 
 type ReadName = 'get' | 'getOrRemoved' | 'getMany' | 'readCommands' | 'page' | 'archive';

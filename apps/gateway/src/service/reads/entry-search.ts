@@ -1,6 +1,6 @@
 import { ConcurrencyLimit, TidelineError, isTidelineError, pause, type LogTime } from '#kernel';
+import type { Entry } from '#maps';
 import { cursorOf, type Consistency, type ScanRequest } from '#view-reads';
-import type { Entry } from '#views';
 import type { User } from '../../access/user.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { EntryHistory } from '../history/entry-history.js';

@@ -1,6 +1,6 @@
 import { birthOf } from '#kernel';
+import type { HashScanPage } from '#maps';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
-import type { HashScanPage } from '#views';
 import { User } from '../../access/user.js';
 import { ReadPath, type CommandsRead, type EntryRead, type ScanRead } from './read-path.js';
 

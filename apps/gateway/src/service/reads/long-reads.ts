@@ -1,6 +1,6 @@
 import { COMMANDS_MAX, TidelineError } from '#kernel';
+import { answerBytesOf, type ApplyResult, type KeyCommand } from '#maps';
 import type { Consistency } from '#view-reads';
-import { answerBytesOf, type ApplyResult, type KeyCommand } from '#views';
 import { resultBytes } from '#wire';
 import { answeredOf } from '../records/commands.js';
 import type { RequestMemory } from '../memory/request-memory.js';

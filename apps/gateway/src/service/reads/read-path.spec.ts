@@ -9,8 +9,8 @@ import {
   systemScheduler,
   type TopicReads,
 } from '#kernel';
+import type { Entry } from '#maps';
 import { LINEARIZABLE, consistencyOf } from '#view-reads';
-import type { Entry } from '#views';
 import { readAllFound } from '#wire';
 import { ReadPath } from './read-path.js';
 import { ClusterLevel } from '../cluster-level.js';

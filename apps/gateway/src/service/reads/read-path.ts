@@ -16,6 +16,16 @@ import {
 } from '#kernel';
 import type { CommandLog, LogTopic, PartitionLeader } from '#command-log';
 import {
+  assertHasValue,
+  otherKeysOf,
+  type ApplyResult,
+  type Entry,
+  type HashScanPage,
+  type KeyCommand,
+  type PagedEntry,
+  type Position,
+} from '#maps';
+import {
   LINEARIZABLE,
   type Consistency,
   type DeadLetterPlace,
@@ -31,20 +41,12 @@ import {
 } from '#view-reads';
 import {
   KEY_FIELD,
-  assertHasValue,
-  otherKeysOf,
-  type ApplyResult,
   type ArchivePage,
   type ArchiveRequest,
   type CopiedStates,
   type DeclaredTopics,
   type RemovedEntry,
-  type Entry,
-  type HashScanPage,
-  type KeyCommand,
-  type Position,
   type ProjectionDescription,
-  type PagedEntry,
   type ReadPoint,
   type Selection,
   type ViewQuery,

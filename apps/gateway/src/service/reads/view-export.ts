@@ -1,5 +1,6 @@
 import { TidelineError } from '#kernel';
-import { SnapshotEntries, type SnapshotInfo, type ViewUpkeep } from '#views';
+import { SnapshotEntries } from '#maps';
+import type { SnapshotInfo, ViewUpkeep } from '#views';
 import { EXPORT_SECTION_BYTES, SNAPSHOT_PIECE_BYTES_MAX, ViewExportWriter, type ExportedEntry } from '#wire';
 import type { GatewayServices } from '../gateway-services.js';
 import type { User } from '../../access/user.js';

@@ -1,5 +1,5 @@
 import { COMMANDS_MAX, TidelineError, isErrorCode, type Offset } from '#kernel';
-import { otherKeysOf, validateCommand, type ApplyResult } from '#views';
+import { otherKeysOf, validateCommand, type ApplyResult } from '#maps';
 import { ALSO, decodeOp, encodeOp, type Op, type RecordInput } from '#wire';
 import type { GatewayLimits } from '../gateway-options.js';
 import { checkRecordBytes, checkRecordKey } from './record-json.js';

@@ -9,8 +9,9 @@ import {
   type Offset,
 } from '#kernel';
 import type { CommandLog, FetchResult, LogPage, LogTopic, LogReadOptions, TailChunk, Target } from '#command-log';
+import { READER_HOLD_MS } from '#maps';
 import type { ViewDirectory } from '#view-reads';
-import { READER_HOLD_MS, type ViewQuery } from '#views';
+import type { ViewQuery } from '#views';
 import { batchesWithEffects, commandsOf, decodeFrom } from '#wire';
 import { Observable, catchError, concat, defer, tap } from 'rxjs';
 import { SYSTEM_USER } from '../../access/user.js';

@@ -1,6 +1,7 @@
 import { toUSVString } from 'node:util';
 import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, recordTooLarge, emptyKey, parseIsoTime } from '#kernel';
 import type { ErrorCode } from '#kernel';
+import { isReadCommand, type Entry } from '#maps';
 import {
   REMOVING_COMMANDS,
   TTL_MS_MAX,
@@ -13,7 +14,7 @@ import {
   type RecordHeader,
   type RecordInput,
 } from '#wire';
-import { isReadCommand, type RemovedEntry, type Entry, type ParkedEvent } from '#views';
+import type { RemovedEntry, ParkedEvent } from '#views';
 import type { EntryVersion } from '../history/entry-versions.js';
 import type { GatewayLimits } from '../gateway-options.js';
 

@@ -1,7 +1,8 @@
 import { checkSharedRecord, type LogTopic, type Target } from '#command-log';
 import { hasCompactPolicy } from '#kernel';
+import { mayGrowView } from '#maps';
 import { KeyPlaces, checkPartition, isScattered } from '#view-reads';
-import { mayGrowView, type DeclaredTopics } from '#views';
+import type { DeclaredTopics } from '#views';
 import { CLEAR, conditionalBatches, decodeRecords, encodeOp, type RecordInput } from '#wire';
 import type { User } from '../../access/user.js';
 import { checkUnbound } from './bound-topics.js';

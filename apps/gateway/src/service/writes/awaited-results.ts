@@ -2,14 +2,14 @@ import { COMMANDS_MAX, SMALL_RECORD_BYTES_MAX, TidelineError, NO_OFFSET, asOffse
 import { readPointOf, type CommandLog, type Target } from '#command-log';
 import {
   RESULT_BYTES_MAX,
+  blocksOf,
   hasLongResult,
   isReadCommand,
-  blocksOf,
   type ApplyResult,
   type Entry,
   type KeyCommand,
-  type ViewQuery,
-} from '#views';
+} from '#maps';
+import type { ViewQuery } from '#views';
 import { decodeOp, resultBytes, type RecordInput } from '#wire';
 import { answeredOf } from '../records/commands.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
@@ -18,7 +18,7 @@ import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
 /** Further commands can always be appended together with those whose results are estimated below this. */
 export const RESULTS_BYTES_TOGETHER = RESULTS_BYTES_MAX - RESULT_BYTES_MAX;
-/** A view keeps this multiple of RESULTS_BYTES_MAX for a while (libs/views result-ring.ts), so an estimate may be that much too low. */
+/** A view keeps this multiple of RESULTS_BYTES_MAX for a while (libs/maps result-ring.ts), so an estimate may be that much too low. */
 const VIEW_RESERVE = 4;
 /** Commands whose result is bounded by the entry of their one key. The result of any other command is not estimated. */
 const ON_ONE_KEY = /^([lrs]pop|zpop(min|max)|get(del|ex|set)?|set)$/;

@@ -1,5 +1,6 @@
 import { isHiddenKey } from '#kernel';
-import { invalidValue, isReadCommand, otherKeysOf, type Constraints } from '#views';
+import { isReadCommand, otherKeysOf } from '#maps';
+import { invalidValue, type Constraints } from '#views';
 import { ALSO, CLEAR, DEL_IF, GUARD, PUT_IF, decodeOp, type RecordInput } from '#wire';
 
 /** `expiry` changes at most when an entry ends, and `command` may do anything to its entries. */

@@ -1,5 +1,6 @@
 import { TidelineError, isHiddenKey } from '#kernel';
-import { discardIn, otherKeysOf, isErasureIn } from '#views';
+import { isErasureIn, otherKeysOf } from '#maps';
+import { discardIn } from '#views';
 import {
   GUARD,
   RULE_CHANGE,

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { RECORD_BYTES_MAX, THIS_PROGRAM } from '#kernel';
-import { flaggedCommand } from '#views';
+import { flaggedCommand } from '#maps';
 import { encodeIdempotentBatch, encodeOp, type RecordInput } from '#wire';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
 import { appendRepeated, appendRepeatedBatch } from './repeated-append.js';

@@ -1,5 +1,5 @@
 import { LEVEL_OF, RECORD_BYTES_MAX, isTidelineError } from '#kernel';
-import { flaggedCommand } from '#views';
+import { flaggedCommand } from '#maps';
 import {
   batchCreateTime,
   batchSequence,

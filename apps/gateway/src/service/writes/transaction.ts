@@ -1,6 +1,6 @@
 import type { Offset } from '#kernel';
 import type { PartitionLeader } from '#command-log';
-import type { ApplyResult } from '#views';
+import type { ApplyResult } from '#maps';
 import { encodeGuard, type KeyCondition } from '#wire';
 import { checkCommand, checkCommandCount, recordsOfCommand, type EntryCommand } from '../records/commands.js';
 import type { GatewayLimits } from '../gateway-options.js';

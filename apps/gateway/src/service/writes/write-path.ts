@@ -12,6 +12,7 @@ import {
   type Offset,
   type Rng,
 } from '#kernel';
+import { encodeErasure, type ApplyResult } from '#maps';
 import {
   DEL_IF,
   IDEMPOTENCY_KEY_BYTES_MAX,
@@ -25,14 +26,7 @@ import {
 } from '#wire';
 import type { AppendResult, CommandLog, LogTopic, PartitionLeader, ProducerSessions, Target } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
-import {
-  encodeDiscard,
-  encodeErasure,
-  encodeReplay,
-  type ApplyResult,
-  type DiscardCommand,
-  type ViewQuery,
-} from '#views';
+import { encodeDiscard, encodeReplay, type DiscardCommand, type ViewQuery } from '#views';
 import { EXCEPTIONS, type Admission, type Admitted, type Exception } from './admission.js';
 import { AwaitedResults } from './awaited-results.js';
 import type { ClientLog } from './bound-topics.js';
