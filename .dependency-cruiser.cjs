@@ -38,6 +38,7 @@ const libRules = Object.entries(table).map(([lib, allowed]) => ({
 // The folders of a nested list are one layer, and may import each other.
 const layers = {
   'apps/gateway': [
+    'outlet',
     'rest',
     'native',
     'nest-tcp',
@@ -46,8 +47,11 @@ const layers = {
     'kafka',
     'operations',
     'json',
-    'service',
+    'protocol',
+    'constraints',
+    'transactions',
     'groups',
+    'service',
     'cluster-views',
     'access',
   ],
@@ -71,7 +75,7 @@ const layers = {
   'libs/views': ['package', 'hosts', ['streams', 'derived'], 'projection', 'topics', 'ranges', 'queries', 'boundary'],
 };
 // In these, every folder must have a layer, and no folder imports the files that lie directly in src.
-const fullyLayered = ['libs/maps', 'libs/views'];
+const fullyLayered = ['apps/gateway', 'libs/maps', 'libs/views'];
 // In these, the layers also hold for imports of types. Elsewhere, a type may be imported from a folder above.
 const layersOfTypes = [...fullyLayered, 'apps/materializer'];
 const layerRules = Object.entries(layers).flatMap(([base, ordered]) =>

@@ -3,7 +3,7 @@ import { Access } from '../../apps/gateway/src/access/access.js';
 import { UserAdministration } from '../../apps/gateway/src/access/user-administration.js';
 import { Patterns } from '../../apps/gateway/src/nest-tcp/patterns.js';
 import { operationsOf } from '../../apps/gateway/src/operations/operations.js';
-import { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { blocks, code, linkTo, table } from './markdown.js';
 
 const INTRODUCTION = `A [Nest TCP](../protocols.md#nest-tcp) pattern is \`{cmd}\`. Its payload has the path, query and body of a route as members, and its answer is the route's

@@ -1,6 +1,6 @@
 import { TidelineError, partitionOf, randomBelow, randomChance, toTidelineError, type Offset, type Rng } from '#kernel';
 import { encodeBatch, encodeOp, readAllFound, resultToJson, type FoundEntryMessage, type RecordInput } from '#wire';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import type { OperationInput, OperationOutput } from '../support/linearizability.js';
 import type { Machine } from './machine.js';
 import { TYPED_PREFIX } from './model-of-types.js';

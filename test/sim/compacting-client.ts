@@ -2,7 +2,7 @@ import { META_GROUP, TidelineError, asOffset, randomBelow, randomChance, type Gr
 import type { TopicSpec } from '#cluster';
 import { encodeOp, type RecordInput } from '#wire';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { ask } from './ask.js';
 import { CompactedReadsChecker, DeletedRecordsChecker, ReaderTable } from './checkers/compacted-reads.js';
 import type { Machine } from './machine.js';

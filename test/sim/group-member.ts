@@ -1,7 +1,7 @@
 import { TidelineError, randomBelow, type Rng } from '#kernel';
 import type { GroupAssignment } from '#wire';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { ask } from './ask.js';
 import type { ConsumerGroupChecker } from './checkers/consumer-groups.js';
 import { THINGS } from './place.js';

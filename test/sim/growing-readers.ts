@@ -1,7 +1,7 @@
 import { TidelineError, asOffset, pause, randomBelow, type Rng } from '#kernel';
 import type { GroupAssignment } from '#wire';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import type { StreamPosition } from '../../apps/gateway/src/service/streams/stream-position.js';
 import { ask } from './ask.js';
 import { KeyOrderChecker } from './checkers/key-order.js';

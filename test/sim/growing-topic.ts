@@ -3,7 +3,7 @@ import type { TopicEntry } from '#cluster';
 
 import { encodeOp, resultToJson } from '#wire';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { ask } from './ask.js';
 import { GROWING, SplitsChecker } from './checkers/splits.js';
 import { GrowingReaders } from './growing-readers.js';

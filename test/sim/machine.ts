@@ -1,5 +1,5 @@
 import type { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
-import { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { RoutingViewQuery } from '../../apps/gateway/src/cluster-views/routing-view-query.js';
 import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js';
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';

@@ -1,6 +1,6 @@
 import { randomBelow, randomChance, type Clock, type Rng, type Scheduler } from '#kernel';
 import { FrameType, encodeBatch, encodeFrame, encodeHello, gatewayServiceV1 } from '#wire';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { serveGateway } from '../../apps/gateway/src/native/native-service.js';
 import { DeadlineWheel, FramedConnection, withDefaults, type ByteLink } from '../../libs/net/src/testing/index.js';
 import { EVENTS } from './place.js';

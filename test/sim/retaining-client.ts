@@ -1,7 +1,7 @@
 import { META_GROUP, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
 import type { TopicSpec } from '#cluster';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { ask } from './ask.js';
 import { ChangedRetentionChecker, RETENTION_INVARIANT } from './checkers/changed-retention.js';
 import { EVENTS } from './place.js';

@@ -2,7 +2,7 @@ import { systemMachine } from '#platform';
 import type { Interpreter, Reply } from '#redis';
 import { Access } from '../../apps/gateway/src/access/access.js';
 import { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
-import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../apps/gateway/src/gateway-services.js';
 import { THINGS } from './place.js';
 
 /** The keys of a script. Only `shelf` is declared; the script gets the other keys as arguments, as the scripts of job queues do. */

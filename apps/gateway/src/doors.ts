@@ -3,13 +3,13 @@ import { HealthRegistry, PLATFORM, type Platform } from '#platform';
 import { whenShortOfFiles } from '#storage';
 import { Access } from './access/access.js';
 import { UserAdministration } from './access/user-administration.js';
-import type { Door, Gateway, OpenDoor } from './door.js';
+import type { Door, Gateway, OpenDoor } from './protocol/door.js';
 import { grpcDoor } from './grpc/grpc-door.js';
 import { kafkaDoor } from './kafka/kafka-door.js';
 import { nativeDoor } from './native/native-door.js';
 import { nestTcpDoor } from './nest-tcp/nest-tcp-door.js';
 import { redisDoor } from './redis/redis-door.js';
-import { GatewayServices } from './service/gateway-services.js';
+import { GatewayServices } from './gateway-services.js';
 
 const DOORS = {
   native: nativeDoor,
@@ -19,7 +19,7 @@ const DOORS = {
   kafka: kafkaDoor,
 } satisfies Record<string, Door>;
 
-/** The protocols with ports of their own. REST is on the port of the Nest application (rest/http-endpoint.ts). */
+/** The protocols with ports of their own. REST is on the port of the Nest application (http-endpoint.ts). */
 @Injectable()
 export class Doors implements OnApplicationBootstrap {
   private readonly gateway: Gateway;

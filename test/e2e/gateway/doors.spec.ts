@@ -10,7 +10,7 @@ import { Access } from '../../../apps/gateway/src/access/access.js';
 import { UserAdministration } from '../../../apps/gateway/src/access/user-administration.js';
 import { Patterns } from '../../../apps/gateway/src/nest-tcp/patterns.js';
 import { operationsOf } from '../../../apps/gateway/src/operations/operations.js';
-import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { COMMAND_TABLE } from '../../../apps/gateway/src/redis/commands/command-table.js';
 import { RawRedis, encodeCommand } from '../redis/support/raw-redis.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';

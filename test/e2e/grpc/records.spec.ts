@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
-import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import type { OpenStreams } from '../../../apps/gateway/src/service/streams/open-streams.js';
 import { untilTrue } from '../../support/until-true.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { TidelineError, VIEW_DEFAULTS } from '#kernel';
-import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { untilTrue } from '../../support/until-true.js';
 import type { TestGateway } from '../support/test-gateway.js';
 import { startRedisGateway } from './support/redis-gateway.js';

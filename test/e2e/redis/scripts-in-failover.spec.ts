@@ -8,7 +8,7 @@ import { loadLua } from '#redis';
 import type { ScriptRunRequest } from '#wire';
 import { Access } from '../../../apps/gateway/src/access/access.js';
 import { RedisServer } from '../../../apps/gateway/src/redis/redis-server.js';
-import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { MemoryCommandLog } from '../../../libs/command-log/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';

@@ -16,7 +16,7 @@ const SLOW = { latencyMsMin: 40, latencyMsMax: 60 };
 /** Asks a gateway for the record with the latest log time, as Kafka's clients do. Returns -1 for "no such record". */
 const offsetOfLatestTime = (world: World, { gateway: services }: Machine): number => {
   const request = { topics: [{ name: EVENTS, partitions: [{ partition: 0, timestamp: MAX_TIMESTAMP }] }] };
-  const call = { server: { services }, client: { user: SYSTEM_USER } } as KafkaCall;
+  const call = { server: { services }, client: { user: SYSTEM_USER } } as unknown as KafkaCall;
   let offset: number | undefined;
   void Promise.resolve(listOffsetsHandler.answer(request as never, call)).then((answer) => {
     offset = answer?.topics?.[0].partitions?.[0].offset ?? -1;

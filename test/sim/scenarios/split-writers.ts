@@ -1,7 +1,7 @@
 import { META_GROUP, TidelineError, VIEW_DEFAULTS, partitionOf, randomBelow, type GroupId } from '#kernel';
 import { batchChangesCount, batchIsControl, decodeRecords } from '#wire';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { ask } from '../ask.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';

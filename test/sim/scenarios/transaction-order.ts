@@ -1,6 +1,6 @@
 import type { ProducerAt } from '#groups';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { LastSentOffsetsChecker, type Sending } from '../checkers/last-sent-offsets.js';
 import type { Script } from '../run.js';
 import { oneOf } from '../swarm.js';

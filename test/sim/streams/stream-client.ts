@@ -1,7 +1,7 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
 import type { RecordInput } from '#wire';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
-import type { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { ask } from '../ask.js';
 import type { OrderRead } from '../checkers/drained-reads.js';
 import { oneOf } from '../swarm.js';

@@ -1,5 +1,5 @@
 import { TidelineError, isTidelineError, randomBelow, randomChance, type Rng } from '#kernel';
-import type { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import type { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { ask } from '../ask.js';
 import type { Machine } from '../machine.js';
 import { oneOf } from '../swarm.js';

@@ -10,10 +10,9 @@ import {
 } from '#access';
 import { ClusterMetadata } from '#cluster';
 import type { ClusterAdmin } from '#command-log';
-import { TidelineError, ConcurrencyLimit, type Offset } from '#kernel';
+import { TidelineError, ConcurrencyLimit, type Offset, type Clock, type Scheduler } from '#kernel';
 import type { Subscription } from 'rxjs';
 import type { Machine } from '#platform';
-import type { GatewayTime } from '../service/gateway-options.js';
 import { PasswordAttempts } from './password-attempts.js';
 import type { TokenIssuer } from './token-issuer.js';
 import { Account, type ClosedReason, type DoorName, type Rejection, type RejectionReport, type User } from './user.js';
@@ -34,7 +33,7 @@ export interface Visitor {
 export interface AccessOptions {
   /** The cluster that stores the users. Null if the log is not a Tideline cluster, which means that there are no users. */
   readonly cluster: ClusterAdmin | null;
-  readonly time: GatewayTime;
+  readonly time: { readonly clock: Clock; readonly scheduler: Scheduler };
   readonly pbkdf2?: Machine['pbkdf2'];
   /** Credentials are needed also while there are no users. */
   readonly usersRequired: boolean;

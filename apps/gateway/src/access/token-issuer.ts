@@ -1,7 +1,6 @@
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, type JWTPayload } from 'jose';
 import { AccessRules, type KnownUser } from '#access';
-import { TidelineError, isTidelineError } from '#kernel';
-import type { GatewayTime } from '../service/gateway-options.js';
+import { TidelineError, isTidelineError, type Clock, type Scheduler } from '#kernel';
 import { ProviderKeys } from './provider-keys.js';
 import { Account, type RejectionReport } from './user.js';
 
@@ -54,7 +53,7 @@ export class TokenIssuer {
 
   constructor(
     private readonly options: TokenOptions,
-    private readonly time: GatewayTime,
+    private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
     private readonly refused?: (rejection: RejectionReport) => void,
   ) {
     this.keys = new ProviderKeys(options.jwtIssuer, time.clock);

@@ -3,7 +3,7 @@ import { LEVEL_OF, type Clock, type NodeId, type Scheduler, type TidelineError }
 import { ask } from '#net';
 import { FullHosts, type AskedHosts } from '#views';
 import { memoryServiceV1, type FullHost, type MemoryUse } from '#wire';
-import type { HostMemory } from '../service/writes/host-memory.js';
+import type { HostMemory } from './host-memory.js';
 import type { LocalViews } from './host-calls.js';
 import type { ViewHosts } from './view-hosts.js';
 

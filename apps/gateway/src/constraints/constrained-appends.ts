@@ -13,13 +13,12 @@ import {
   recordInputsOf,
   type RecordInput,
 } from '#wire';
-import type { User } from '../access/user.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import type { Admitted } from '../service/writes/admission.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { ProducedPart } from '../service/writes/record-appends.js';
-import type { ProducedRecords } from '../service/writes/write-path.js';
+import type { ProducedRecords, ConstrainedWrite, ConstrainedWriter } from '../service/writes/write-path.js';
 import type { TopicWrite, WriteOutcome } from '../transactions/transaction-request.js';
 import type { Commit, ConstrainedCommits } from './constrained-commits.js';
 import { digestOf } from '../transactions/request-names.js';
@@ -33,16 +32,6 @@ export interface ConstrainedAppendsParts {
   readonly rng: Rng;
 }
 
-/** A write of the write path. */
-export interface Append<Result> {
-  readonly user: User;
-  readonly idempotencyKey: string | null;
-  /** On the monotonic clock. */
-  readonly deadlineMs: number;
-  /** Appends the records without a round. It is called if no constraint concerns them. */
-  readonly plain: () => Promise<Result>;
-}
-
 const writesOf = (topic: string, records: readonly RecordInput[]): TopicWrite[] =>
   records.map((record) => ({ topic, record }));
 
@@ -52,7 +41,7 @@ const partitionsOf = (records: readonly RecordInput[], count: number): Set<numbe
 const keysAreApart = (): TidelineError => new TidelineError('cross-partition', 'the keys are in different partitions');
 
 /** Gives the write path's appends to a topic with constraints the way through a round, and their usual answers. */
-export class ConstrainedAppends {
+export class ConstrainedAppends implements ConstrainedWriter {
   constructor(private readonly parts: ConstrainedAppendsParts) {}
 
   has(topic: string): boolean {
@@ -66,8 +55,11 @@ export class ConstrainedAppends {
     throw new TidelineError(code, message, { details: { takesKeys: true } });
   }
 
-  /** Appends records of any partitions, all or none. */
-  async inParts(topic: string, records: readonly Admitted[], append: Append<ProducedPart[]>): Promise<ProducedPart[]> {
+  async inParts(
+    topic: string,
+    records: readonly Admitted[],
+    append: ConstrainedWrite<ProducedPart[]>,
+  ): Promise<ProducedPart[]> {
     const { commits } = this.parts;
     const writes = writesOf(topic, records);
     if (!commits.needRound(writes)) return commits.inOrder(writes, append.plain);
@@ -76,8 +68,11 @@ export class ConstrainedAppends {
     return parts.map(({ indexes, records: own }) => ({ indexes, produced: this.producedOf(own) }));
   }
 
-  /** Appends records that stay together in one partition, as a guard and its records must. @throws (rejects) `cross-partition` … */
-  async step(topic: LogTopic, records: readonly Admitted[], append: Append<ProducedRecords>): Promise<ProducedRecords> {
+  async step(
+    topic: LogTopic,
+    records: readonly Admitted[],
+    append: ConstrainedWrite<ProducedRecords>,
+  ): Promise<ProducedRecords> {
     const { commits } = this.parts;
     const writes = writesOf(topic.name, records);
     if (!commits.needRound(writes)) return commits.inOrder(writes, append.plain);
@@ -94,11 +89,10 @@ export class ConstrainedAppends {
     }
   }
 
-  /** Appends a native client's batch. `stated` is the count of partitions by which it was made, if it tells. */
   async encoded(
     { topic: name, partition, stated }: Target & { readonly stated: number | undefined },
     batch: Admitted<Buffer>,
-    append: Omit<Append<AppendResult>, 'idempotencyKey'>,
+    append: Omit<ConstrainedWrite<AppendResult>, 'idempotencyKey'>,
   ): Promise<AppendResult> {
     const { commits, topics } = this.parts;
     const [low, high] = [batchSessionLow(batch), batchSessionHigh(batch)];
@@ -121,7 +115,7 @@ export class ConstrainedAppends {
 
   private commitOf(
     writes: readonly TopicWrite[],
-    { user, idempotencyKey: key, deadlineMs }: Omit<Append<unknown>, 'plain'>,
+    { user, idempotencyKey: key, deadlineMs }: Omit<ConstrainedWrite<unknown>, 'plain'>,
     kind: Commit['kind'],
     digest?: string,
   ): Commit {

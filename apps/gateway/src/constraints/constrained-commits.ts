@@ -14,8 +14,8 @@ import { InvalidRecords, type DeclaredTopics } from '#views';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayTime } from '../service/gateway-options.js';
-import type { SystemServices } from '../service/gateway-services.js';
 import type { ReadPath } from '../service/reads/read-path.js';
+import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { EXCEPTIONS, type Admission } from '../service/writes/admission.js';
 import { needsRound } from '../service/writes/constrained-records.js';
@@ -25,6 +25,7 @@ import type {
   TransactionOutcome,
   TransactionRequest,
 } from '../transactions/transaction-request.js';
+import type { ConstrainedCommitter } from '../transactions/transactor.js';
 import { cascade } from './cascade.js';
 import { changesOf, type Change } from './end-state.js';
 import { GuardedReads } from './guarded-reads.js';
@@ -91,7 +92,7 @@ const refused = (request: TransactionRequest, { code, message, details }: Tideli
  * All attempts have one idempotency key, so at most one commits. A violation goes to the coordinator too, as the request's `refusal`: an
  * earlier copy may have committed, a later one must not, and a caller whose own reads are outdated has to hear of that first.
  */
-export class ConstrainedCommits {
+export class ConstrainedCommits implements ConstrainedCommitter {
   private readonly order = new KeyOrder();
 
   constructor(

@@ -1,12 +1,13 @@
-import type { ClusterAdmin } from '#command-log';
+import type { ClusterAdmin, Beats } from '#command-log';
 import { LEVEL_OF, NO_NODE, nodeStopping, toTidelineError } from '#kernel';
 import { LINEARIZABLE } from '#view-reads';
-import { ConstraintAudit, namesOfConstraints, type Breach, type StoredEntries } from '#views';
+import { ConstraintAudit, namesOfConstraints, type Breach, type StoredEntries, type DeclaredTopics } from '#views';
 import type { NodeProblem } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { GatewayTime } from '../service/gateway-options.js';
+import type { ReadPath } from '../service/reads/read-path.js';
 import { isMissingTopic } from './guarded-reads.js';
-import { shapeOf, shapeProblems } from './topic-shapes.js';
+import { shapeOf, shapeProblems } from '../service/topic-shapes.js';
 
 const LOOK_EVERY_MS = 2_000;
 /** The pause between looks while the constraints wait for a cluster that is starting, or for the first audit. */
@@ -25,7 +26,13 @@ const PAGE = {
   bytesMax: 1024 * 1024,
 } as const;
 
-type StatusParts = Pick<GatewayServices, 'declared' | 'reads' | 'time' | 'problemSources' | 'unreportedProblems'>;
+interface StatusParts {
+  readonly declared: DeclaredTopics;
+  readonly reads: ReadPath;
+  readonly time: GatewayTime;
+  readonly problemSources: Beats['problemSources'];
+  readonly unreportedProblems: Beats['problemSources'];
+}
 
 /** The last audit of all topics. */
 interface Audited {

@@ -4,9 +4,14 @@ import { LEVEL_OF, TidelineError, asOffset, isTidelineError } from '#kernel';
 import { LINEARIZABLE, partitionsOf } from '#view-reads';
 import { deadLetterOriginOf, levelOfMember, type ReplayedLetter } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import type { RecordReader } from '../service/records/record-reader.js';
+import type { RecordsEnd } from '../service/records/records-end.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
 import { ErasedLetters, pageOfLetters } from './erased-letters.js';
 import { recordAt } from './failed-records.js';
+import type { Groups } from './groups.js';
 import { letterIdOf, type Lane, type QueuedLetter, type ReplaySource } from './replay-queue.js';
 
 interface Consumer {
@@ -24,6 +29,16 @@ const endsOf = (cursor: string): Ends => {
   return Object.fromEntries(pairs.map((pair) => [pair![1], Number(pair![2])]));
 };
 
+interface DeadLetterReplaysParts {
+  readonly groups: Groups;
+  readonly topics: TopicDirectory;
+  readonly records: RecordReader;
+  readonly recordsEnd: RecordsEnd;
+  readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
+
 /**
  * Gives a group its dead letters again. They are not appended to their topic, where every other reader would get them too:
  *
@@ -34,12 +49,7 @@ const endsOf = (cursor: string): Ends => {
 export class DeadLetterReplays {
   private readonly erased: ErasedLetters;
 
-  constructor(
-    private readonly parts: Pick<
-      GatewayServices,
-      'groups' | 'topics' | 'records' | 'recordsEnd' | 'level' | 'limits' | 'time'
-    >,
-  ) {
+  constructor(private readonly parts: DeadLetterReplaysParts) {
     this.erased = new ErasedLetters(parts);
   }
 

@@ -2,7 +2,8 @@ import type { LogTopic } from '#command-log';
 import { asOffset, isTidelineError, keyDigest, partitionOf } from '#kernel';
 import { isErasureIn } from '#maps';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { RecordReader } from '../service/records/record-reader.js';
+import type { RecordsEnd } from '../service/records/records-end.js';
 
 const PAGE = { limit: 2_000, maxBytes: 1024 * 1024, waitMs: 0 };
 const LOGS_MAX = 64;
@@ -14,7 +15,10 @@ interface Scanned {
   readonly erasures: Map<string, number>;
 }
 
-type Parts = Pick<GatewayServices, 'records' | 'recordsEnd'>;
+interface Parts {
+  readonly records: RecordReader;
+  readonly recordsEnd: RecordsEnd;
+}
 
 /** Reads a page of a dead-letter topic's records below `end`. Where they are trimmed, the page is empty and leads to the log's start. */
 export const pageOfLetters = (

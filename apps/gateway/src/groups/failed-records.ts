@@ -1,9 +1,8 @@
 import type { GroupProgress, PartitionProgress } from '#api';
 import type { Target } from '#command-log';
 import { asOffset, isTidelineError } from '#kernel';
-import { recordToJson, type LogRecord } from '#wire';
+import { recordToJson, type LogRecord, type JsonCheck } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import type { RecordReader } from '../service/records/record-reader.js';
 
 /** The bytes of records in one description of a group. A record that does not fit is left out. */
@@ -24,12 +23,17 @@ export const recordAt = async (records: RecordReader, target: Target, at: number
 
 const withMember = (json: string, name: string, value: string): string => `${json.slice(0, -1)},"${name}":${value}}`;
 
+interface FailedRecordsParts {
+  readonly records: RecordReader;
+  jsonCheckOf(name: string): JsonCheck;
+}
+
 /**
  * Returns a group's description as JSON text, with the record of each failure whose error the user may see. The record is inserted as text,
  * so that its numbers keep every digit.
  */
 export const withFailedRecords = async (
-  services: Pick<GatewayServices, 'records' | 'jsonCheckOf'>,
+  services: FailedRecordsParts,
   { partitions, ...group }: GroupProgress,
 ): Promise<string> => {
   let roomBytes = RECORDS_BYTES_MAX;

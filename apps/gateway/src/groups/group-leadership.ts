@@ -2,8 +2,8 @@ import { ANNOUNCE_EVERY_MS, answerRelayed, type CommandLog, type GroupCalls, typ
 import { THIS_PROGRAM } from '#kernel';
 import type { TermLeadership } from '#groups';
 import type { GatewayTime } from '../service/gateway-options.js';
+import type { SystemServices } from '../service/system-services.js';
 import { hasGateway, type GatewayPeers } from './gateway-peers.js';
-import type { SystemServices } from '../service/gateway-services.js';
 
 export interface LeadershipParts extends Pick<LogPorts, 'cluster' | 'roster' | 'localNode'> {
   readonly system: SystemServices;

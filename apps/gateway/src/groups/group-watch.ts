@@ -2,7 +2,10 @@ import type { GroupProgress, PartitionProgress } from '#api';
 import { LEVEL_OF, birthOf } from '#kernel';
 import { levelOfMember } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
+import type { Groups } from './groups.js';
 import { isAtBirth } from './held-children.js';
 import type { Setback, Stall } from './setbacks.js';
 import { stillHolds } from './stuck-partitions.js';
@@ -33,6 +36,14 @@ interface Watched {
 const nameOf = ({ topicId, partition, committedOffset }: Omit<Stall, 'kind' | 'group' | 'sinceMs'>): string =>
   `${topicId}/${partition}/${committedOffset}`;
 
+interface GroupWatchParts {
+  readonly groups: Groups;
+  readonly topics: TopicDirectory;
+  readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
+
 /**
  * Looks at all groups while this gateway coordinates them. It keeps their progress for the metrics, notes the partitions in which members
  * commit nothing although records wait, and deletes the setbacks that no longer hold. Kafka's consumers report no failures, so only this
@@ -45,7 +56,7 @@ export class GroupWatch {
   private isLooking = false;
   private cancelNext = (): void => undefined;
 
-  constructor(private readonly parts: Pick<GatewayServices, 'groups' | 'topics' | 'level' | 'limits' | 'time'>) {}
+  constructor(private readonly parts: GroupWatchParts) {}
 
   start(): void {
     const { time, limits } = this.parts;

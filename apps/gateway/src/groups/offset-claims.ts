@@ -3,8 +3,8 @@ import { placeName, stillCounts, type GroupCommits, type PartitionOfTopic, type 
 import type { Consistency } from '#view-reads';
 import { encodeOp } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { SystemServices } from '../service/gateway-services.js';
 import type { EntryCommand } from '../service/records/commands.js';
+import type { SystemServices } from '../service/system-services.js';
 
 /*
  * A group's claims (libs/groups/src/transactions/pending-offsets.ts) in the groups topic:

@@ -2,8 +2,8 @@ import { GROUPS_TOPIC, NO_OFFSET, TidelineError, type Offset } from '#kernel';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
 import { encodeOp, type EntryCondition, type Result } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { SystemServices } from '../service/gateway-services.js';
 import type { EntryCommand } from '../service/records/commands.js';
+import type { SystemServices } from '../service/system-services.js';
 
 /*
  * The dead letters that a group is to get again, in the groups topic:

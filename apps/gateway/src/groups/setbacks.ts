@@ -5,7 +5,7 @@ import { FAILURE_CHARS_MAX, type FailureReport } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayTime } from '../service/gateway-options.js';
-import type { SystemServices } from '../service/gateway-services.js';
+import type { SystemServices } from '../service/system-services.js';
 import type { ReplayQueue } from './replay-queue.js';
 import { partitionName } from './view-group-store.js';
 
@@ -21,12 +21,12 @@ import { partitionName } from './view-group-store.js';
  */
 const PREFIX = 'f/';
 
-interface Place extends PartitionOfTopic {
+interface PartitionOfGroup extends PartitionOfTopic {
   readonly group: string;
 }
 
 export interface Failure
-  extends Place, Pick<FailureReport, 'offset' | 'series' | 'error' | 'stack' | 'hasStopped' | 'letterId'> {
+  extends PartitionOfGroup, Pick<FailureReport, 'offset' | 'series' | 'error' | 'stack' | 'hasStopped' | 'letterId'> {
   readonly kind: 'failure' | 'replay';
   /** The attempts of all series, and those of the series before the last. */
   readonly attempts: number;
@@ -36,7 +36,7 @@ export interface Failure
   readonly lastMs: number;
 }
 
-export interface Stall extends Place {
+export interface Stall extends PartitionOfGroup {
   readonly kind: 'stall';
   readonly committedOffset: number | null;
   readonly sinceMs: number;
@@ -50,7 +50,7 @@ export type Setback = (Failure | Stall) & {
 
 const prefixOf = (group: string): string => `${PREFIX}${group.length}/${group}/`;
 
-const setbackKey = (of: Place & Pick<Setback, 'kind'>): Buffer =>
+const setbackKey = (of: PartitionOfGroup & Pick<Setback, 'kind'>): Buffer =>
   Buffer.from(`${prefixOf(of.group)}${partitionName(of)}/${of.kind}`);
 
 /** Stores the failures that consumers report, and the stalls that the coordinator sees. */

@@ -14,7 +14,7 @@ import {
 import type { Consistency } from '#view-reads';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/records/commands.js';
-import type { SystemServices } from '../service/gateway-services.js';
+import type { SystemServices } from '../service/system-services.js';
 import { claimsKey, endOfClaims } from './offset-claims.js';
 
 /** How long an empty group and its offsets are kept. */

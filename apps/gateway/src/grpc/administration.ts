@@ -3,7 +3,7 @@ import { requestCheck } from '../json/request-schema.js';
 import { clusterOperations } from '../operations/cluster.js';
 import type { AnyOperation } from '../operations/operation.js';
 import { topicOperations } from '../operations/topics.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { Message } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
 
@@ -29,7 +29,7 @@ const nodeMessage = (node: Message): Message => ({
 });
 
 /** The topic and cluster methods, which run REST's operations. */
-export const administrationMethods = (services: GatewayServices): Methods => {
+export const administrationMethods = (services: ProtocolServices): Methods => {
   const operations: readonly AnyOperation[] = [...topicOperations(services), ...clusterOperations(services)];
   const answerOf = (id: string) => {
     const { body, run } = operations.find((operation) => operation.id === id)!;

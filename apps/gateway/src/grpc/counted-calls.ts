@@ -1,7 +1,7 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { status, type ServerInterceptingCall, type ServerInterceptor } from '@grpc/grpc-js';
 import { toTidelineError, type TidelineError } from '#kernel';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { errorAnswer } from './status.js';
 
 /** The private members of grpc-js's call that hold its memory. No public interface gives them; the tests of limits fail if they change. */
@@ -12,7 +12,7 @@ interface CallInternals {
 
 /** Puts the requests, unpacked messages and unread answers of gRPC calls under the budget of requests. */
 export const countedCalls =
-  ({ arrivals, memory, limits }: GatewayServices): ServerInterceptor =>
+  ({ arrivals, memory, limits }: ProtocolServices): ServerInterceptor =>
   (_method, call) => {
     const internals = call as unknown as CallInternals;
     const { stream } = internals;

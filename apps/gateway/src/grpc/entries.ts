@@ -6,10 +6,10 @@ import type { KeyCondition } from '#wire';
 import { reject, text, wholeNumber } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, scanOf, scanParameters, tagOf } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { checkTtlMs, opOfJson } from '../service/records/record-json.js';
 import { checkIdempotencyKey, type WriteAcks, type WriteOptions } from '../service/writes/write-path.js';
 import {
@@ -71,7 +71,7 @@ export const keyConditionOf = (given: GivenCondition, limits: GatewayLimits): Ke
   condition: conditionOf(given) ?? reject('conditions', 'have ifMatch or ifNoneMatch'),
 });
 
-export const entryMethods = (services: GatewayServices): Methods => {
+export const entryMethods = (services: ProtocolServices): Methods => {
   const { reads, writes, limits } = services;
   const tag = text('An offset, or *');
   const entry = { view: name, ...keyFields };

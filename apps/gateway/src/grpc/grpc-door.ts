@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { listenForSockets, type Door } from '../door.js';
+import { listenForSockets, type Door } from '../protocol/door.js';
 import type { GrpcServer } from './grpc-server.js';
 
 /** Returns an empty SETTINGS frame, with which a server must begin, and GOAWAY with ENHANCE_YOUR_CALM and the reason (RFC 9113 §6.8). */

@@ -15,7 +15,7 @@ import { ReflectionService } from '@grpc/reflection';
 import { toTidelineError, nodeStopping } from '#kernel';
 import { credentialsOf } from '../access/authorization.js';
 import type { User } from '../access/user.js';
-import type { Gateway } from '../door.js';
+import type { Gateway } from '../protocol/door.js';
 import { reserving } from '../service/memory/reserving.js';
 import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { administrationMethods } from './administration.js';

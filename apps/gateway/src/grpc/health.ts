@@ -1,6 +1,6 @@
 import { status, type ServerUnaryCall, type ServerWritableStream, type sendUnaryData } from '@grpc/grpc-js';
 import type { HealthRegistry } from '#platform';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { errorAnswer } from './status.js';
 
 interface HealthRequest {
@@ -16,7 +16,7 @@ const WATCH_EVERY_MS = 1000;
 /** `grpc.health.v1.Health` reports the result of `/readyz` for the node and for each of its services. */
 export const healthService = (
   health: HealthRegistry,
-  { streams, time }: GatewayServices,
+  { streams, time }: ProtocolServices,
   known: ReadonlySet<string>,
 ) => {
   const statusOf = async ({ service = '' }: HealthRequest): Promise<HealthAnswer> => {

@@ -1,12 +1,12 @@
 import { fetchParameters } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { parseStart } from '../service/streams/stream-position.js';
 import { writeFields, writeOptionsOf } from './entries.js';
 import { appliedMessage, listOf, messageCheck, name, recordMessage, recordOf, type GivenRecord } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
 
-export const recordMethods = ({ writes, records, limits }: GatewayServices): Methods => {
+export const recordMethods = ({ writes, records, limits }: ProtocolServices): Methods => {
   const checkAppend = messageCheck({ topic: name, records: listOf<GivenRecord>(), ...writeFields });
   const checkRead = messageCheck({ topic: name, ...fetchParameters(limits) });
   return {

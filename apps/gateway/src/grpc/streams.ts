@@ -1,8 +1,8 @@
 import { Metadata, type ServerWritableStream } from '@grpc/grpc-js';
 import type { User } from '../access/user.js';
 import { tailOf, tailParameters, watchOf, watchParameters } from '../json/requests.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import type { StreamReader } from '../service/streams/reader-stream.js';
 import { formatPosition } from '../service/streams/stream-position.js';
 import type { TailedRecord } from '../service/streams/tail-stream.js';
@@ -27,7 +27,7 @@ export type Streams = Readonly<Record<string, (user: User, request: Message) => 
 const withPosition = ({ after, ...rest }: Message): Message => ({ ...rest, ...(after ? { lastEventId: after } : {}) });
 
 /** The server-streaming methods. */
-export const streamMethods = (services: GatewayServices): Streams => {
+export const streamMethods = (services: ProtocolServices): Streams => {
   const checkTail = messageCheck({ topic: name, ...tailParameters });
   const checkWatch = messageCheck({ view: name, ...watchParameters });
   return {

@@ -1,6 +1,6 @@
 import { reject } from '../json/request-schema.js';
 import { consumedSchema, topicWritesOf, transactionMembers } from '../json/transaction-body.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import { keyConditionOf, writeFields, type GivenCondition } from './entries.js';
 import { appliedMessage, listOf, messageCheck, recordOf, type GivenRecord } from './messages.js';
@@ -15,7 +15,7 @@ const withTopic = <Item extends { readonly topic?: string }>(item: Item): Item &
   topic: item.topic || reject('topic', 'is needed'),
 });
 
-export const transactionMethods = ({ transactor, limits }: GatewayServices): Methods => {
+export const transactionMethods = ({ transactor, limits }: ProtocolServices): Methods => {
   const check = messageCheck({
     conditions: listOf<{ readonly topic?: string; readonly condition?: GivenCondition }>(),
     commands: listOf<{ readonly topic?: string; readonly record?: GivenRecord }>(),

@@ -3,9 +3,9 @@ import type { ApplyResult } from '#maps';
 import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ArchivePage } from '#views';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson, type JsonCheck } from '#wire';
-import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntrySearchPage } from '../service/reads/entry-search.js';
 import type { EntryRead, ScanRead } from '../service/reads/read-path.js';
 import {
@@ -149,7 +149,7 @@ export const archiveToJson = async ({ entries, cursor }: ArchivePage, isJson: Js
 export const deadLettersToJson = async (
   events: readonly ListedDeadLetter[],
   cursor: string | null,
-  services: GatewayServices,
+  services: Pick<ProtocolServices, 'jsonCheckOf'>,
 ): Promise<string> =>
   `{"events":${await arrayToJson(events, (event) => parkedEventToJson(event, services.jsonCheckOf(event.source?.topic ?? '')))},"cursor":${JSON.stringify(cursor)}}`;
 

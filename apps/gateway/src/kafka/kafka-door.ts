@@ -1,5 +1,5 @@
 import { formatAddress } from '#platform';
-import { listenForSockets, type Door } from '../door.js';
+import { listenForSockets, type Door } from '../protocol/door.js';
 import { gatewayBrokerId } from './brokers.js';
 import { KafkaServer } from './kafka-server.js';
 

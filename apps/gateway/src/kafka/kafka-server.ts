@@ -3,7 +3,7 @@ import { Logger } from '@nestjs/common';
 import { seldom } from '#platform';
 import type { ClusterDescription } from '#command-log';
 import type { Access } from '../access/access.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { Brokers, NO_BROKER, type Broker } from './brokers.js';
 import { RecordTimes } from './record-times.js';
 import { FirstDescription } from './first-description.js';
@@ -36,7 +36,7 @@ export class KafkaServer {
   private readonly warn: (line: string) => void;
 
   constructor(
-    readonly services: GatewayServices,
+    readonly services: ProtocolServices,
     readonly access: Access,
   ) {
     this.warn = seldom(services.time.clock, (line) => new Logger('kafka').warn(line));

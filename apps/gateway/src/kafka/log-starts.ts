@@ -1,6 +1,6 @@
 import type { Target } from '#command-log';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 
 const FRESH_MS = 1_000;
 const UNKNOWN = -1;
@@ -16,7 +16,7 @@ export class LogStarts {
   private readonly known = new Map<string, Promise<number>>();
   private clearedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly services: Pick<GatewayServices, 'records' | 'time'>) {}
+  constructor(private readonly services: Pick<ProtocolServices, 'records' | 'time'>) {}
 
   /** Resolves with −1 if the partition does not answer. */
   of(target: Target): Promise<number> {

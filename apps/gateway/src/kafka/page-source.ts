@@ -3,7 +3,7 @@ import type { FetchResult, Target } from '#command-log';
 import { gzipBatch } from '#kafka';
 import { endOfMarkers } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { compresses, usesAppendTime } from './config-table.js';
 import { endMarker } from './end-marker.js';
 import { fetchedBatches, type FetchedBatch } from './fetched-batches.js';
@@ -27,7 +27,7 @@ export interface PageLimits {
 export class PageSource {
   private readonly compressions = new ConcurrencyLimit(COMPRESSIONS_MAX);
 
-  constructor(private readonly services: Pick<GatewayServices, 'records' | 'recordsEnd' | 'topics'>) {}
+  constructor(private readonly services: Pick<ProtocolServices, 'records' | 'recordsEnd' | 'topics'>) {}
 
   /** @throws (rejects) `offset-out-of-range` · `unknown-topic` … */
   async read(target: Target, from: Offset, limits: PageLimits): Promise<FetchedPage> {

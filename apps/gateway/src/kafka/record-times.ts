@@ -2,7 +2,7 @@ import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
 import type { Target } from '#command-log';
 import { RecordCursor, forEachBatch } from '#wire';
 import type { User } from '../access/user.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 
 /** The log is scanned in chunks of this many offsets, and the greatest timestamp of each whole chunk is cached. */
 export const CHUNK_OFFSETS = 16_384;
@@ -34,7 +34,7 @@ interface Range {
 export class RecordTimes {
   private readonly greatest = new Map<string, number>();
 
-  constructor(private readonly services: Pick<GatewayServices, 'records' | 'recordsEnd' | 'topics' | 'time'>) {}
+  constructor(private readonly services: Pick<ProtocolServices, 'records' | 'recordsEnd' | 'topics' | 'time'>) {}
 
   /** Returns the first record whose timestamp is at or after `time`. @throws (rejects) TidelineError `timeout` · as a fetch */
   async firstAtOrAfter(user: User, target: Target, time: number): Promise<TimedRecord | null> {

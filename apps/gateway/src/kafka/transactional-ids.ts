@@ -3,7 +3,7 @@ import { TidelineError, isTidelineError } from '#kernel';
 import { checkPartition } from '#view-reads';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { checkUnbound } from '../service/writes/bound-topics.js';
 import { KafkaError, KafkaRefusal } from './errors.js';
 
@@ -15,7 +15,7 @@ export class TransactionalIds {
   /** A producer id that each transactional id has had. No other transactional id ever gets it. */
   private readonly producerIds = new Map<string, number>();
 
-  constructor(private readonly services: Pick<GatewayServices, 'topics' | 'transactions'>) {}
+  constructor(private readonly services: Pick<ProtocolServices, 'topics' | 'transactions'>) {}
 
   /**
    * A user may use a transactional id if it may write a topic of that name.

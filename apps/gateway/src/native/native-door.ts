@@ -1,5 +1,5 @@
 import { GATEWAY_STREAMS_MAX, type Hello } from '#net';
-import { clientWatchOf, type Door } from '../door.js';
+import { clientWatchOf, type Door } from '../protocol/door.js';
 import { serveGateway } from './native-service.js';
 
 /** The native protocol, used by the TypeScript client and the command line. */

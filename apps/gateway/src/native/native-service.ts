@@ -31,8 +31,8 @@ import {
 import { Observable, takeUntil } from 'rxjs';
 import type { Access } from '../access/access.js';
 import { positionOf } from '../groups/group-offsets.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { backupSourceFor } from '../service/backup-source.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
 import { outlineOf } from '../service/schema-outline.js';
 import { checkRecord } from '../service/records/record-json.js';
@@ -75,7 +75,12 @@ const withPlaces = <Page extends { readonly entries: readonly PagedEntry[] }>(pa
  * Answers a user's requests over the native protocol (libs/wire gateway-service-v1.ts). Batches pass through as they were encoded.
  * `level` is that of the client, and `released` serves those before 0.3.0.
  */
-const serveUser = (services: GatewayServices, user: User, level: number, older: ReleasedClients): ConnectionHandler => {
+const serveUser = (
+  services: ProtocolServices,
+  user: User,
+  level: number,
+  older: ReleasedClients,
+): ConnectionHandler => {
   const released = level < LEVEL_OF.splits ? older : null;
   const { groups, limits, reads, records, writes, topics, streams } = services;
   const inKnownTerms = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
@@ -234,7 +239,7 @@ class UserResponder implements Responder {
 
 /** Answers the requests of native clients. A connection is a guest's until it has logged in. */
 export const serveGateway = (
-  services: GatewayServices,
+  services: ProtocolServices,
   access: Pick<Access, 'guest' | 'identify'>,
 ): ConnectionHandler => {
   const users = new WeakMap<Connection, User>();
@@ -306,7 +311,7 @@ const serveChanges = async (starting: Promise<ChangeStream>, producer: StreamPro
 
 /** Collects events into items. An item is sent when it is full or the turn of the event loop ends, provided that there is credit. */
 const serveWatch = async (
-  services: GatewayServices,
+  services: ProtocolServices,
   user: User,
   request: GatewayWatchRequest,
   producer: StreamProducer,

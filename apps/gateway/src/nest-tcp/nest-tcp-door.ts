@@ -1,6 +1,6 @@
 import type { AddressInfo } from 'node:net';
 import { TidelineJsonTcpServer } from '#net/nest';
-import { clientWatchOf, type Door } from '../door.js';
+import { clientWatchOf, type Door } from '../protocol/door.js';
 import { operationsOf } from '../operations/operations.js';
 import { Patterns } from './patterns.js';
 

@@ -12,8 +12,8 @@ import { recordsOfJson } from '../json/records-body.js';
 import { parameters, reject, requestCheck, text, type Given } from '../json/request-schema.js';
 import { tag, tagOf, tailOf, tailParameters, watchOf, watchParameters } from '../json/requests.js';
 import { namesIn, type AnyOperation, type Taken } from '../operations/operation.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { writeCondition } from '../service/records/entry-precondition.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { reserving } from '../service/memory/reserving.js';
 import { recordOfJson } from '../service/records/record-json.js';
 import { formatPosition } from '../service/streams/stream-position.js';
@@ -52,7 +52,7 @@ export class Patterns {
   private readonly users = new WeakMap<object, User>();
 
   constructor(
-    private readonly services: GatewayServices,
+    private readonly services: ProtocolServices,
     private readonly access: Access,
     operations: readonly AnyOperation[],
   ) {

@@ -15,7 +15,7 @@ import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
 import { array, boolean, integer, json, orNull, object, ref, string } from '../json/answer-schemas.js';
 import { parameters, text as textParameter, wholeNumber } from '../json/request-schema.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;
@@ -25,7 +25,13 @@ const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
 /** Operations that describe the cluster and manage its nodes. */
-export const clusterOperations = ({ administration, groups, topics, ownNode, unreportedProblems }: GatewayServices) => {
+export const clusterOperations = ({
+  administration,
+  groups,
+  topics,
+  ownNode,
+  unreportedProblems,
+}: ProtocolServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
     const [status, ...more] = await Promise.all([

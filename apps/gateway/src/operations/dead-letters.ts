@@ -15,8 +15,8 @@ import {
 import { deadLettersToJson } from '../json/answers.js';
 import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
 import { cursor } from '../json/requests.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { discardAll, discardOne, knownDeadLetter, deadLetterAt } from '../service/dead-letters.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { skipStoppedCalls } from '../service/skips.js';
 import { formatPosition, parsePosition } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
@@ -36,7 +36,7 @@ const answerForAll = (name: string, effect: string) =>
   );
 
 /** Operations that list, replay and discard skipped events, and list left-out rows. */
-export const deadLetterOperations = (services: GatewayServices) => {
+export const deadLetterOperations = (services: ProtocolServices) => {
   const { reads, writes, topics, limits } = services;
   const leftOf = async (user: User, view: string): Promise<{ deadLetters: number; more: boolean }> => {
     const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });

@@ -24,7 +24,7 @@ import {
 import { commandToJson, historyToJson, readToJson, writtenToJson } from '../json/answers.js';
 import { flag, parameters, reject, text, wholeNumberOr } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, momentOf, ttlMsOf } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { EntryRead } from '../service/reads/read-path.js';
 import { opOfJson } from '../service/records/record-json.js';
 import type { EntryWrite } from '../service/writes/write-path.js';
@@ -75,7 +75,7 @@ class EntryAnswer implements Answer {
 }
 
 /** Operations on entries. A value is stored and returned as the bytes that were sent, with their content type. */
-export const entryOperations = (services: GatewayServices) => {
+export const entryOperations = (services: ProtocolServices) => {
   const { reads, writes, history, limits } = services;
   const readEntry = (user: User, query: EntryAsked): Promise<EntryRead> => {
     const { view, key, at, archived } = query;

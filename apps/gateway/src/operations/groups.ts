@@ -6,12 +6,12 @@ import { withFailedRecords } from '../groups/failed-records.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import { array, done, integer, json, object, pageOf, ref } from '../json/answer-schemas.js';
 import { flag, parameters, text, wholeNumber } from '../json/request-schema.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
 /** Operations that describe, reset and delete consumer groups, and replay their dead letters. */
-export const groupOperations = (services: GatewayServices) => {
+export const groupOperations = (services: ProtocolServices) => {
   const { groups, records, recordsEnd, replays, topics } = services;
   const offsetOf = async (user: User, place: TopicPartition, start: StreamStart): Promise<number> => {
     if (start.kind === 'earliest') return records.earliest(user, place);

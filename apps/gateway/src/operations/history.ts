@@ -4,11 +4,11 @@ import { asNodeId } from '#kernel';
 import { seriesOf } from '#platform';
 import { array, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import { parameters, text, wholeNumber } from '../json/request-schema.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
 /** Operations on the metrics that a node keeps of its last hour. */
-export const historyOperations = ({ administration }: GatewayServices) => [
+export const historyOperations = ({ administration }: ProtocolServices) => [
   operation({
     id: 'getHistory',
     route: 'GET /v1/history',

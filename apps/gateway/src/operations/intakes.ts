@@ -1,6 +1,6 @@
 import type { AcceptedGaps, IntakeChange } from '#api';
 import { array, json, object, string } from '../json/answer-schemas.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
 const changed = (description: string) => ({ 200: json(description, object({ topics: array(string) })) });
@@ -10,7 +10,7 @@ const REMOVAL =
   'With the last topic of PostgreSQL, its slot is dropped, and so is a publication that the role owns.';
 
 /** Operations that change what an intake follows, or let an outlet go on. `GET /v1/cluster` and the topics' descriptions show its state. */
-export const intakeOperations = ({ intakes, outletStates }: GatewayServices) => [
+export const intakeOperations = ({ intakes, outletStates }: ProtocolServices) => [
   operation({
     id: 'acceptGap',
     route: 'POST /v1/topics/:topic/intake/accept-gap',

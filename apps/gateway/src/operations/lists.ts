@@ -7,7 +7,7 @@ import { foundEntriesToJson, matchesToJson, scanToJson } from '../json/answers.j
 import { parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { consistencyAsked, consistencyParameters, cursor, scanOf, scanParameters } from '../json/requests.js';
 import { entryFilterOf, entryFilterParameters } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { ReadPosition } from '../service/reads/read-path.js';
 import { operation, type Answer } from './operation.js';
 
@@ -29,7 +29,7 @@ const stateOf = (positions: readonly ReadPosition[]): Pick<Answer, 'reflects' | 
 const anything = (description: string) => Type.Optional(Type.Unknown({ description }));
 
 /** Operations that list the entries of a view. */
-export const listOperations = (services: GatewayServices) => {
+export const listOperations = (services: ProtocolServices) => {
   const { reads, limits } = services;
   return [
     operation({

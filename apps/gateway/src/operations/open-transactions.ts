@@ -3,7 +3,7 @@ import type { ListedTransaction, TransactionAbort, TransactionList } from '#api'
 import type { PlacedTransaction } from '#command-log';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import { parameters } from '../json/request-schema.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
 /** Rounds are left out: they have no id, and the coordinator ends them by itself. */
@@ -31,7 +31,7 @@ const listedTransaction = object({
 });
 
 /** Operations that list and abort Kafka's transactions. */
-export const openTransactionOperations = ({ transactions }: GatewayServices) => [
+export const openTransactionOperations = ({ transactions }: ProtocolServices) => [
   operation({
     id: 'listTransactions',
     route: 'GET /v1/transactions',

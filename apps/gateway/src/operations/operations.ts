@@ -1,5 +1,5 @@
 import type { UserAdministration } from '../access/user-administration.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { clusterOperations } from './cluster.js';
 import { deadLetterOperations } from './dead-letters.js';
 import { entryOperations } from './entries.js';
@@ -18,7 +18,7 @@ import { userOperations } from './users.js';
 import { viewOperations } from './views.js';
 
 /** Returns all request-response operations. Streams are registered separately. */
-export const operationsOf = (services: GatewayServices, users: UserAdministration): readonly AnyOperation[] => [
+export const operationsOf = (services: ProtocolServices, users: UserAdministration): readonly AnyOperation[] => [
   ...entryOperations(services),
   ...listOperations(services),
   ...transactionOperations(services),

@@ -3,12 +3,12 @@ import { array, dataHeaders, integers, json, object, pageOf, progress, ref, sent
 import { appendedOf, isUnacknowledged, pageToJson, searchToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { acks, fetchParameters, searchOf, searchParameters } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { parseStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
 /** Records of a topic: appended, read page by page, and searched. */
-export const recordOperations = (services: GatewayServices) => {
+export const recordOperations = (services: ProtocolServices) => {
   const { limits, writes, records, topics, search } = services;
   return [
     operation({

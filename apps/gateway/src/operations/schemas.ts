@@ -3,7 +3,7 @@ import type { RecordsCheck, TopicSchemas } from '#api';
 import { isTidelineError } from '#kernel';
 import { checkWrite, misfitsOfValue, withinSchemas, type Misfit } from '#views';
 import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
 import { EXCEPTIONS } from '../service/writes/admission.js';
 import { operation } from './operation.js';
@@ -12,7 +12,7 @@ import { operation } from './operation.js';
 const ISSUES_MAX = 20;
 
 /** Operations that describe the schemas of declared topics, and try records against them. */
-export const schemaOperations = ({ declared, topics, admission }: GatewayServices) => [
+export const schemaOperations = ({ declared, topics, admission }: ProtocolServices) => [
   operation({
     id: 'getTopicSchemas',
     route: 'GET /v1/topics/:topic/schemas',

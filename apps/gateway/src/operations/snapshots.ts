@@ -4,7 +4,7 @@ import type { SnapshotInfo } from '#views';
 import { array, integer, json, object, ref, string } from '../json/answer-schemas.js';
 import { parameters, reject, text, wholeNumber } from '../json/request-schema.js';
 import { partition } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
 const snapshots = object({ snapshots: array(ref('Snapshot')) });
@@ -14,7 +14,7 @@ const toJson = (infos: readonly SnapshotInfo[]): SnapshotList => ({
 });
 
 /** Operations that list, create and restore the snapshots of a view. */
-export const snapshotOperations = ({ administration }: GatewayServices) => [
+export const snapshotOperations = ({ administration }: ProtocolServices) => [
   operation({
     id: 'listSnapshots',
     route: 'GET /v1/views/:view/snapshots',

@@ -15,7 +15,7 @@ import type { User } from '../access/user.js';
 import { array, done, integers, json, object, ref, integer, orNull, string } from '../json/answer-schemas.js';
 import { parameters, reject, wholeNumber } from '../json/request-schema.js';
 import { keyEncoding, keyOf } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { parseStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
@@ -140,7 +140,7 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-export const topicOperations = ({ topics, records, deletion, intakes, limits }: GatewayServices) => {
+export const topicOperations = ({ topics, records, deletion, intakes, limits }: ProtocolServices) => {
   const describe = async (user: User, name: string) => {
     user.know(name);
     const [topic] = await topics.describeTopics(user, name);

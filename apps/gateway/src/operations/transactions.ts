@@ -4,10 +4,10 @@ import { transactionToJson, outcomeToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { conditionsSchema, transactionOf } from '../json/requests.js';
 import { transactionMembers, transactionRequestOf } from '../json/transaction-body.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
-export const transactionOperations = ({ writes, transactor, limits }: GatewayServices) => [
+export const transactionOperations = ({ writes, transactor, limits }: ProtocolServices) => [
   operation({
     id: 'transactAcrossTopics',
     route: 'POST /v1/transactions',

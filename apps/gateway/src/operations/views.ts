@@ -8,7 +8,7 @@ import { array, json, object, pageOf, ref } from '../json/answer-schemas.js';
 import { archiveToJson } from '../json/answers.js';
 import { flag, parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { keyEncoding, keyOf, timeOf } from '../json/requests.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
 const ARCHIVE_LIMIT_MAX = 1000;
@@ -40,7 +40,7 @@ const projectionToJson = (
 ) => ({ ...(stats && statsToJson(stats, health)), ...description, kind: 'projection' as const });
 
 /** Operations that describe views and query their archives. */
-export const viewOperations = (services: GatewayServices) => {
+export const viewOperations = (services: ProtocolServices) => {
   const { reads, topics, administration, limits } = services;
 
   const list = async (user: User) => {

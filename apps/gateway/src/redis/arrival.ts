@@ -11,9 +11,9 @@ import type { LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#maps';
 import type { Reply } from '#redis';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { EXCEPTIONS, type Admitted, type Allowed } from '../service/writes/admission.js';
 import { RESULTS_BYTES_TOGETHER } from '../service/writes/awaited-results.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { readOnePage, readAtOnePosition } from '../service/reads/long-reads.js';
 import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/writes/write-path.js';
@@ -62,7 +62,7 @@ export class Arrival {
   private replied = 0;
 
   constructor(
-    private readonly services: GatewayServices,
+    private readonly services: ProtocolServices,
     private readonly user: User,
     private readonly database: LogTopic,
     private readonly session: Pick<RedisSession, 'readOnly' | 'writtenTo' | 'server'>,
@@ -199,7 +199,7 @@ class PartitionCommands {
   private answersError: Reply | null = null;
 
   constructor(
-    private readonly services: GatewayServices,
+    private readonly services: ProtocolServices,
     private readonly user: User,
     private readonly view: string,
     private readonly partition: number,

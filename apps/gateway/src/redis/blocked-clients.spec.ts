@@ -2,13 +2,13 @@ import { expect, test } from '@jest/globals';
 import type { LogTopic } from '#command-log';
 import { NEVER, Subject } from 'rxjs';
 import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { BlockedClients } from './blocked-clients.js';
 import type { RedisSession } from './redis-session.js';
 
 test('a client that is rejected for blocking on too many keys does not use up the limit for others', async () => {
   const scheduler = { after: () => () => undefined };
-  const services = { reads: { puts: () => NEVER }, time: { scheduler } } as unknown as GatewayServices;
+  const services = { reads: { puts: () => NEVER }, time: { scheduler } } as unknown as ProtocolServices;
   const blocked = new BlockedClients(services);
   const waitFor = (...keys: readonly string[]) =>
     blocked.wait({
@@ -27,7 +27,7 @@ const setUp = () => {
   const blocked = new BlockedClients({
     reads: { puts: () => puts },
     time: { scheduler: time },
-  } as unknown as GatewayServices);
+  } as unknown as ProtocolServices);
   const ended: string[] = [];
   const block = (name: string, isServed: () => boolean, options: { onlyReads?: boolean; timeoutMs?: number }): void =>
     void blocked

@@ -2,7 +2,7 @@ import { TidelineError } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Subscription } from 'rxjs';
 import type { Reply } from '#redis';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { errorReply } from './errors.js';
 import { restartingWatch } from './restarting-watch.js';
 import type { RedisSession } from './redis-session.js';
@@ -76,7 +76,7 @@ export class BlockedClients {
   private readonly keys = new Map<string, AwaitedKey>();
   private readonly waiting = new Map<RedisSession, Waiting>();
 
-  constructor(private readonly services: GatewayServices) {}
+  constructor(private readonly services: ProtocolServices) {}
 
   get count(): number {
     return this.waiting.size;

@@ -3,7 +3,7 @@ import type { ApplyResult } from '#maps';
 import type { Reply } from '#redis';
 import { keysOfRecord, type KeyCommand } from '#wire';
 import { User } from '../access/user.js';
-import { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { readAtOnePosition, type CommandReads } from '../service/reads/long-reads.js';
 import type { Admitted } from '../service/writes/admission.js';
 import { TRY_AGAIN, errorReply, replyOf, replyOfResult } from './errors.js';
@@ -12,7 +12,7 @@ import { TRY_AGAIN, errorReply, replyOf, replyOfResult } from './errors.js';
 
 /** Appends the records by their new partitions, and returns the reply to each. A step whose keys are apart has no effect. It never rejects. */
 export const appendApart = async (
-  { topics, writes }: GatewayServices,
+  { topics, writes }: ProtocolServices,
   {
     user,
     view,

@@ -1,5 +1,5 @@
 import { loadLua } from '#redis';
-import { listenForSockets, type Door } from '../door.js';
+import { listenForSockets, type Door } from '../protocol/door.js';
 import { RedisServer } from './redis-server.js';
 import { StoppedScripts } from './scripts/stopped-scripts.js';
 

@@ -6,7 +6,7 @@ import type { Address } from '#platform';
 import type { Reply } from '#redis';
 import type { ReadableView } from '#view-reads';
 import type { Access } from '../access/access.js';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { Arrival } from './arrival.js';
 import { BlockedClients } from './blocked-clients.js';
 import type { Plan } from './commands/command.js';
@@ -54,7 +54,7 @@ export class RedisServer {
   isDraining = false;
 
   constructor(
-    readonly services: GatewayServices,
+    readonly services: ProtocolServices,
     readonly access: Access,
     readonly settings: RedisSettings,
     scriptParts: ScriptParts,

@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { AccessRules } from '#access';
 import { systemClock } from '#kernel';
 import type { LogTopic } from '#command-log';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { Account } from '../access/user.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { BlockedClients } from './blocked-clients.js';
 import { COMMAND_TABLE } from './commands/command-table.js';
 import type { RedisServer } from './redis-server.js';
@@ -21,7 +21,7 @@ const server = {
     add: () => undefined,
     remove: (_kind: string, name: string) => Promise.resolve(void subscribed.splice(subscribed.indexOf(name), 1)),
   },
-  blocked: new BlockedClients({} as GatewayServices),
+  blocked: new BlockedClients({} as ProtocolServices),
 } as unknown as RedisServer;
 const client: RedisClient = {
   remoteAddress: '',

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { matchesGlob, retryDelayMs } from '#kernel';
 import type { ChannelInterest, ChannelMessage } from '#wire';
 import type { Reply } from '#redis';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 
 export type ChannelKind = ChannelInterest['kind'];
 export const KINDS = ['channel', 'pattern', 'shard'] as const;
@@ -67,7 +67,7 @@ export class Subscriptions {
   private receiving = false;
   private closed = false;
 
-  constructor(private readonly services: Pick<GatewayServices, 'channels' | 'time' | 'rng'>) {}
+  constructor(private readonly services: Pick<ProtocolServices, 'channels' | 'time' | 'rng'>) {}
 
   /** Resolves when the gateway will receive all later messages for these names. A subscriber gets them after `add`. */
   want(kind: ChannelKind, names: readonly string[]): Promise<void> {

@@ -4,8 +4,8 @@ import { LINEARIZABLE } from '#view-reads';
 import type { EntryCondition } from '#wire';
 import { reject } from '../json/request-schema.js';
 import type { Taken } from '../operations/operation.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { checkCondition, entityTag, headerCondition, matchesNoneOf } from '../service/records/entry-precondition.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntryRead } from '../service/reads/read-path.js';
 import { causeOf, httpDate, isoTime } from '../service/records/record-json.js';
 import { leaderHeaders } from './route-schema.js';
@@ -26,7 +26,7 @@ export const valueOf = ({ headers, body }: FastifyRequest): Taken['value'] => {
 /** Returns the condition of a write. One that no record can carry is checked here, and replaced by "the entry is unchanged". */
 export const conditionOf = (
   { headers, user }: FastifyRequest,
-  { reads }: GatewayServices,
+  { reads }: ProtocolServices,
   asked: Readonly<Record<string, unknown>>,
 ): EntryCondition | null | Promise<EntryCondition> => {
   const condition = headerCondition(headers);

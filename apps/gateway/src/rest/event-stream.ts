@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { afterRunningTime, type TidelineError } from '#kernel';
 import { toProblem } from '#platform';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import type { StreamReader } from '../service/streams/reader-stream.js';
 
 /**
@@ -38,7 +38,7 @@ export class EventStream<Item> implements StreamReader<Item> {
 
   constructor(
     private readonly response: ServerResponse,
-    private readonly services: GatewayServices,
+    private readonly services: ProtocolServices,
     private readonly source: Source<Item>,
     headers: Readonly<Record<string, string>>,
   ) {

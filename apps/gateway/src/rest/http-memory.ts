@@ -2,11 +2,11 @@ import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { TidelineError } from '#kernel';
-import type { GatewayServices } from '../service/gateway-services.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { SMALL_BYTES_MAX } from '../service/memory/request-memory.js';
 
 /** Counts the unread answers of HTTP connections, streams and WebSockets included. */
-export const countAnswers = ({ server }: FastifyInstance, { memory }: GatewayServices): void => {
+export const countAnswers = ({ server }: FastifyInstance, { memory }: ProtocolServices): void => {
   server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
     socket.once('close', memory.track({ answerBytes: () => socket.writableLength, drop: () => socket.destroy() }));
   });
@@ -14,7 +14,7 @@ export const countAnswers = ({ server }: FastifyInstance, { memory }: GatewaySer
 
 /** Returns the `preParsing` hook that counts a large body from its first byte until the request is answered. */
 export const countBody =
-  ({ arrivals }: GatewayServices) =>
+  ({ arrivals }: ProtocolServices) =>
   ({ raw, headers }: FastifyRequest, reply: FastifyReply, _body: unknown, done: () => void): void => {
     // The body's parser begins to listen within `done`.
     done();
@@ -32,6 +32,6 @@ export const countBody =
   };
 
 /** Disconnects a client that reads nothing of a large answer for `slowReaderMs`, even while the budget has room. */
-export const limitReadingTime = (reply: FastifyReply, bytes: number, { limits }: GatewayServices): void => {
+export const limitReadingTime = (reply: FastifyReply, bytes: number, { limits }: ProtocolServices): void => {
   if (bytes > SMALL_BYTES_MAX) reply.raw.setTimeout(limits.slowReaderMs);
 };

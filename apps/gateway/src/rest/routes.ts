@@ -9,8 +9,8 @@ import { recordsOfJson, recordsOfLines } from '../json/records-body.js';
 import { parameters } from '../json/request-schema.js';
 import { keyEncoding, keyOf } from '../json/requests.js';
 import { namesIn, type AnyOperation, type Answer, type Taken } from '../operations/operation.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { entityTag } from '../service/records/entry-precondition.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { reserving } from '../service/memory/reserving.js';
 import { isoTime } from '../service/records/record-json.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
@@ -50,7 +50,7 @@ const BODIES: Readonly<Partial<Record<keyof Taken, Json>>> = {
 };
 
 /** Entries come as bytes of any type, records as JSON or as lines of it. */
-export const parseBodies = (fastify: FastifyInstance, kind: BodyKind, { limits }: GatewayServices): void => {
+export const parseBodies = (fastify: FastifyInstance, kind: BodyKind, { limits }: ProtocolServices): void => {
   if (kind === 'members') return;
   fastify.removeAllContentTypeParsers();
   if (kind === 'value')
@@ -72,7 +72,7 @@ export const parseBodies = (fastify: FastifyInstance, kind: BodyKind, { limits }
 
 export const registerOperation = (
   fastify: FastifyInstance,
-  services: GatewayServices,
+  services: ProtocolServices,
   operation: AnyOperation,
 ): void => {
   const { id: operationId, summary, description, route, takes = [], query, body, answers } = operation;
@@ -124,7 +124,7 @@ export const registerOperation = (
 const TAKEN: {
   readonly [Name in keyof Taken]: (
     request: FastifyRequest,
-    services: GatewayServices,
+    services: ProtocolServices,
     asked: Readonly<Record<string, unknown>>,
   ) => Taken[Name] | Promise<Taken[Name]>;
 } = {

@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { exportView } from '../service/reads/view-export.js';
 import { toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
@@ -6,7 +7,6 @@ import { recordToJson, type JsonCheck } from '#wire';
 import type { FastifyReply } from 'fastify';
 import { dataHeaders } from '../json/answer-schemas.js';
 import { changeToJson } from '../json/answers.js';
-import type { GatewayServices } from '../service/gateway-services.js';
 import { EventStream } from './event-stream.js';
 import { webSocketTail, withLastEventId } from './web-socket.js';
 import { parameters } from '../json/request-schema.js';
@@ -36,7 +36,7 @@ const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
 const EXPORT_TYPE = 'application/vnd.tideline.view-export';
 
 /** Registers tails and watches as Server-Sent Events, and the export of a view. */
-export const registerStreamRoutes = (fastify: RestServer, services: GatewayServices): void => {
+export const registerStreamRoutes = (fastify: RestServer, services: ProtocolServices): void => {
   const { limits } = services;
   const { clock, scheduler } = services.time;
 
@@ -169,7 +169,7 @@ const watchedToJson = (item: WatchItem, isJson: JsonCheck): string => {
   return changeToJson(item, isJson);
 };
 
-const leaderHeadersOf = ({ topics }: GatewayServices, topic: string): Record<string, string> => {
+const leaderHeadersOf = ({ topics }: ProtocolServices, topic: string): Record<string, string> => {
   const { name } = topics.known(topic) ?? topics.knownView(topic)?.topic ?? { name: topic };
   return leaderHeaders(topics.leaderOf({ topic: name, partition: 0 }));
 };

@@ -7,9 +7,9 @@ import { afterRunningTime, toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 import { recordToJson } from '#wire';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { GatewayServices } from '../service/gateway-services.js';
 import type { Given } from '../json/request-schema.js';
 import { tailOf, type tailParameters } from '../json/requests.js';
+import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { allowReading } from '../service/records/record-filter.js';
 import type { TailRequest } from '../service/streams/tail-stream.js';
 import { webSocketPlugin } from './fastify-plugins.js';
@@ -63,7 +63,7 @@ const withoutUpgrade = (server: Server, request: IncomingMessage, socket: Duplex
 };
 
 /** The options that let a route take WebSockets, too. */
-export const webSocketTail = (services: GatewayServices) => ({
+export const webSocketTail = (services: ProtocolServices) => ({
   /** An invalid request is rejected before the upgrade. */
   preHandler: async (request: FastifyRequest): Promise<void> => {
     if (!request.ws) return;
@@ -83,14 +83,14 @@ export const withLastEventId = <Query extends { readonly lastEventId?: string }>
   return lastEventId === undefined ? query : { ...query, lastEventId: String(lastEventId) };
 };
 
-const askedOf = ({ limits }: GatewayServices, { params, query, headers }: FastifyRequest): TailRequest =>
+const askedOf = ({ limits }: ProtocolServices, { params, query, headers }: FastifyRequest): TailRequest =>
   tailOf((params as { topic: string }).topic, withLastEventId(query as TailQuery, headers), limits);
 
 /**
  * Tails over WebSocket, at the path of the SSE ones and with the same parameters. Messages are `{"position": …, "record": {…}}`; the last one
  * before the server closes is `{"end": problem}`, and with `positions` the first is `{"position": …}`: where the stream begins.
  */
-const sendTail = async (services: GatewayServices, socket: WebSocket, request: FastifyRequest): Promise<void> => {
+const sendTail = async (services: ProtocolServices, socket: WebSocket, request: FastifyRequest): Promise<void> => {
   const { limits, time } = services;
   const connection = request.raw.socket;
   let isCorked = false;
@@ -137,7 +137,7 @@ const sendTail = async (services: GatewayServices, socket: WebSocket, request: F
 };
 
 /** Pings at each heartbeat, and disconnects a client that sent nothing since the last ping. Returns a function that stops it. */
-const keepAlive = ({ limits, time }: GatewayServices, socket: WebSocket, connection: Duplex): (() => void) => {
+const keepAlive = ({ limits, time }: ProtocolServices, socket: WebSocket, connection: Duplex): (() => void) => {
   let hasReceived = true;
   connection.on('data', () => (hasReceived = true));
   const beat = (): void => {

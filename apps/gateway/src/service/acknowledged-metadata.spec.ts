@@ -9,7 +9,7 @@ import { Subject } from 'rxjs';
 import { MemoryLogCluster, VirtualTime, type MemoryLogNode } from '../../../../libs/command-log/src/testing/index.js';
 import { Access, TOKEN_PREFIX } from '../access/access.js';
 import { SYSTEM_USER } from '../access/user.js';
-import { GatewayServices } from './gateway-services.js';
+import { GatewayServices } from '../gateway-services.js';
 
 const views = { projections: async () => [] } as unknown as ViewQuery;
 const cleanups: (() => Promise<unknown>)[] = [];

@@ -1,27 +1,39 @@
 import { NO_OFFSET, TidelineError, asOffset, pause, toTidelineError, type Offset } from '#kernel';
 import { isHaltForRoom, type ParkedEvent, type ProjectionDescription } from '#views';
 import type { User } from '../access/user.js';
-import type { GatewayServices } from './gateway-services.js';
-import { rowsStayListed, type EntryWrite } from './writes/write-path.js';
+import type { GatewayLimits, GatewayTime } from './gateway-options.js';
+import type { ReadPath } from './reads/read-path.js';
+import type { TopicDirectory } from './topic-directory.js';
+import { rowsStayListed, type EntryWrite, type WritePath } from './writes/write-path.js';
 
 /* The finding and discarding of skipped events. */
 
 const POLL_MS = 100;
 
-type Services = Pick<GatewayServices, 'reads' | 'writes' | 'topics' | 'limits' | 'time'>;
+interface Services {
+  readonly reads: ReadPath;
+  readonly writes: WritePath;
+  readonly topics: TopicDirectory;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
 
 interface Asked {
   readonly user: User;
   readonly view: string;
 }
 
-interface Place {
+interface EventPosition {
   readonly partition: number;
   readonly offset: Offset;
 }
 
 /** Returns the partition's first skipped event behind `offset`. */
-const nextIn = async ({ reads }: Services, { user, view }: Asked, after: Place): Promise<ParkedEvent | null> => {
+const nextIn = async (
+  { reads }: Services,
+  { user, view }: Asked,
+  after: EventPosition,
+): Promise<ParkedEvent | null> => {
   const [event] = (await reads.parked(user, view, { after, limit: 1 })).events;
   return event?.partition === after.partition ? event : null;
 };
@@ -29,14 +41,14 @@ const nextIn = async ({ reads }: Services, { user, view }: Asked, after: Place):
 export const deadLetterAt = async (
   services: Services,
   asked: Asked,
-  { partition, offset }: Place,
+  { partition, offset }: EventPosition,
 ): Promise<ParkedEvent | null> => {
   const event = await nextIn(services, asked, { partition, offset: asOffset(offset - 1) });
   return event?.offset === offset ? event : null;
 };
 
 /** @throws (rejects) TidelineError `unknown-entry` */
-export const knownDeadLetter = async (services: Services, asked: Asked, place: Place): Promise<void> => {
+export const knownDeadLetter = async (services: Services, asked: Asked, place: EventPosition): Promise<void> => {
   if ((await deadLetterAt(services, asked, place)) === null)
     throw new TidelineError('unknown-entry', `no skipped event is at ${place.partition}:${place.offset}`);
 };
@@ -63,7 +75,7 @@ const unreachable = (view: string, reason: string): TidelineError =>
   });
 
 /** Discards one skipped event, and resolves when it is no longer listed. @throws (rejects) `unknown-entry` · `bad-request` · `view-halted` … */
-export const discardOne = async (services: Services, asked: Asked, place: Place): Promise<EntryWrite> => {
+export const discardOne = async (services: Services, asked: Asked, place: EventPosition): Promise<EntryWrite> => {
   const { user, view } = asked;
   await knownDeadLetter(services, asked, place);
   const { topic, partition } = (await services.topics.deadLetterPlaces(view))[place.partition];
@@ -81,7 +93,7 @@ export const discardOne = async (services: Services, asked: Asked, place: Place)
  * being built obeys them only if it has halted for lack of room, since its skipped events are not listed yet.
  * @throws (rejects) `bad-request` · `view-halted` · `timeout` …
  */
-export const discardAll = async (services: Services, asked: Asked): Promise<Place[]> => {
+export const discardAll = async (services: Services, asked: Asked): Promise<EventPosition[]> => {
   const { user, view } = asked;
   const places = await services.topics.deadLetterPlaces(view);
   const partitions = places.flatMap(({ topic }, partition) => (topic.derived ? [] : [partition]));
@@ -97,7 +109,7 @@ export const discardAll = async (services: Services, asked: Asked): Promise<Plac
   const isBuildHalted =
     building !== null && halted.some((halt) => isHaltForRoom(halt) && isOfVersion(building.version, halt));
   const version = isBuildHalted ? building.version : runningVersion(description);
-  const discards: Place[] = [];
+  const discards: EventPosition[] = [];
   for (const partition of partitions) {
     const { offset } = await services.writes.discard(user, view, { partition, offset: null }, version);
     discards.push({ partition, offset });

@@ -1,13 +1,22 @@
 import { TidelineError, pause, type Offset } from '#kernel';
 import { stoppedCallOf, type SkippedCall } from '#views';
 import type { User } from '../access/user.js';
-import type { GatewayServices } from './gateway-services.js';
+import type { GatewayLimits, GatewayTime } from './gateway-options.js';
+import type { ReadPath } from './reads/read-path.js';
+import type { TopicDirectory } from './topic-directory.js';
+import type { WritePath } from './writes/write-path.js';
 
 /* The skipping of the records at which a view has halted because a function did not return. See skips.ts in libs/views. */
 
 const POLL_MS = 100;
 
-type Services = Pick<GatewayServices, 'reads' | 'writes' | 'topics' | 'limits' | 'time'>;
+interface Services {
+  readonly reads: ReadPath;
+  readonly writes: WritePath;
+  readonly topics: TopicDirectory;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
 
 interface StoppedCall extends SkippedCall {
   /** The projection that has halted. That of an aggregate of events is hidden. */

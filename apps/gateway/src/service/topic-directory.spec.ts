@@ -5,7 +5,7 @@ import type { ViewQuery } from '#views';
 import { of } from 'rxjs';
 import { MemoryCommandLog } from '../../../../libs/command-log/src/testing/index.js';
 import { SYSTEM_USER } from '../access/user.js';
-import { GatewayServices } from './gateway-services.js';
+import { GatewayServices } from '../gateway-services.js';
 
 const changed = <T extends object>(original: T, members: Partial<T>): T =>
   new Proxy(original, { get: (target, name) => (name in members ? members : target)[name as keyof T] });

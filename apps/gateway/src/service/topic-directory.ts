@@ -42,7 +42,7 @@ import { ViewDirectory, type ViewDirectoryParts } from '#view-reads';
 import type { ConstrainedTopics, DeclaredTopics } from '#views';
 import { EMPTY, map, merge, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
-import { allowRemoval, allowShape, shapeOf, type TopicShape } from '../constraints/topic-shapes.js';
+import { allowRemoval, allowShape, shapeOf, type TopicShape } from './topic-shapes.js';
 
 /** The longest wait for a partition's extent, which is unavailable while the partition has no leader. */
 const EXTENT_TIMEOUT_MS = 500;

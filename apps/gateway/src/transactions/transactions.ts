@@ -10,7 +10,7 @@ import {
 import { LEVEL_OF, TidelineError } from '#kernel';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
-import type { SystemServices } from '../service/gateway-services.js';
+import type { SystemServices } from '../service/system-services.js';
 import { limitRefusalOf } from './limit-refusal.js';
 import { LogPartitions } from './log-partitions.js';
 import { Rounds, type RoundsParts } from './rounds.js';

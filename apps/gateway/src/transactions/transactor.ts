@@ -3,12 +3,11 @@ import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTide
 import type { ViewQuery } from '#views';
 import { decodeOp, encodeTransactionRequest } from '#wire';
 import type { User } from '../access/user.js';
-import type { ConstrainedCommits } from '../constraints/constrained-commits.js';
 import type { Groups } from '../groups/groups.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
-import type { SystemServices } from '../service/gateway-services.js';
 import { recordsOfCommand, recordsOfOtherKeys, type EntryCommand } from '../service/records/commands.js';
+import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { EXCEPTIONS, type Admission, type Admitted, type Allowed } from '../service/writes/admission.js';
 import { AwaitedResults } from '../service/writes/awaited-results.js';
@@ -21,6 +20,22 @@ import { checkTransaction, commandFailed, withFailedKey } from './transaction-ch
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
 import { digestOf } from './request-names.js';
 
+/** What the transactor needs for requests that write to topics with constraints. */
+export interface ConstrainedCommitter {
+  /** Returns whether a constraint concerns one of the writes, so that the request must go through `commit`. */
+  needRound(writes: readonly TopicWrite[]): boolean;
+  /** Commits the request if it obeys the constraints. */
+  commit(
+    user: User,
+    commit: {
+      readonly request: TransactionRequest;
+      readonly digest: string;
+      readonly leftMs: () => number;
+      readonly kind: 'transaction';
+    },
+  ): Promise<TransactionOutcome>;
+}
+
 export interface TransactorParts {
   readonly log: CommandLog;
   readonly views: ViewQuery;
@@ -29,7 +44,7 @@ export interface TransactorParts {
   readonly writes: WritePath;
   readonly groups: Pick<Groups, 'allow'>;
   readonly admission: Admission;
-  readonly commits: ConstrainedCommits;
+  readonly commits: ConstrainedCommitter;
   readonly level: ClusterLevel;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;

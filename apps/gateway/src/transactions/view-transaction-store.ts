@@ -23,8 +23,8 @@ import { SYSTEM_USER } from '../access/user.js';
 import { claimsOf, countingOffsets } from '../groups/offset-claims.js';
 import { EMPTY_GROUP_TTL_MS, commandsOf, expiryOfOffsets } from '../groups/view-group-store.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
-import type { SystemServices } from '../service/gateway-services.js';
 import type { EntryCommand } from '../service/records/commands.js';
+import type { SystemServices } from '../service/system-services.js';
 
 /** Commits renew an empty group's record only this often, since a new version of it fails the joins that are under way. */
 const RENEW_EVERY_MS = 60_000;

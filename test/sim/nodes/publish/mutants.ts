@@ -1,6 +1,6 @@
 import type { Replacement } from '../../mutants.js';
 
-const OUTLET = 'apps/gateway/src/kafka/outlet';
+const OUTLET = 'apps/gateway/src/outlet';
 
 /** Defects that the runs of `--publish` must find. */
 export const PUBLISH_MUTANTS = {

@@ -4,7 +4,7 @@ import type { ReadPoint } from '#views';
 import { encodeGuard, type KeyCondition, type RecordInput, type Result, type ScriptIdentity } from '#wire';
 import { ScriptInterrupted, type Reply, type RespVersion } from '#redis';
 import type { User } from '../../access/user.js';
-import type { GatewayServices } from '../../service/gateway-services.js';
+import type { ProtocolServices } from '../../protocol/protocol-services.js';
 import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
 import type { ScriptTarget } from './leader-scripts.js';
 import { RECEIPT_TTL_MS, receiptOf, replyIn } from './receipts.js';
@@ -43,7 +43,7 @@ export class PartitionCopies {
   private readonly receiptKeys = new Set<string>();
 
   private constructor(
-    private readonly services: GatewayServices,
+    private readonly services: ProtocolServices,
     { view, partition }: ScriptTarget,
     at: ReadPoint,
     /** Whether the read point is a barrier that was requested after the scripts had arrived. */
@@ -61,12 +61,12 @@ export class PartitionCopies {
   }
 
   /** Begins at a barrier. @throws (rejects) TidelineError */
-  static async open(services: GatewayServices, target: ScriptTarget): Promise<PartitionCopies> {
+  static async open(services: ProtocolServices, target: ScriptTarget): Promise<PartitionCopies> {
     return new PartitionCopies(services, target, await services.reads.copyPoint(target), true);
   }
 
   /** Begins at the end of an earlier append. Others may have written since. */
-  static behind(services: GatewayServices, target: ScriptTarget, end: ReadPoint): PartitionCopies {
+  static behind(services: ProtocolServices, target: ScriptTarget, end: ReadPoint): PartitionCopies {
     return new PartitionCopies(services, target, end, false);
   }
 

@@ -2,18 +2,26 @@ import { TidelineError } from '#kernel';
 import { SnapshotEntries } from '#maps';
 import type { SnapshotInfo, ViewUpkeep } from '#views';
 import { EXPORT_SECTION_BYTES, SNAPSHOT_PIECE_BYTES_MAX, ViewExportWriter, type ExportedEntry } from '#wire';
-import type { GatewayServices } from '../gateway-services.js';
 import type { User } from '../../access/user.js';
+import type { Administration } from '../administration.js';
+import type { GatewayTime } from '../gateway-options.js';
+import type { TopicDirectory } from '../topic-directory.js';
 
 /** Bytes that an entry takes in a section beyond its key and value. */
 const ENTRY_OVERHEAD_BYTES = 16;
+
+interface ViewExportParts {
+  readonly administration: Administration;
+  readonly topics: TopicDirectory;
+  readonly time: GatewayTime;
+}
 
 /**
  * Exports all entries of a map view as one file (libs/wire view-export-v1.ts).
  * It takes a new snapshot of each partition and reads it piece by piece, at the reader's pace.
  */
 export const exportView = async (
-  services: GatewayServices,
+  services: ViewExportParts,
   user: User,
   view: string,
 ): Promise<AsyncGenerator<Buffer, void, undefined>> => {
@@ -27,7 +35,7 @@ export const exportView = async (
 };
 
 interface Export {
-  readonly services: GatewayServices;
+  readonly services: ViewExportParts;
   readonly upkeep: ViewUpkeep;
   readonly topicId: string;
   readonly snapshots: readonly SnapshotInfo[];

@@ -4,7 +4,7 @@ import { asOffset, SeededRng } from '#kernel';
 import { encodeBatch } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog, VirtualTime } from '../../../../../libs/command-log/src/testing/index.js';
-import { GatewayServices } from '../gateway-services.js';
+import { GatewayServices } from '../../gateway-services.js';
 import { parsePosition } from './stream-position.js';
 import type { TailRequest, TailStream } from './tail-stream.js';
 import { Account, SYSTEM_USER } from '../../access/user.js';

@@ -7,7 +7,7 @@ import { CLEAR, conditionalBatches, decodeRecords, encodeOp, type RecordInput } 
 import type { User } from '../../access/user.js';
 import { checkUnbound } from './bound-topics.js';
 import { DeclaredWrites } from './declared-writes.js';
-import type { HostMemory } from './host-memory.js';
+import type { HostMemory } from '../../cluster-views/host-memory.js';
 import type { MisplacedKeys } from './misplaced-keys.js';
 import * as rules from './record-rules.js';
 import type { WritePathParts } from './write-path.js';

@@ -4,7 +4,7 @@ import { systemMachine } from '#platform';
 import { encodeBatch, encodeMarker, encodeRound, producerSession } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
-import { GatewayServices } from '../gateway-services.js';
+import { GatewayServices } from '../../gateway-services.js';
 import { SYSTEM_USER } from '../../access/user.js';
 import { MisplacedKeys } from './misplaced-keys.js';
 

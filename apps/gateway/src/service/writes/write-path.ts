@@ -38,7 +38,6 @@ import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-js
 import { RecordAppends, allProduced, inRequestOrder, type ProducedPart } from './record-appends.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import { recordsOfTransaction, type Transaction, type TransactionAnswer } from './transaction.js';
-import type { ConstrainedAppends } from '../../constraints/constrained-appends.js';
 import type { User } from '../../access/user.js';
 
 /**
@@ -105,6 +104,42 @@ export interface WriteOptions {
   readonly idempotencyKey: string | null;
 }
 
+/** One write to a topic with constraints. */
+export interface ConstrainedWrite<Result> {
+  readonly user: User;
+  readonly idempotencyKey: string | null;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+  /** Appends the records without a round. It is called if no constraint concerns them. */
+  readonly plain: () => Promise<Result>;
+}
+
+/** What the write path needs for topics with constraints. `ConstrainedAppends` implements it with transactions. */
+export interface ConstrainedWriter {
+  /** Returns whether the topic has constraints. */
+  has(topic: string): boolean;
+  /** Throws an error with this code if the topic has constraints, because such a topic takes no batches with a producer id. */
+  refuseSession(topic: string, code: 'method-not-allowed' | 'session-expired'): void;
+  /** Appends records of any partitions, all or none. */
+  inParts(
+    topic: string,
+    records: readonly Admitted[],
+    append: ConstrainedWrite<ProducedPart[]>,
+  ): Promise<ProducedPart[]>;
+  /** Appends records that stay together in one partition, as a guard and its records must. @throws (rejects) `cross-partition` … */
+  step(
+    topic: LogTopic,
+    records: readonly Admitted[],
+    append: ConstrainedWrite<ProducedRecords>,
+  ): Promise<ProducedRecords>;
+  /** Appends a native client's batch. `stated` is the count of partitions by which it was made, if it tells. */
+  encoded(
+    target: Target & { readonly stated: number | undefined },
+    batch: Admitted<Buffer>,
+    append: Omit<ConstrainedWrite<AppendResult>, 'idempotencyKey'>,
+  ): Promise<AppendResult>;
+}
+
 export interface WritePathParts {
   readonly log: CommandLog;
   readonly clientLog: ClientLog;
@@ -114,7 +149,7 @@ export interface WritePathParts {
   readonly level: ClusterLevel;
   readonly producer: GatewayProducer;
   readonly admission: Admission;
-  readonly constrained: ConstrainedAppends;
+  readonly constrained: ConstrainedWriter;
   /** The exception for the transactions of this path. */
   readonly except?: Exception;
   readonly limits: GatewayLimits;

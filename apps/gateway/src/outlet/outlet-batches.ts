@@ -1,7 +1,7 @@
 import { BATCH_HEAD_BYTES, BatchWriter, type BatchProperties } from '#kafka';
 import { asOffset, wordsOf, type Offset } from '#kernel';
 import { RecordCursor, batchIsControl, forEachBatch } from '#wire';
-import { ShownHeaders, addShown } from '../records.js';
+import { ShownHeaders, addShown } from '../kafka/records.js';
 
 /** Batches of our log, whose records from `from` on are unpublished. */
 export interface OutletPage {

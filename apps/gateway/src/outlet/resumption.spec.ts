@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { LogTopic } from '#command-log';
 import { asOffset } from '#kernel';
-import type { OutletPosition, OutletState } from '../../service/outlet-states.js';
+import type { OutletPosition, OutletState } from './outlet-states.js';
 import { resumption, sinkPositionOf } from './resumption.js';
 
 const IDS = { clusterId: 'ours', topicId: 'ours-1', targetId: 'theirs' };

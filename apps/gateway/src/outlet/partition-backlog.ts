@@ -1,9 +1,9 @@
 import type { LogTopic } from '#command-log';
 import { asOffset, pause, toTidelineError, type Offset, type TidelineError } from '#kernel';
 import { batchLogTime, forEachBatch } from '#wire';
-import type { GatewayServices } from '../../service/gateway-services.js';
-import type { OutletPosition } from '../../service/outlet-states.js';
-import { batchConcerns } from '../../service/records/record-reader.js';
+import type { OutletServices } from './outlet-services.js';
+import type { OutletPosition } from './outlet-states.js';
+import { batchConcerns } from '../service/records/record-reader.js';
 import type { OutletPage } from './outlet-batches.js';
 
 /** A topic's partitions read this much ahead together, but each at least one page. */
@@ -33,7 +33,7 @@ export class PartitionBacklog {
   private resume: () => void = () => undefined;
 
   constructor(
-    private readonly services: Pick<GatewayServices, 'compacted' | 'time'>,
+    private readonly services: Pick<OutletServices, 'compacted' | 'time'>,
     private readonly place: { readonly topic: LogTopic; readonly partition: number },
     private readonly start: OutletPosition,
     private readonly onNews: () => void,

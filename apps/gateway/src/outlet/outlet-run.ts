@@ -2,9 +2,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CommandLog, Target } from '#command-log';
 import type { SinkTopic, SinkWriter, TopicSink } from '#kafka-log';
 import { TidelineError, asOffset, isTidelineError, pause, waitAtMost, type Offset } from '#kernel';
-import type { GatewayServices } from '../../service/gateway-services.js';
-import type { OutletGap, OutletPosition, OutletState, StoredState } from '../../service/outlet-states.js';
-import { usesAppendTime } from '../config-table.js';
+import type { OutletServices } from './outlet-services.js';
+import type { OutletGap, OutletPosition, OutletState, StoredState } from './outlet-states.js';
+import { usesAppendTime } from '../kafka/config-table.js';
 import { outletBatches, type OutletBatch } from './outlet-batches.js';
 import { PartitionBacklog } from './partition-backlog.js';
 import { firstPosition, gapsOfOwner, isAhead, resumption, sinkPositionOf } from './resumption.js';
@@ -27,7 +27,7 @@ export interface Suspect {
 
 /** The owner starts an outlet's runs on one node, and keeps their state between them. */
 export interface RunOwner {
-  readonly services: GatewayServices;
+  readonly services: OutletServices;
   readonly log: CommandLog;
   readonly clusterId: string;
   readonly sink: TopicSink;

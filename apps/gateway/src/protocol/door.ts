@@ -3,13 +3,13 @@ import { createServer as createTlsServer } from 'node:tls';
 import { TidelineError } from '#kernel';
 import type { ClientWatch } from '#net';
 import { formatAddress, type HealthRegistry, type TidelineOptions, type Platform } from '#platform';
-import type { Access } from './access/access.js';
-import type { UserAdministration } from './access/user-administration.js';
-import type { GatewayServices } from './service/gateway-services.js';
+import type { Access } from '../access/access.js';
+import type { UserAdministration } from '../access/user-administration.js';
+import type { ProtocolServices } from './protocol-services.js';
 
 /** The parts of the gateway that every protocol uses. */
 export interface Gateway extends Platform {
-  readonly services: GatewayServices;
+  readonly services: ProtocolServices;
   readonly access: Access;
   readonly users: UserAdministration;
   readonly health: HealthRegistry;

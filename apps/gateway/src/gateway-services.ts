@@ -3,51 +3,53 @@ import { ChannelHub, NO_SESSIONS, type Beats, type ChannelCalls, type LogPorts, 
 import { isReadCommand } from '#maps';
 import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
-import type { Consistency } from '#view-reads';
 import { DeclaredTopics, type ViewQuery } from '#views';
 import { decodeOp, groupServiceV1 } from '#wire';
 import type { JsonCheck } from '#wire';
-import { Administration } from './administration.js';
-import type { BackupSourceParts } from './backup-source.js';
-import { ClusterLevel } from './cluster-level.js';
-import { FollowingReads } from './reads/following-reads.js';
-import { checkCommand, rejectionOf } from './records/commands.js';
-import { EntryHistory } from './history/entry-history.js';
-import { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './gateway-options.js';
-import { GatewayPeers } from '../groups/gateway-peers.js';
-import { Admission, EXCEPTIONS } from './writes/admission.js';
-import { GatewayProducer } from './writes/gateway-producer.js';
-import { UNLIMITED_MEMORY, type HostMemory } from './writes/host-memory.js';
-import type { MisplacedKeys } from './writes/misplaced-keys.js';
-import { ConstrainedAppends } from '../constraints/constrained-appends.js';
-import { ConstrainedCommits } from '../constraints/constrained-commits.js';
-import { DeadLetterReplays } from '../groups/dead-letter-replays.js';
-import { Groups } from '../groups/groups.js';
-import { Intakes } from './intakes.js';
-import { OutletStates } from './outlet-states.js';
-import { JoinedKeys } from './joined-keys.js';
-import { GroupsTopic } from './groups-topic.js';
-import { ArrivingRequests } from './memory/arriving-requests.js';
-import { RequestMemory } from './memory/request-memory.js';
-import { OpenStreams, type HeapMachine } from './streams/open-streams.js';
-import { ClientLog } from './writes/bound-topics.js';
-import { ProducerAppends } from './writes/producer-appends.js';
-import { ReadPath, type ReadPathParts } from './reads/read-path.js';
-import { CompactedReads } from './records/compacted-reads.js';
-import { OutcomeLog } from './records/outcome-log.js';
-import { RecordReader } from './records/record-reader.js';
-import { RecordDeletion } from './records/record-deletion.js';
-import { RecordsEnd } from './records/records-end.js';
-import { TailStream, type TailRequest } from './streams/tail-stream.js';
-import { TopicDirectory } from './topic-directory.js';
-import { TopicSearch } from './history/topic-search.js';
-import { Transactions } from '../transactions/transactions.js';
-import { Transactor } from '../transactions/transactor.js';
-import type { User } from '../access/user.js';
-import { ChangeStream, type ChangeRequest } from './streams/change-stream.js';
-import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
-import { WritePath, type EntryWrite } from './writes/write-path.js';
-import { EntrySearch } from './reads/entry-search.js';
+import type { User } from './access/user.js';
+import { UNLIMITED_MEMORY, type HostMemory } from './cluster-views/host-memory.js';
+import { ConstrainedAppends } from './constraints/constrained-appends.js';
+import { ConstrainedCommits } from './constraints/constrained-commits.js';
+import { DeadLetterReplays } from './groups/dead-letter-replays.js';
+import { GatewayPeers } from './groups/gateway-peers.js';
+import { Groups } from './groups/groups.js';
+import type { OutletServices } from './outlet/outlet-services.js';
+import { OutletStates } from './outlet/outlet-states.js';
+import type { CommandOptions, ProtocolServices } from './protocol/protocol-services.js';
+import { Administration } from './service/administration.js';
+import type { BackupSourceParts } from './service/backup-source.js';
+import { ClusterLevel } from './service/cluster-level.js';
+import { DEFAULT_LIMITS, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
+import { GroupsTopic } from './service/groups-topic.js';
+import { EntryHistory } from './service/history/entry-history.js';
+import { TopicSearch } from './service/history/topic-search.js';
+import { Intakes } from './service/intakes.js';
+import { JoinedKeys } from './service/joined-keys.js';
+import { ArrivingRequests } from './service/memory/arriving-requests.js';
+import { RequestMemory } from './service/memory/request-memory.js';
+import { EntrySearch } from './service/reads/entry-search.js';
+import { FollowingReads } from './service/reads/following-reads.js';
+import { ReadPath, type ReadPathParts } from './service/reads/read-path.js';
+import { checkCommand, rejectionOf } from './service/records/commands.js';
+import { CompactedReads } from './service/records/compacted-reads.js';
+import { OutcomeLog } from './service/records/outcome-log.js';
+import { RecordDeletion } from './service/records/record-deletion.js';
+import { RecordReader } from './service/records/record-reader.js';
+import { RecordsEnd } from './service/records/records-end.js';
+import { ChangeStream, type ChangeRequest } from './service/streams/change-stream.js';
+import { OpenStreams, type HeapMachine } from './service/streams/open-streams.js';
+import { TailStream, type TailRequest } from './service/streams/tail-stream.js';
+import { WatchStream, type WatchRequest } from './service/streams/watch-stream.js';
+import type { SystemServices } from './service/system-services.js';
+import { TopicDirectory } from './service/topic-directory.js';
+import { Admission, EXCEPTIONS } from './service/writes/admission.js';
+import { ClientLog } from './service/writes/bound-topics.js';
+import { GatewayProducer } from './service/writes/gateway-producer.js';
+import type { MisplacedKeys } from './service/writes/misplaced-keys.js';
+import { ProducerAppends } from './service/writes/producer-appends.js';
+import { WritePath, type EntryWrite } from './service/writes/write-path.js';
+import { Transactions } from './transactions/transactions.js';
+import { Transactor } from './transactions/transactor.js';
 
 export interface GatewayParts extends LogPorts {
   readonly views: ViewQuery;
@@ -74,40 +76,19 @@ export interface GatewayParts extends LogPorts {
   readonly readSeconds?: ReadPathParts['readSeconds'];
 }
 
-export interface CommandOptions {
-  /** The consistency of a read command. */
-  readonly consistency: Consistency;
-  readonly timeoutMs?: number | undefined;
-  /** The idempotency key of a command that writes. */
-  readonly idempotencyKey: string | null;
-}
-
-/** Services for the internal topics, which no user can reach. They are called with the system user ITSELF. */
-export interface SystemServices {
-  readonly topics: TopicDirectory;
-  readonly writes: WritePath;
-  readonly reads: ReadPath;
-  readonly groups: GroupsTopic;
-}
-
 type AllStreamParts = Parameters<typeof TailStream.start>[0] & Parameters<typeof WatchStream.start>[0];
 
 /**
  * The gateway's services, independent of any protocol. They depend only on the command log, the views and an injected clock, so they run in
  * the simulator as in production. Protocols reach the ports only through these services, which check the user's rights first.
  */
-export class GatewayServices {
-  /** Publish/subscribe channels. They span the cluster, or only this gateway if the log is not a Tideline cluster. */
+export class GatewayServices implements ProtocolServices, OutletServices {
   readonly channels: ChannelCalls;
   readonly limits: GatewayLimits;
   readonly level: ClusterLevel;
-  /** The sources of problems that no beat reports, since a separate gateway sends none. Its own answers add them to the status. */
   readonly unreportedProblems: Beats['problemSources'] = new Set();
-  /** A door adds the source of its problems here. */
   readonly problemSources: Beats['problemSources'];
-  /** Scripts of Redis clients come to the leader of their partition through these ports. */
   readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds'> & { readonly calls: LogPorts['scripts'] };
-  /** The log node of this process, or null if it has none. */
   readonly ownNode: NodeId | null;
   readonly time: GatewayTime;
   readonly rng: Rng;
@@ -117,7 +98,6 @@ export class GatewayServices {
   readonly hostMemory: HostMemory;
   readonly commits: ConstrainedCommits;
   readonly writes: WritePath;
-  /** The path of Redis scripts. Their batches wait behind no other writes of this gateway. */
   readonly scriptWrites: WritePath;
   readonly joinedKeys: JoinedKeys;
   readonly reads: ReadPath;
@@ -264,7 +244,6 @@ export class GatewayServices {
     this.streamParts = { ...parts, records: this.records, streams: this.streams, points: this.reads.points };
   }
 
-  /** Runs a data type's command: a write is appended, a read goes to the view. @throws (rejects) `unknown-command` · `wrong-type` … */
   async command(
     user: User,
     view: string,
@@ -293,17 +272,14 @@ export class GatewayServices {
     return this.writes.command(user, view, key, op, idempotencyKey);
   }
 
-  /** Starts a tail. @throws (rejects) `forbidden` · `unknown-topic` · `overloaded` … */
   tail(user: User, request: TailRequest): Promise<TailStream> {
     return TailStream.start(this.streamParts, user, request);
   }
 
-  /** Starts a watch. @throws (rejects) `forbidden` · `unknown-view` · `overloaded` … */
   watch(user: User, request: WatchRequest): Promise<WatchStream> {
     return WatchStream.start(this.streamParts, user, request);
   }
 
-  /** Starts the watch of a client's live queries. @throws (rejects) as `watch` · `unsupported-version` */
   async changes(user: User, request: ChangeRequest): Promise<ChangeStream> {
     user.allowSome('read', request.view);
     this.level.assert(LEVEL_OF.queries, 'live queries');
@@ -322,7 +298,6 @@ export class GatewayServices {
 
   private readonly isDeclaredJson: JsonCheck = Object.assign((text: string) => this.isJson(text), { isDeclared: true });
 
-  /** Returns the check that tells which values of a topic or view are listed as JSON. */
   jsonCheckOf(name: string): JsonCheck {
     return this.declared.byName.has(name) ? this.isDeclaredJson : this.isJson;
   }

@@ -2,7 +2,8 @@ import { INTAKE_TOPIC, isTidelineError, topicSettingsOf, type Offset, type Topic
 import type { ClusterAdmin } from '#command-log';
 import { LINEARIZABLE } from '#view-reads';
 import { SYSTEM_USER, type User } from '../access/user.js';
-import type { GatewayServices } from './gateway-services.js';
+import type { SystemServices } from '../service/system-services.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
 
 /* The state of a topic's outlet to Kafka is the JSON of an OutletState, in the entry `outlet/TOPIC` of INTAKE_TOPIC. */
 
@@ -49,9 +50,14 @@ const ACCEPT_ATTEMPTS_MAX = 3;
 
 const keyOf = (topic: string): Buffer => Buffer.from(`outlet/${topic}`);
 
+interface OutletStatesParts {
+  readonly system: SystemServices;
+  readonly topics: TopicDirectory;
+}
+
 export class OutletStates {
   constructor(
-    private readonly services: Pick<GatewayServices, 'system' | 'topics'>,
+    private readonly services: OutletStatesParts,
     private readonly cluster: ClusterAdmin | null,
   ) {}
 

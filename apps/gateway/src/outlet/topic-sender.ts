@@ -2,9 +2,9 @@ import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#co
 import type { TopicSink, TopicSinks } from '#kafka-log';
 import { retryDelayMs, toTidelineError, waitAtMost, type ErrorCode, type GroupId, type Offset } from '#kernel';
 import type { OutletStatus } from '#wire';
-import { SYSTEM_USER } from '../../access/user.js';
-import type { GatewayServices } from '../../service/gateway-services.js';
-import type { OutletPosition, StoredState } from '../../service/outlet-states.js';
+import { SYSTEM_USER } from '../access/user.js';
+import type { OutletServices } from './outlet-services.js';
+import type { OutletPosition, StoredState } from './outlet-states.js';
 import { OutletRun, type RunOwner, type Suspect } from './outlet-run.js';
 import type { PartitionBacklog } from './partition-backlog.js';
 
@@ -15,7 +15,7 @@ const PASSING_MS_MAX = 10_000;
 const FIRST_RECORD = { limit: 1, maxBytes: 64 * 1024, waitMs: 0 };
 
 export interface SenderParts {
-  readonly services: GatewayServices;
+  readonly services: OutletServices;
   readonly log: CommandLog;
   readonly cluster: ClusterAdmin;
   readonly sinks: TopicSinks;
@@ -23,7 +23,7 @@ export interface SenderParts {
 
 /** Begins one run of a topic's outlet after the other, and tells how they fare. */
 export class TopicSender implements RunOwner {
-  readonly services: GatewayServices;
+  readonly services: OutletServices;
   readonly log: CommandLog;
   readonly clusterId: string;
   readonly sink: TopicSink;

@@ -1,7 +1,7 @@
 import type { LogExtent, LogTopic } from '#command-log';
 import type { SinkPosition } from '#kafka-log';
 import { asOffset } from '#kernel';
-import type { OutletGap, OutletPosition, OutletState } from '../../service/outlet-states.js';
+import type { OutletGap, OutletPosition, OutletState } from './outlet-states.js';
 
 /*
  * Decides where an outlet goes on, and which gaps lie before that. Pure. Kafka keeps a position as a group's offset, which is the
