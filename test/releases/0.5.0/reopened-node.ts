@@ -1,0 +1,57 @@
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { TIDELINE } from '../../support/command-line.js';
+import { clockAt, startReleaseNode, type ReleaseNode } from '../release-node.js';
+import { ClickBroker } from './click-broker.js';
+import { OPENED_AT, writeViews } from './contents.js';
+import { Shop } from './shop.js';
+
+/** A node of the current version on the release's data. Its PostgreSQL hangs up. Its Kafka has a further click, which it cannot fetch at first. */
+export class ReopenedNode {
+  readonly folder = mkdtempSync(join(tmpdir(), 'tideline-0.5.0-'));
+  readonly dataDir = join(this.folder, 'data');
+  /** The arguments of Node that run `tideline`, on a clock that does not depend on today's date. */
+  readonly program = [clockAt(OPENED_AT), TIDELINE];
+  kafka!: ClickBroker;
+  shop!: Shop;
+  private node?: ReleaseNode;
+  private readonly postgres = createServer((socket) => socket.destroy());
+
+  async start(): Promise<void> {
+    await once(this.postgres.listen(0, '127.0.0.1'), 'listening');
+    this.kafka = await ClickBroker.start();
+    this.kafka.setReadable(false);
+    this.kafka.click({ user: 'ann', page: 'checkout', at: OPENED_AT });
+    await this.restart();
+  }
+
+  async restart(): Promise<void> {
+    await this.node?.stop();
+    const options = ['--data-dir', this.dataDir, '--views', writeViews(this.folder, 2), ...this.kafka.options];
+    const url = `postgres://postgres@127.0.0.1:${(this.postgres.address() as AddressInfo).port}/postgres`;
+    this.node = await startReleaseNode([...this.program, 'start', ...options, '--postgres', url]);
+    this.shop = new Shop(this.node.basePort);
+  }
+
+  /** Returns the positions in PostgreSQL's log that the intake has saved, oldest first. No API shows them, so they come from the files. */
+  savedPositions(): number[] {
+    const logs = readdirSync(this.dataDir, { recursive: true, encoding: 'utf8' }).filter((name) =>
+      name.endsWith('.log'),
+    );
+    const text = logs
+      .toSorted()
+      .map((name) => readFileSync(join(this.dataDir, name), 'latin1'))
+      .join('');
+    return [...text.matchAll(/postgres\/progress.*?"position":(\d+)/gs)].map(([, position]) => Number(position));
+  }
+
+  async close(): Promise<void> {
+    await this.node?.stop();
+    await this.kafka?.close();
+    this.postgres.close();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
