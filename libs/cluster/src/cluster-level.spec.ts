@@ -101,7 +101,7 @@ describe('the feature level of a cluster', () => {
     await mixed.beatFor(3);
     const { leader } = mixed.leading;
     const advice =
-      /runs Tideline 0\.1\.0.*start Tideline 0\.5\.0 or later with the same data directory; nothing in it is lost/;
+      /runs Tideline 0\.1\.0.*start Tideline 0\.6\.0 or later with the same data directory; nothing in it is lost/;
     // A node of 0.1.0 stops when it reads this code and its own id.
     await expect(leader.beat(beatOf(2, { program: FIRST_PROGRAM }))).rejects.toMatchObject({
       code: 'directory-foreign',

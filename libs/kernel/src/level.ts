@@ -1,14 +1,14 @@
 import { TidelineError } from './errors.js';
 
 /** Version of this program. It must equal the version in package.json. */
-export const VERSION = '0.5.0';
+export const VERSION = '0.6.0';
 
 /**
  * The level that introduced each feature that programs of an earlier level do not understand.
  * ¶ A cluster's level is the highest level that all its nodes understand. It is recorded in the metadata (libs/cluster), and rises
  * automatically when the last node is upgraded. A new command, record flag, control entry, metadata record or format that other nodes read
  * gets a row here. It is written only once the cluster has that level: see `metadata.members.level`, `replicaNode.level` and, for gateways,
- * `assertLevel`. A release without such a feature keeps the level. Levels up to 6 are released, so they take no new rows.
+ * `assertLevel`. A release without such a feature keeps the level. Levels up to 7 are released, so they take no new rows.
  */
 export const LEVEL_OF = {
   /** 0.1.0, which reports neither its level nor its version. */
