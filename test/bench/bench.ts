@@ -72,7 +72,7 @@ export interface Benchmark {
   readonly peers: readonly PeerName[];
   /** The cases that run only when `--case` names them. */
   readonly onRequest?: readonly string[];
-  /** The cases that are never run beside a peer. */
+  /** The cases that no other system can run. The last release runs them too, if it is among the peers. */
   readonly alone?: readonly string[];
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;
   /** Starts a peer other than the release. Returns null if it is not installed. */

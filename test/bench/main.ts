@@ -4,6 +4,7 @@ import { benchmarks } from './benchmarks/index.js';
 import { FIGURES_SUMMARY, runFigures } from './figures.js';
 import { GUARD_SUMMARY, runGuard } from './guard.js';
 import { machine } from './machine.js';
+import { RELEASE } from './release.js';
 import { jsonOf, tableOf, type CaseResult } from './result.js';
 import { runCase, stopCase } from './run-case.js';
 
@@ -103,7 +104,8 @@ const main = async (): Promise<number> => {
     }
     const vs = (values.vs as PeerName | undefined) ?? null;
     for (const which of cases) {
-      const usable = vs && benchmark.peers.includes(vs) && !benchmark.alone?.includes(which) ? vs : null;
+      const isAlone = vs !== RELEASE.version && benchmark.alone?.includes(which);
+      const usable = vs && benchmark.peers.includes(vs) && !isAlone ? vs : null;
       if (vs && !usable && chosen.length === 1)
         console.error(`${benchmark.name} ${which} is not measured against ${vs}`);
       const result = await runCase(benchmark, which, {

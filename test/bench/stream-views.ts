@@ -37,7 +37,7 @@ export const rekeyed = events<Click>('rekeys')
   .keyBy(({ user }) => user)
   .to('rekeyed', { name: 'rekeyed', version: 1 });
 
-/** Each event gives a record at once, so 0.4.0 does the same work. The timers of the states are far away. */
+/** Each event gives a record at once. The timers of the states are far away. */
 export const counted = events<Click>('hops')
   .keyBy(({ user }) => user)
   .to('hops-by-user', { name: 'hops-by-user', version: 1 })

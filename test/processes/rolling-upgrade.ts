@@ -12,6 +12,12 @@ export const ready = async (...nodes: LaunchedProcess[]): Promise<void> => {
   for (const node of nodes) await untilTrue(`${node.name} to be ready`, () => isReadyAt(node.url), 60_000);
 };
 
+/** Waits until the status at this node has that version for every node. */
+export const untilAllRun = (node: LaunchedProcess, version: string): Promise<void> =>
+  untilTrue(`all nodes to run ${version}`, async () =>
+    (await statusOf(node)).nodes.every((each) => each.version === version),
+  );
+
 /** Upgrades three nodes as the manual says. `beforeStop` sees each node while it still runs the earlier release. */
 export const upgrade = async (
   nodes: LaunchedProcess[],
@@ -27,5 +33,7 @@ export const upgrade = async (
     node.start();
     await ready(node);
   }
+  // The earlier release may have today's level, so the level alone does not show the upgrade.
+  await untilAllRun(nodes[0], THIS_PROGRAM.version);
   await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === THIS_PROGRAM.level);
 };

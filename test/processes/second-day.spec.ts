@@ -9,7 +9,7 @@ import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
-import { ready, statusOf, upgrade } from './rolling-upgrade.js';
+import { ready, statusOf, untilAllRun, upgrade } from './rolling-upgrade.js';
 
 /** A folder in which release 0.3.0 is built. */
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
@@ -211,6 +211,7 @@ test(
 const testWithRelease = RELEASE === undefined ? test.skip : test;
 
 for (const [version, variable] of [
+  ['0.5.0', 'TIDELINE_TEST_RELEASE_050'],
   ['0.4.0', 'TIDELINE_TEST_RELEASE_040'],
   ['0.3.0', 'TIDELINE_TEST_RELEASE_030'],
 ])
@@ -223,6 +224,7 @@ for (const [version, variable] of [
       export class Writes { @Apply() any(count) { return (count ?? 0) + 1; } }`);
       machines.dist = join(process.env[variable]!, 'dist/image');
       const nodes = await startThree(...views);
+      await untilAllRun(nodes[0], version);
       const client = await connect(...nodes);
       let isUpgrading = true;
       const load = (async () => {

@@ -1,7 +1,6 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import { TidelineClient } from '#client';
 import { assert, isTidelineError } from '#kernel';
@@ -12,6 +11,7 @@ import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.j
 import { runInFlight } from '../in-flight.js';
 import { accounts, balances, ownAccounts } from '../postgres-views.js';
 import { cpuSeconds, residentBytes } from '../processes.js';
+import { RELEASE, benchFileOf } from '../release.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
 
 const ROWS_PER_BRANCH = 100_000;
@@ -51,11 +51,11 @@ const startBank = async (rows: number) => {
 type Bank = Awaited<ReturnType<typeof startBank>>;
 
 /** A new node that follows the bank. Its accounts are copied only in `copy`, so that the node's start is not measured. */
-const startFollower = async ({ directory }: BenchmarkSettings, bank: Bank) => {
-  const views = fileURLToPath(new URL('../postgres-views.js', import.meta.url));
+const startFollower = async ({ directory, release }: BenchmarkSettings, bank: Bank) => {
+  const views = benchFileOf('postgres-views.js', { release });
   await bank.sql.query('ALTER TABLE pgbench_accounts RENAME TO hidden_accounts');
   const given = { views, postgres: bank.server.url, 'log-level': 'error' };
-  const cluster = await startTideline(mkdtempSync(join(directory, 'follower-')), { nodes: 1, given });
+  const cluster = await startTideline(mkdtempSync(join(directory, 'follower-')), { release, nodes: 1, given });
   const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
   const [{ pid, httpAddress }] = cluster.launcher.processes;
   const viewBytes = async (): Promise<number> =>
@@ -243,7 +243,7 @@ export const postgres: Benchmark = {
     "a node that follows pgbench's tables with an aggregate: its first copy, its changes, reads after a commit, and its memory",
   cases: Object.keys(CASES),
   onRequest: Object.keys(CASES).filter((name) => name.startsWith('memory')),
-  peers: ['postgres'],
+  peers: ['postgres', RELEASE.version],
   alone: Object.keys(CASES).filter((name) => name !== 'pgbench' && name !== 'grouped'),
   ours,
   peer,

@@ -1,4 +1,3 @@
-import { fileURLToPath } from 'node:url';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Subject, Subscription, firstValueFrom } from 'rxjs';
 import { TidelineClient, json, type TypedValues } from '#client';
@@ -14,6 +13,7 @@ import {
 import { runInFlight } from '../in-flight.js';
 import { startPostgresPeer } from '../peers/postgres.js';
 import { articles, spreadArticles } from '../query-views.js';
+import { RELEASE, benchFileOf } from '../release.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
 
 const TAGS = 10;
@@ -103,8 +103,8 @@ const liveRuns = async (
 
 const ours = async (settings: BenchmarkSettings, which: string): Promise<Contender> => {
   const rows = rowsOf(settings);
-  const views = fileURLToPath(new URL('../query-views.js', import.meta.url));
-  const cluster = await startTideline(settings.directory, { nodes: 1, given: { views } });
+  const views = benchFileOf('query-views.js', settings);
+  const cluster = await startTideline(settings.directory, { release: settings.release, nodes: 1, given: { views } });
   const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
   const handle = client.topic(which.endsWith('partitions') ? spreadArticles : articles);
   const subscriptions = new Subscription();
@@ -176,7 +176,7 @@ export const queries: Benchmark = {
   higherIsBetter: false,
   summary: `the newest ${PAGE} of a million articles by tag, with their total, or by ${FOLLOWED} authors; a write's way to one of ${LIVE_QUERIES} live lists`,
   cases: ['page', 'total', 'feed', 'total in 8 partitions', 'live'],
-  peers: ['postgres'],
+  peers: ['postgres', RELEASE.version],
   alone: ['live'],
   ours,
   peer,

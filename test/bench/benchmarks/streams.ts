@@ -227,7 +227,6 @@ export const streams: Benchmark = {
     'CPU time of all servers per event, its write included; p50 and p99 are from a write to a read or a tail behind two streams',
   cases: ['sessions', 'stateless', 'latency', 'memory', ...Object.keys(PACES), 'idle', ...Object.keys(HISTORIES)],
   peers: ['kafka', RELEASE.version],
-  // Release 0.4.0 drops most events of a history.
   alone: ['idle', ...Object.keys(HISTORIES)],
   ours: (settings, which) => {
     if (which in PACES) return hop(settings, PACES[which]);
