@@ -1,0 +1,40 @@
+import { expect, test } from '@jest/globals';
+import type { FindOptions } from '#client';
+import { untilTrue } from '../../../support/until-true.js';
+import { onSeededNodes } from '../seeded-cluster.js';
+import { startOneNode } from './one-node.js';
+
+const VIEWS = `
+  import { z } from 'zod';
+  import { topic } from 'tideline/views';
+  export const posts = topic('posts', { value: z.object({ author: z.string(), at: z.int() }), partitions: 2, by: [['author', 'at']] });`;
+const NEWEST: FindOptions = { where: { author: 'ann' }, orderBy: 'at', order: 'desc', limit: 2 };
+
+test(
+  'find gives ordered pages of the matches in all partitions, and live gives a page again when it changes',
+  onSeededNodes(async (cluster) => {
+    const { client } = await startOneNode(cluster, { views: VIEWS });
+    const posts = client.view('posts');
+    const keysOf = async (options: FindOptions) =>
+      (await client.find('posts', options)).entries.map(({ key }) => String(key));
+    await posts.set('a', { author: 'ann', at: 3 });
+    await posts.set('b', { author: 'bob', at: 4 });
+    await posts.set('c', { author: 'ann', at: 1 });
+    await posts.set('d', { author: 'ann', at: 2 });
+    const { total, cursor } = await client.find('posts', NEWEST);
+    expect(total).toBe(3);
+    expect(await keysOf(NEWEST)).toEqual(['a', 'd']);
+    expect(await keysOf({ ...NEWEST, cursor: cursor! })).toEqual(['c']);
+
+    const pages: string[] = [];
+    client.live(() => keysOf(NEWEST)).subscribe((keys) => pages.push(keys.join(' ')));
+    const untilPages = (count: number) => untilTrue(`${count} pages`, async () => pages.length >= count);
+    await untilPages(1);
+    await posts.set('e', { author: 'bob', at: 5 });
+    await posts.set('b', { author: 'ann', at: 4 });
+    await untilPages(2);
+    await client.del('posts', 'a');
+    await untilPages(3);
+    expect(pages).toEqual(['a d', 'b a', 'b d']);
+  }),
+);
