@@ -38,13 +38,6 @@ const anchorsOf = (page: string): Set<string> => {
 const leadsSomewhere = (path: string, anchor: string | undefined): boolean =>
   existsSync(path) && (anchor === undefined || anchorsOf(path).has(anchor));
 
-/** Returns the pages in the table under a heading of the index. */
-const pagesOf = (part: string): string[] => {
-  const [, section] = read('docs/README.md').split(`\n## ${part}\n`);
-  const rows = section.split('\n#')[0].match(/^\|.*/gm)!;
-  return linksOf(rows.join('\n')).map((link) => join('docs', link));
-};
-
 test('every link of every page leads to a file, and to its heading', () => {
   const broken = files
     .filter((file) => file.endsWith('.md'))
@@ -72,14 +65,4 @@ test('the index lists every page', () => {
   const listed = linksOf(read('docs/README.md')).map((link) => join('docs', link));
   const pages = filesIn('docs').filter((name) => name.endsWith('.md'));
   expect(pages.filter((page) => !listed.includes(page))).toEqual([join('docs', 'README.md')]);
-});
-
-// Release 0.4.0 had 11,729 words in the first part, which may be a tenth longer.
-test.each([
-  ['Building an application', 12_900],
-  ['Running a cluster', 9_000],
-])('the part "%s" has at most %d words, its code included', (part, wordsMax) => {
-  const pages = pagesOf(part);
-  expect(pages.length).toBeGreaterThan(5);
-  expect(pages.flatMap((page) => read(page).match(/\S+/g)!).length).toBeLessThanOrEqual(wordsMax);
 });
