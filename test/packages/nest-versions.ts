@@ -55,7 +55,7 @@ const compileChecks = async (project: string): Promise<void> => {
 
 /** Declares the tests in a project of each Nest version. The tests of one project build on each other. */
 export const describeNestVersions = (installations: Installations): void => {
-  const [install, views, start, order, ordered] = blocksOf('README.md');
+  const [, newFolder, views, start, order, ordered, install] = blocksOf('README.md');
   let project: string;
   let reader: PageReader;
   let ports: Awaited<ReturnType<typeof reservePorts>>;
@@ -156,6 +156,7 @@ export const describeNestVersions = (installations: Installations): void => {
 
     test('declare, write and read as the README does', async () => {
       expect(install.code).toBe(`npm install PATH/TO/${TARBALLS.tideline} zod\n`);
+      expect(newFolder.code).toContain(`\nnpm install ./${TARBALLS.tideline} zod\n`);
       reader.save(views);
       await orderAsInReadme();
     });
