@@ -28,8 +28,8 @@ export const BUNDLE = {
   bundle: true,
   platform: 'node',
   target: 'node20',
-  // Identifiers stay, because TypeORM and Nest know classes by their names. `keepNames` would name every closure at run time, which
-  // takes a tenth of a read over REST.
+  // Identifiers stay, because stack traces show them, and TypeORM and Nest know classes by their names. `keepNames` would name every
+  // closure at run time, which takes a tenth of a read over REST.
   minifyWhitespace: true,
   minifySyntax: true,
   // notices.mjs collects the licences from the metafile.

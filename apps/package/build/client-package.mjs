@@ -51,8 +51,6 @@ const EXTENSIONS = { esm: '.js', cjs: '.cjs' };
 const bundle = (names, format, more = {}) =>
   build({
     ...BUNDLE,
-    minifyIdentifiers: true,
-    lineLimit: 800,
     absWorkingDir: root,
     entryPoints: names.map((name) => `dist/apps/package/src/${name}.js`),
     outdir: out,

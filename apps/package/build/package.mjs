@@ -104,11 +104,7 @@ await Promise.all([
   bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true, lineLimit: 800 }),
   bundle(
     { tideline: 'dist/apps/cli/src/main.js' },
-    {
-      files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])),
-      // The command line has no classes that Nest or TypeORM know by name.
-      minifyIdentifiers: true,
-    },
+    { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
   ),
 ]);
 writeNotices(out, 'tideline', [...inputsOf(results), ...copyServerFiles(out)]);
