@@ -1,25 +1,32 @@
 import { join, sep } from 'node:path';
 import Sequencer from '@jest/test-sequencer';
 
+/** The starts of the paths that run first, in this order. */
 const FIRST = [
-  // These take longest. At the end they would run alone, beside idle cores.
-  'test/chaos',
-  'test/sim',
-  'test/packages',
-  'test/bench',
-  'test/releases',
-  'test/processes',
-  'test/nexmark',
-  'test/e2e',
+  // These take longest. At the end they would run alone, beside an idle core.
+  'test/packages/',
+  'test/sim/every-scenario.',
+  'test/sim/nodes/every-chore.',
+  'test/processes/second-day.',
   // Their buffers cause many full garbage collections, which are cheap until the worker has loaded Nest and the compiler.
-  'libs/views',
-  'libs/wire',
-  'libs/storage',
-  'libs/replica',
-  'apps/materializer',
-].map((folder) => join(import.meta.dirname, '..', folder, '/'));
+  'libs/maps/',
+  'libs/views/',
+  'libs/wire/',
+  'libs/storage/',
+  'libs/replica/',
+  'apps/materializer/',
+  // The files of these folders take longer than the rest.
+  'test/chaos/',
+  'test/processes/',
+  'test/sim/',
+  'test/bench/',
+  'test/nexmark/',
+  'test/recipes/',
+  'test/e2e/',
+  'test/',
+].map((start) => join(import.meta.dirname, '..', start));
 
-const rank = ({ path }) => [...FIRST, ''].findIndex((folder) => path.startsWith(folder));
+const rank = ({ path }) => [...FIRST, ''].findIndex((start) => path.startsWith(start));
 const nameOf = ({ path }) => path.replaceAll(sep, '/');
 
 /** Gives the spec files the same order on every machine, so that a file which disturbs a later one does so everywhere. */

@@ -1,42 +1,46 @@
+import { availableParallelism } from 'node:os';
 import { dirname, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LONG_SPECS, SHARES } from './long-specs.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
+const MINUTE_MS = 60_000;
+const WORKERS_MAX = 4;
 
 /** Jest would put `<rootDir>` into a pattern unescaped. It turns each `/` into the system's separator. */
-const patternOf = (path) => path.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
-const allOf = (paths) => paths.map((path) => `^${patternOf(root)}/${patternOf(path)}`);
-const allBut = (paths) => `^${patternOf(root)}/(?!${paths.map(patternOf).join('|')})`;
-const IGNORED = { quick: allOf(LONG_SPECS), all: [] };
-for (const [i, [share, paths]] of Object.entries(SHARES).entries())
-  IGNORED[share] = [allBut(paths), ...allOf(Object.values(SHARES).slice(0, i).flat())];
-/** Specs that are named by their paths run under either command. */
-const namesPaths = process.argv.some(
-  (word) => /^(\.[/\\])?(apps|libs|test)([/\\]|$)/.test(word) && !word.endsWith('.config.mjs'),
-);
-const specs =
-  process.env.TIDELINE_TEST_SPECS ?? (process.env.npm_lifecycle_event === 'test' && !namesPaths ? 'quick' : 'all');
-if (!Object.hasOwn(IGNORED, specs))
-  throw new Error(`TIDELINE_TEST_SPECS is '${specs}', but must be one of ${Object.keys(IGNORED).join(', ')}.`);
+const rootPattern = root.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
+
+/** run.mjs chooses `quick`, `long` or `all`, or `named` if its command line has paths. */
+const specs = process.env.TIDELINE_TEST_SPECS ?? 'named';
+/** These variables ask for runs of any length. */
+const isExtended = [
+  'SIM_SEEDS',
+  'TIDELINE_TEST_KAFKA_SEEDS',
+  'TIDELINE_TEST_STREAMS_ROUNDS',
+  'TIDELINE_TEST_OUTAGE_SECONDS',
+].some((name) => name in process.env);
 
 export default {
   rootDir: root,
   roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
   // The build passes over hidden files.
-  testMatch: ['**/[^.]*.spec.ts'],
-  testPathIgnorePatterns: IGNORED[specs],
-  modulePathIgnorePatterns: [`^${patternOf(root)}/test/packages/projects/`],
+  testMatch: [specs === 'long' ? '**/[^.]*.long.spec.ts' : '**/[^.]*.spec.ts'],
+  testPathIgnorePatterns: specs === 'quick' ? ['[.]long[.]spec[.]ts$'] : [],
+  modulePathIgnorePatterns: [`^${rootPattern}/test/packages/projects/`],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',
   runtime: '<rootDir>/test/jest-runtime.mjs',
   transform: {},
   injectGlobals: false,
   setupFiles: ['<rootDir>/test/support/property-seed.ts'],
   setupFilesAfterEnv: ['<rootDir>/test/support/jest-setup.ts'],
-  // Specs that start processes wait much of the time, so two cores keep three workers busy.
-  maxWorkers: 3,
-  workerIdleMemoryLimit: '1GB',
+  reporters: specs === 'named' ? ['default'] : ['<rootDir>/test/jest-reporter.mjs', 'summary'],
+  // A spec may start six servers, so more files than cores would starve them.
+  maxWorkers: Math.min(Math.max(2, availableParallelism()), WORKERS_MAX),
+  // Jest kills a worker that has grown beyond this limit, which would lose its coverage.
+  ...(!process.env.NODE_V8_COVERAGE && { workerIdleMemoryLimit: '1GB' }),
+  // On a busy machine, a worker takes more than Jest's half second to end.
+  workerGracefulExitTimeout: MINUTE_MS,
   runner: '<rootDir>/test/jest-runner.mjs',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
-  testTimeout: 240_000,
+  // This limit only ends a test that hangs. No test sets its own, since a slow machine would exceed it.
+  testTimeout: (isExtended ? 24 * 60 : 15) * MINUTE_MS,
 };

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { SERVER_NODE_FLAGS } from '../../apps/cli/src/cluster-launcher.js';
+import { SERVER_NODE_FLAGS } from '../../apps/cli/src/node-flags.js';
 
 const program = join(dirname(fileURLToPath(import.meta.url)), 'view-map-probe.js');
 

@@ -29,14 +29,14 @@ export const describeConduit = (projectOf: () => string): void =>
       const env = { ...process.env, JWT_SECRET: randomBytes(32).toString('hex') };
       [node, app] = [new PageReader(cwd, ports.basePort), new PageReader(cwd, ports.basePort, env)];
       await app.run('npm run build');
-    }, 180_000);
+    });
 
     afterAll(async () => {
       await app.stop();
       await node.stop();
       ports.release();
       rmSync(cwd, { recursive: true });
-    }, 120_000);
+    });
 
     const call = async (method: string, path: string, token = '', body?: object): Promise<any> => {
       const headers = { 'content-type': 'application/json', ...(token && { authorization: `Token ${token}` }) };
@@ -62,7 +62,7 @@ export const describeConduit = (projectOf: () => string): void =>
       expect(dependencies.tideline).toBe(`file:../../${TARBALLS.tideline}`);
       const { stdout } = await run('sh', ['-c', 'npm test && npm run test:e2e'], { cwd });
       expect(stripVTControlCharacters(stdout)).toMatch(/Tests +1 passed \(1\).*Tests +11 passed \(11\)/s);
-    }, 300_000);
+    });
 
     withBrowser('in a browser,', () => {
       test('follow additions, favorites and a cascade, also across a restart of the node', async () => {
@@ -117,6 +117,6 @@ export const describeConduit = (projectOf: () => string): void =>
         } finally {
           await browser.close();
         }
-      }, 300_000);
+      });
     });
   });

@@ -65,11 +65,11 @@ export const describeNestVersions = (installations: Installations): void => {
       ports = await reservePorts(1);
       project = await installNest(installations);
       reader = new PageReader(project, ports.basePort, envWithNode(nodeFolder));
-    }, 600_000);
+    });
     afterEach(async () => {
       await reader.stop();
       rmSync(join(project, 'data'), { recursive: true, force: true });
-    }, 120_000);
+    });
     afterAll(() => ports.release());
   };
 
@@ -146,7 +146,7 @@ export const describeNestVersions = (installations: Installations): void => {
   (hasRegistry ? describe : describe.skip)('in a project with Nest 11, TypeScript 5 and npm,', () => {
     useProject(installNest11, LAST_NODE);
 
-    test('follow docs/tutorial.md, with its tests under Jest 30', followTutorial, 300_000);
+    test('follow docs/tutorial.md, with its tests under Jest 30', followTutorial);
 
     testChecks();
   });
@@ -174,7 +174,7 @@ export const describeNestVersions = (installations: Installations): void => {
       await expect(
         compiled.finally(() => files.forEach((file) => rmSync(join(project, file)))),
       ).resolves.toBeUndefined();
-    }, 180_000);
+    });
 
     test('release the second version of docs/changing.md', async () => {
       const [first, startNode, write, second, read] = blocksOf('docs/changing.md');
@@ -188,7 +188,7 @@ export const describeNestVersions = (installations: Installations): void => {
         await reader.type(commands);
       }
       rmSync(join(project, 'views.ts'));
-    }, 180_000);
+    });
 
     test('follow docs/tutorial.md, which ends with examples/shop and its tests under Vitest', async () => {
       await followTutorial();
@@ -197,7 +197,7 @@ export const describeNestVersions = (installations: Installations): void => {
       );
       for (const { file, code } of blocksOf('docs/tutorial.md'))
         if (file !== undefined && file !== 'test/jest-e2e.json') expect(code).toBe(example(file));
-    }, 300_000);
+    });
 
     test('start examples/shop with sample traffic, which its page can follow', async () => {
       for (const name of ['package.json', 'src', 'public'])
@@ -210,7 +210,7 @@ export const describeNestVersions = (installations: Installations): void => {
       for await (const chunk of (await fetch(`http://${reader.appUrl}/top-products`)).body!)
         if ((live += Buffer.from(chunk)).split('data: ').length > 2) break;
       expect(live).toMatch(/data: {"best":\[{"product":"\w+","sold":\d+}/);
-    }, 180_000);
+    });
 
     describeConduit(() => project);
 

@@ -52,5 +52,4 @@ export const testPostgresPage = (installations: Installations): void =>
         ports.release();
       }
     },
-    180_000,
   );

@@ -8,12 +8,11 @@ import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { ask, call } from '../sim/nodes/rest-calls.js';
 import { TIDELINE } from '../support/command-line.js';
 import { reservePorts } from '../support/free-ports.js';
+import { SHORT_LIVED_NODE } from '../support/short-life-flags.js';
 import { TestProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
 
 const DEADLINE_MS = 180_000;
-/** These flags save CPU time in a process that lives only for seconds. */
-const NODE_FLAGS = ['--no-turbo-inlining', '--single-threaded-gc'];
 const VIEWS = `
   import { count, sum, table } from 'tideline/views';
   export const revenue = table('orders').groupBy(({ customer }) => ({ customer }))
@@ -49,7 +48,7 @@ const startNodes = async (): Promise<StartedNode[]> => {
       `--request-timeout-ms=${DEADLINE_MS}`,
       `--view-time-max=${DEADLINE_MS}`,
     ];
-    const server = new TestProcess([process.execPath, ...NODE_FLAGS, TIDELINE, 'start', ...options], { name });
+    const server = new TestProcess([process.execPath, ...SHORT_LIVED_NODE, TIDELINE, 'start', ...options], { name });
     cleanups.push(async () => void (await server.stop('SIGKILL')));
     return { server, httpAddress: `127.0.0.1:${port}`, nativeAddress: `127.0.0.1:${port + 1}` };
   });

@@ -10,7 +10,7 @@ let api: ApiPages | undefined;
 /** The compiler reads the sources once for both pages. */
 export const apiPages = (): ApiPages => (api ??= new ApiPages());
 
-/** The generated pages by their paths. `npm run reference` writes them, and reference.spec.ts fails when one is stale. */
+/** The generated pages by their paths. `npm run reference` writes them, and reference.long.spec.ts fails when one is stale. */
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'docs/reference.md': nodePage,
   'docs/reference/client.md': () => apiPages().markdownOf(CLIENT_PAGE),

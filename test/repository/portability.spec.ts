@@ -70,11 +70,13 @@ test.each([
   expect(filtersOf(win32.join('C:/tideline', file))).toEqual(filtersOf(`/tideline/${file}`));
 });
 
-const { LONG_SPECS } = (await load('test/long-specs.mjs')) as { LONG_SPECS: string[] };
-/** The build, the demo and the specs of `npm test`. A file that asks which system it runs on is trusted. */
+/** These long specs run other programs or operate real processes, which they do only on Linux. */
+const NEEDS_LINUX =
+  /^test\/(packages\/|(processes|e2e\/(console|postgres|kafka-topics\/round-trip))\/.*\.long\.|e2e\/kafka\/(exactly-once|leader-failures)\.)/;
+/** The build, the demo and all other specs. A file that asks which system it runs on is trusted. */
 const everywhere = paths
   .filter((path) => /\.spec\.ts$|^(apps\/package\/build|test\/demo)\/.*\.(mjs|ts)$|^test\/[^/]+\.mjs$/.test(path))
-  .filter((path) => !LONG_SPECS.some((start) => path.startsWith(start)) && !path.endsWith('/portability.spec.ts'))
+  .filter((path) => !NEEDS_LINUX.test(path) && !path.endsWith('/portability.spec.ts'))
   .map((path) => ({ path, text: read(path) }))
   .filter(({ text }) => !/runsOn\(|process\.platform/.test(text));
 

@@ -16,9 +16,6 @@ const NODE_FLAGS = [
   '--initial-old-space-size=512',
 ];
 
-/** A run is bounded by its events (event-queue.ts). This limit on a test only reports an endless loop within one event. */
-export const HANG_MS = 60 * 60_000;
-
 interface RunResult {
   readonly code: number;
   readonly output: string;

@@ -16,14 +16,13 @@ import { connect } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { SHORT_LIVED_JAVA } from './short-life-flags.js';
 import { untilTrue } from './until-true.js';
 
 const START_TIMEOUT_MS = 120_000;
 /** Nodes that end together wait for a quorum that is gone. */
 const STOP_TIMEOUT_MS = 10_000;
 const HEAP_MB = 512;
-/** Options under which a Java process that lives for a minute takes much less CPU time. They are not for benchmarks. */
-export const SHORT_LIVED = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const CLUSTER_ID = 'dGlkZWxpbmUta2Fma2EtMQ';
 const USER = 'tide';
 const PASSWORD = 'line';
@@ -149,12 +148,12 @@ export class KafkaBrokers {
 
   /** Runs a tool by `runKafkaTool` with these brokers' classes. */
   tool(args: readonly string[], input = ''): Promise<string> {
-    return runKafkaTool(this.state.classPath, args, input);
+    return runKafkaTool(this.state.classPath, [...SHORT_LIVED_JAVA, ...args], input);
   }
 
   private format({ config }: BrokerNode): Promise<string> {
     const users = ['256', '512'].flatMap((bits) => ['-S', `SCRAM-SHA-${bits}=[name=${USER},password=${PASSWORD}]`]);
-    return this.tool([...SHORT_LIVED, 'kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', config, ...users]);
+    return this.tool(['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', config, ...users]);
   }
 
   private propertiesOf(id: number): Properties {
@@ -206,7 +205,10 @@ const folderOf = (basePort: number): string => join(tmpdir(), `kafka-brokers-${b
 export const kafkaClassPath = (folder: string, pom = POM): string => {
   const file = join(folder, 'class-path');
   const args = ['-o', '-q', '-f', pom, 'dependency:build-classpath', `-Dmdep.outputFile=${file}`];
-  const { status, stdout } = spawnSync('mvn', args, { encoding: 'utf8' });
+  const { status, stdout } = spawnSync('mvn', args, {
+    encoding: 'utf8',
+    env: { MAVEN_OPTS: SHORT_LIVED_JAVA.join(' '), ...process.env },
+  });
   if (status !== 0) throw new Error(`Maven does not find the libraries of ${pom}: ${stdout}`);
   return readFileSync(file, 'utf8').trim();
 };

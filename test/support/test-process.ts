@@ -5,8 +5,9 @@ import { basename } from 'node:path';
 import { STARTED_PROCESSES, isReadyAt, type LoggingProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from './free-ports.js';
 import { RunningStopwatch } from './running-stopwatch.js';
+import { SHORT_LIVED_NODE } from './short-life-flags.js';
 
-const START_MS_MAX = 60_000;
+const START_MS_MAX = 180_000;
 const POLL_MS = 50;
 const OUTPUT_CHARACTERS_MAX = 4 * 1024 * 1024;
 const LINES_SHOWN = 20;
@@ -49,7 +50,7 @@ export class TestProcess implements LoggingProcess {
     return this.output.trimEnd().split('\n').slice(-LINES_SHOWN).join('\n');
   }
 
-  /** @throws (rejects) with the end of the output, at once if the process ends, and after a minute. The process has ended then. */
+  /** @throws (rejects) with the end of the output, at once if the process ends, and after three minutes. The process has ended then. */
   async until(isReady: () => Promise<boolean>): Promise<this> {
     const stopwatch = new RunningStopwatch();
     try {
@@ -102,7 +103,8 @@ export interface NodeProcess {
 export const startNodeProcess = async (program: readonly string[], options?: ProcessOptions): Promise<NodeProcess> => {
   const { basePort, release } = await reservePorts(1);
   const url = `http://127.0.0.1:${basePort}`;
-  const node = new TestProcess([process.execPath, BUNDLED, ...program, '--base-port', String(basePort)], options);
+  const command = [process.execPath, BUNDLED, ...SHORT_LIVED_NODE, ...program, '--base-port', String(basePort)];
+  const node = new TestProcess(command, options);
   void node.ended.then(release);
   await node.until(() => isReadyAt(url));
   return { basePort, url, process: node, stop: async (signal) => void (await node.stop(signal)) };

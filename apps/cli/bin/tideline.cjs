@@ -6,7 +6,7 @@ const { existsSync } = require('node:fs');
 const { availableParallelism, constants } = require('node:os');
 const { SHARE_ENV, Worker, parentPort, workerData } = require('node:worker_threads');
 
-/** SERVER_NODE_FLAGS in cluster-launcher.ts gives the reasons. */
+/** SERVER_NODE_FLAGS in src/node-flags.ts gives the reasons. */
 const HEAP_FLAGS = ['--max-semi-space-size=64', '--initial-old-space-size=256'];
 
 const runProgram = () => {

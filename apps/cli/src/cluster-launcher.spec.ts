@@ -3,7 +3,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from '@jest/globals';
 import { memoryForViews } from '#platform';
-import { ClusterLauncher, SERVER_NODE_FLAGS } from './cluster-launcher.js';
+import { ClusterLauncher } from './cluster-launcher.js';
+import { SERVER_NODE_FLAGS } from './node-flags.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { machineMemory, makeJoinSecret, memoryForViews, viewBytesMaxOf } from '#platform';
+import { launchedServers } from './node-flags.js';
 
 /**
  * Several Tideline processes on this machine forming one cluster: `npm run cluster`, the demo, the benchmarks and the tests with real
@@ -32,16 +33,6 @@ export interface ClusterLauncherOptions {
 
 /** libuv's pool carries the synced writes; see apps/cli/bin/tideline.cjs. */
 const THREADPOOL_SIZE = String(Math.max(8, 2 * availableParallelism()));
-/**
- * The flags of Node that every server process runs with; package.json, Dockerfile and bin/tideline.cjs have the same.
- *
- * Batches live a few milliseconds: long enough to outlive V8's default young generation of 16 MiB under load. With a larger one they die in
- * it, which gave 10 to 20 % more records a second when ingesting batches.
- *
- * V8 begins a full collection as soon as the old generation has no room for a whole young one. With 45 MB alive, a limit of 87 MB and a
- * young generation of 64 MB that is always true: three collections a second, half of a node's CPU time. So the limit starts above both.
- */
-export const SERVER_NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64', '--initial-old-space-size=256'];
 const READY_POLL_MS = 50;
 /** The checks of a node with many partitions slow its start down, so the pause grows to this share of the time waited. */
 const READY_POLL_SHARE = 1 / 20;
@@ -121,7 +112,7 @@ export class LaunchedProcess implements LoggingProcess {
     const args = this.dist === SERVERS ? this.args : this.args.filter((arg) => !arg.startsWith('--memory-max='));
     const child = spawn(
       process.execPath,
-      [...SERVER_NODE_FLAGS, join(this.dist, 'apps', this.app, 'src', 'main.js'), ...args],
+      [...launchedServers.nodeFlags, join(this.dist, 'apps', this.app, 'src', 'main.js'), ...args],
       {
         stdio: ['ignore', sink, sink],
         env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREADPOOL_SIZE },

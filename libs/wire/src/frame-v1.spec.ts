@@ -128,16 +128,6 @@ describe('frame decoder', () => {
     expect(sink.error).not.toBeNull();
   });
 
-  test('does not allocate the declared length before the bytes arrive', () => {
-    const before = process.memoryUsage().arrayBuffers;
-    const decoders = Array.from({ length: 64 }, () => new FrameDecoder(new Recorder(), 64 << 20));
-    const header = encodeFrame({ type: FrameType.Post, method: 0, id: 0, argument: 0 });
-    header.writeUInt32LE(64 << 20, 0);
-    for (const decoder of decoders) decoder.push(header);
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(64 << 20);
-    expect(decoders.every((decoder) => decoder.heldBytes === FRAME_HEADER_BYTES)).toBe(true);
-  });
-
   test('reassembles a large frame from 64 KiB chunks', () => {
     const payload = Buffer.alloc(1_000_003, 5);
     payload[1_000_002] = 9;

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { TidelineClient } from '#client';
-import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/cluster-launcher.js';
+import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/node-flags.js';
 import { copyViewsFile } from '../../support/views-file.js';
 import { FULL_SIZE_SECONDS, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 import {

@@ -32,8 +32,6 @@ export const hasBrowser = browserPath !== null;
 export const withBrowser = (name: string, tests: () => void): void =>
   (hasBrowser ? describe : describe.skip)(name, tests);
 
-/** The limit allows for a machine ten times slower than usual. Only a failing test waits this long. */
-export const TEST_TIMEOUT_MS = 180_000;
 /** This is shorter than a test's time limit, so that the error names the missing element. */
 const ACTION_TIMEOUT_MS = 60_000;
 const LOOK_EVERY_MS = 100;

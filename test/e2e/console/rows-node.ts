@@ -43,5 +43,5 @@ const named = table(states)
   )
   .view({ name: 'named', version: 1, partitioned: true });
 
-// This program is the node behind rows.spec.ts.
+// This program is the node behind rows.long.spec.ts.
 await startStandalone(process.argv.slice(2), { views: [orders, customers, states, counted, copied, named] });

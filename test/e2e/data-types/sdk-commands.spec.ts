@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ViewHost } from '#apps/materializer';
 import { TidelineClient } from '#client';
 import { systemClock, systemScheduler } from '#kernel';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 let host: ViewHost;
@@ -11,7 +11,7 @@ beforeAll(async () => {
   gateway = await startTestGateway({
     viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })).reader,
   });
-  client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
+  client = await TidelineClient.connect({ ...LONG_DEADLINES, addresses: [`127.0.0.1:${gateway.nativePort}`] });
 });
 afterAll(async () => {
   await client.close();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { TidelineClient } from '#client';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 beforeAll(async () => {
@@ -270,7 +270,7 @@ describe('idempotency', () => {
 });
 
 test('an empty key is rejected, but one stored by an earlier version can be read and deleted', async () => {
-  const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
+  const client = await TidelineClient.connect({ ...LONG_DEADLINES, addresses: [`127.0.0.1:${gateway.nativePort}`] });
   const rejection = { code: 'bad-request', message: expect.stringContaining('the key is empty') };
   await expect(client.set('default', '', 'x')).rejects.toMatchObject(rejection);
   await expect(client.append('default', { key: '', value: 'x' })).rejects.toMatchObject(rejection);

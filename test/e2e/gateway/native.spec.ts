@@ -14,7 +14,7 @@ import {
   type RequestCall,
   type WatchEventMessage,
 } from '#wire';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 let connection: Connection;
@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 const ask = <Q, A>(call: RequestCall<Q, A, never>, request: Q): Promise<A> =>
-  askOver(connection, call, request, 10_000);
+  askOver(connection, call, request, DEADLINE_MS);
 const batchOf = (...values: string[]): Buffer =>
   encodeBatch(
     values.map((value) => ({ key: Buffer.from(value), value: Buffer.from(value) })),
@@ -47,7 +47,7 @@ const tailRequest = (request: {
     THIS_PROGRAM.level,
   );
 const append = (batch: Buffer, acks: 'quorum' | 'applied' | 'leader' | 'none' = 'quorum') =>
-  ask(v1.append, { ...target, acks, partitions: 0, timeoutMs: 5_000, batch });
+  ask(v1.append, { ...target, acks, partitions: 0, timeoutMs: DEADLINE_MS, batch });
 const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0 } as const;
 
 describe('a native client', () => {
@@ -124,7 +124,7 @@ describe('a native client', () => {
       partition: 0,
       firstOffset,
       lastOffset: firstOffset,
-      timeoutMs: 1000,
+      timeoutMs: DEADLINE_MS,
     });
     expect(results).toHaveLength(1);
     expect((await ask(v1.barrier, target)).offset).toBeGreaterThanOrEqual(firstOffset);
@@ -156,7 +156,9 @@ describe('a native client', () => {
 
   test('gets errors for a malformed request and an unknown method, and stays connected', async () => {
     const raw = (method: number, payload: Buffer): Promise<TidelineError | null> =>
-      new Promise((resolve) => connection.request(method, payload, { timeoutMs: 5000 }, (error) => resolve(error)));
+      new Promise((resolve) =>
+        connection.request(method, payload, { timeoutMs: DEADLINE_MS }, (error) => resolve(error)),
+      );
     expect((await raw(v1.get.method, Buffer.from([1, 2, 3])))?.code).toBe('malformed-frame');
     expect((await raw(0x04ff, Buffer.alloc(0)))?.code).toBe('unsupported-version');
     await ask(v1.describe, undefined);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { TidelineClient, json, type RecordToAppend } from '#client';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 /** The topic has several partitions, so that a retry could go to another one. */
 const TOPIC = 'wide';
@@ -10,7 +10,7 @@ let gateway: TestGateway;
 let client: TidelineClient;
 beforeAll(async () => {
   gateway = await startTestGateway();
-  client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
+  client = await TidelineClient.connect({ ...LONG_DEADLINES, addresses: [`127.0.0.1:${gateway.nativePort}`] });
 });
 afterAll(async () => {
   await client.close();

@@ -3,7 +3,7 @@ import request, { type Test } from 'supertest';
 import { TidelineClient } from '#client';
 import { EventReader } from '../support/event-source.js';
 import { untilTrue } from '../../support/until-true.js';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 beforeEach(async () => {
@@ -113,6 +113,7 @@ describe('users', () => {
       .send({ records: [{ value: 'a', headers }] })
       .expect(200);
     const client = await TidelineClient.connect({
+      ...LONG_DEADLINES,
       addresses: [`127.0.0.1:${gateway.nativePort}`],
       user: 'ada',
       password: 'lovelace',
@@ -132,6 +133,7 @@ describe('users', () => {
   test('are told the missing right by the SDK and REST, but not whether the topic exists', async () => {
     await addUsers();
     const client = await TidelineClient.connect({
+      ...LONG_DEADLINES,
       addresses: [`127.0.0.1:${gateway.nativePort}`],
       user: 'ada',
       password: 'lovelace',
@@ -156,6 +158,7 @@ describe('users', () => {
       .send({ password: 'the builder', allow: ['read default/order:*'] })
       .expect(204);
     const client = await TidelineClient.connect({
+      ...LONG_DEADLINES,
       addresses: [`127.0.0.1:${gateway.nativePort}`],
       user: 'bob',
       password: 'the builder',

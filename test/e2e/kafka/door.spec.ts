@@ -20,7 +20,7 @@ import {
   type KafkaRecord,
 } from '#kafka';
 import { CHUNK_OFFSETS } from '../../../apps/gateway/src/kafka/record-times.js';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, batchOf, record } from './requests.js';
 
@@ -81,7 +81,7 @@ test('an idempotent producer may retry batches, and send several at once', async
       baseSequence,
     });
     const topics = [{ name: 'numbered', partitions: [{ index: 0, records }] }];
-    return (await kafka.ask(produce, { acks: -1, timeoutMs: 1000, topics })).topics[0].partitions[0];
+    return (await kafka.ask(produce, { acks: -1, timeoutMs: DEADLINE_MS, topics })).topics[0].partitions[0];
   };
   await kafka.ask(metadata, { topics: [{ name: 'numbered' }] });
   const [first, second, third] = await Promise.all([0, 1, 2].map((number) => sendWithSequence(number)));

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { SHORT_LIVED_JAVA } from '../../support/short-life-flags.js';
 
 const repository = join(homedir(), '.m2', 'repository');
 
@@ -19,6 +20,7 @@ export const hasJava = jars.every((jar) => jar !== null) && spawnSync('java', ['
 
 /** Returns the arguments of `java` that run a file of `clients` with Kafka's own library. */
 export const javaArguments = (file: string, ...args: readonly (string | number)[]): string[] => [
+  ...SHORT_LIVED_JAVA,
   '-cp',
   jars.join(delimiter),
   join('test', 'e2e', 'kafka', 'clients', file),

@@ -6,7 +6,7 @@ import { test } from '@jest/globals';
 
 export const TIMEOUT_MS = 120_000;
 /** The first build of a Go program compiles the library. */
-export const BUILD_TIMEOUT_MS = 300_000;
+const BUILD_TIMEOUT_MS = 300_000;
 
 export const run = promisify(execFile);
 export const succeeds = (program: string, ...args: readonly string[]): boolean => spawnSync(program, args).status === 0;

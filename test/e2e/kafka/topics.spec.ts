@@ -11,7 +11,7 @@ import {
   metadata,
 } from '#kafka';
 import { TidelineClient } from '#client';
-import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS, LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, record } from './requests.js';
 
@@ -30,7 +30,8 @@ afterAll(async () => {
 const create = async (name: string, configs: Readonly<Record<string, string>> = {}, overrides = {}) => {
   const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], ...overrides };
   const configEntries = Object.entries(configs).map(([config, value]) => ({ name: config, value }));
-  return (await kafka.ask(createTopics, { topics: [{ ...topic, configs: configEntries }], timeoutMs: 1000 })).topics[0];
+  return (await kafka.ask(createTopics, { topics: [{ ...topic, configs: configEntries }], timeoutMs: DEADLINE_MS }))
+    .topics[0];
 };
 
 test('CreateTopics gives a compacted topic a view, and an hour of history', async () => {
@@ -98,7 +99,7 @@ test('a topic is deleted by its name or its id', async () => {
   for (const by of ['name', 'id']) {
     const { topicId } = await create('brief');
     const topic = by === 'name' ? { name: 'brief', topicId: Buffer.alloc(16) } : { name: null, topicId };
-    const remove = () => kafka.ask(deleteTopics, { topics: [topic], timeoutMs: 1000 });
+    const remove = () => kafka.ask(deleteTopics, { topics: [topic], timeoutMs: DEADLINE_MS });
     expect(await remove()).toMatchObject({ topics: [{ errorCode: 0, name: 'brief' }] });
     expect(await remove()).toMatchObject({ topics: [{ errorCode: by === 'name' ? 3 : 100 }] });
   }
@@ -143,7 +144,7 @@ test('the empty key of a producer is a key, which the other protocols can read',
   expect((await topic.read(baseOffset)).records).toMatchObject([{ key: Buffer.alloc(0) }]);
   const listed = await (await fetch(`${gateway.url}/v1/views/default/entries`)).json();
   expect(listed).toMatchObject({ entries: [{ key: '' }] });
-  const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
+  const client = await TidelineClient.connect({ ...LONG_DEADLINES, addresses: [`127.0.0.1:${gateway.nativePort}`] });
   try {
     expect((await client.get('default', ''))?.text()).toBe('total');
     await topic.send(record(null, { key: Buffer.alloc(0) }));

@@ -16,7 +16,7 @@ export class FollowedDatabase {
   constructor() {
     beforeAll(async () => {
       this.server = await startPostgres({ settings: { max_slot_wal_keep_size: '1GB' } });
-    }, 60_000);
+    });
     afterAll(() => this.server.stop());
     beforeEach(async () => {
       this.url = await this.server.createDatabase();

@@ -8,6 +8,11 @@ import type { ViewQuery } from '#views';
 import { MemoryCommandLog, type MemoryTopic } from '../../../libs/command-log/src/testing/index.js';
 import { FoldingViews } from './folding-views.js';
 
+/** A deadline that even a very busy machine keeps. */
+export const DEADLINE_MS = 120_000;
+/** The options that give a client of a test gateway that deadline. */
+export const LONG_DEADLINES = { timeoutMs: DEADLINE_MS, connectTimeoutMs: DEADLINE_MS };
+
 export interface TestGateway {
   readonly app: NestFastifyApplication;
   /** http://127.0.0.1:PORT */
@@ -42,7 +47,8 @@ export const startTestGateway = async (
   const options = loadOptions({
     app: 'standalone',
     argv: ['--base-port', '0', '--join', '127.0.0.1:1', '--log-level', 'silent', ...(settings.argv ?? [])],
-    env: {},
+    // A test that moves the gateway's time itself keeps the default timeout.
+    env: settings.time ? {} : { TIDELINE_REQUEST_TIMEOUT_MS: String(DEADLINE_MS) },
     readFile: () => '',
   });
   const log = new MemoryCommandLog({

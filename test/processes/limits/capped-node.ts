@@ -1,7 +1,8 @@
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SERVERS, SERVER_NODE_FLAGS, isReadyAt } from '../../../apps/cli/src/cluster-launcher.js';
+import { SERVERS, isReadyAt } from '../../../apps/cli/src/cluster-launcher.js';
+import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/node-flags.js';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { TestProcess } from '../../support/test-process.js';
 import { untilTrue } from '../../support/until-true.js';

@@ -21,7 +21,7 @@ test('a loop over changes can be left at once while nothing changes', async () =
   const next = changes.next();
   await changes.return!(undefined);
   expect(await next).toEqual({ done: true, value: undefined });
-}, 5_000);
+});
 
 test("changes end when any partition's watch ends, after its last events", async () => {
   const ending = new Subject<unknown>();
@@ -34,4 +34,4 @@ test("changes end when any partition's watch ends, after its last events", async
   ending.complete();
   await reading;
   expect(seen).toEqual([{ type: 'delete', partition: 1, key: 'a', offset: 7 }]);
-}, 5_000);
+});

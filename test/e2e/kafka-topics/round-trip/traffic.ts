@@ -1,7 +1,8 @@
 import { spawn, spawnSync, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
-import { SHORT_LIVED, type KafkaBrokers } from '../../../support/kafka-brokers.js';
+import { type KafkaBrokers } from '../../../support/kafka-brokers.js';
+import { SHORT_LIVED_JAVA } from '../../../support/short-life-flags.js';
 
 /*
  * The programs beside this file take and print these lines:
@@ -47,7 +48,14 @@ export class Traffic {
     private readonly pauseMs: number,
   ) {
     const args = [addresses, String(KEYS_PER_PRODUCER)];
-    const java = this.start('java', [...SHORT_LIVED, '-Xmx256m', '-cp', classPath, `${FOLDER}/Clients.java`, ...args]);
+    const java = this.start('java', [
+      ...SHORT_LIVED_JAVA,
+      '-Xmx256m',
+      '-cp',
+      classPath,
+      `${FOLDER}/Clients.java`,
+      ...args,
+    ]);
     const python = this.start(PYTHON, [`${FOLDER}/producer.py`, ...args]);
     this.programs = [java, python];
     const producing = PRODUCERS.map((name) => this.produce(name, name === 'librdkafka' ? python : java));

@@ -6,7 +6,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
-/** Runs the steps that transactional-clients.spec.ts lists: java Transactions.java BROKERS TOPIC PROTOCOL, where the protocol is 1 or 2. */
+/** Runs the steps that transactional-clients.long.spec.ts lists: java Transactions.java BROKERS TOPIC PROTOCOL, where the protocol is 1 or 2. */
 public class Transactions {
   static String brokers;
   static String topic;

@@ -1,4 +1,4 @@
-"""Runs the steps that transactional-clients.spec.ts lists."""
+"""Runs the steps that transactional-clients.long.spec.ts lists."""
 
 import sys
 

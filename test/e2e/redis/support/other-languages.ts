@@ -112,7 +112,7 @@ const librariesOf = ({ name: language, clients, others, prepare }: Language): re
   const start = prepare();
   if (start === null) {
     const names = Object.keys({ ...clients, ...others }).join(', ');
-    console.log(`skipped: ${language} or its libraries are missing (${names})`);
+    process.stderr.write(`skipped: ${language} or its libraries are missing (${names})\n`);
     return [];
   }
   let program: Promise<LibraryProgram> | null = null;

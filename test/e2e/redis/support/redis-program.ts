@@ -9,7 +9,7 @@ export const hasProgram = (name: string): boolean => {
     execFileSync(name, ['--version'], { stdio: 'ignore' });
     return true;
   } catch {
-    console.log(`skipped: ${name} is not installed (apt-get install redis-tools redis-server)`);
+    process.stderr.write(`skipped: ${name} is not installed (apt-get install redis-tools redis-server)\n`);
     return false;
   }
 };

@@ -1,0 +1,292 @@
+import { expect, test } from '@jest/globals';
+import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
+import { MapView } from '#maps';
+import type { FeedChange } from '#wire';
+import { DeferredStates } from '../projection/deferred-states.js';
+import type { ViewEvent } from '../projection/view-event.js';
+import { Dataflow } from './dataflow.js';
+import { InPlacePartition } from './in-place-partition.js';
+import type { Work } from './operator.js';
+import { isSelected } from './partials.js';
+import { PlannedViews, viewDefinitionOf } from './plan.js';
+import type { FedPartition } from './source-partition.js';
+import { events, table } from './sources.js';
+import { avg, count, countDistinct, max, min, sum, top, type Groups, type Table } from './table.js';
+
+interface Row {
+  readonly g: string;
+  readonly n: number;
+}
+type Rows = Map<string, Row>;
+/** The live rows of tables a and b, all events, and the log time. */
+interface Sources {
+  readonly a: Rows;
+  readonly b: Rows;
+  readonly events: readonly Row[];
+  readonly now: number;
+}
+/** A chain, and the same computation written plainly. */
+interface Chain {
+  readonly rows: Table<Row>;
+  plain(sources: Sources): Rows;
+}
+
+const PARTITIONS = 3;
+const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k5', 'é6'];
+const timeOf = ({ n }: Row): number => Math.abs(n) % 40;
+
+/** Folds every column into one row, so that a wrong one shows after further steps too. */
+const summary = (
+  rows: number,
+  total: number,
+  mean: number,
+  least: number,
+  last: string,
+  kinds: number,
+  best: Row[],
+): Row => ({
+  g: last,
+  n: (rows + 3 * total + Math.round(5 * mean) + 7 * least + 11 * kinds + 13 * best[0].n + 17 * best.at(-1)!.n) % 97,
+});
+
+const aggregated = <Context>(groups: Groups<Row, Context, object>): Table<Row> =>
+  groups
+    .aggregate({
+      rows: count(),
+      total: sum((row) => row.n),
+      mean: avg((row) => row.n),
+      least: min((row) => row.n),
+      last: max((row) => row.g),
+      kinds: countDistinct((row) => row.n),
+      best: top(2, (row) => row.n),
+    })
+    .map((row) => summary(row.rows, row.total, row.mean, row.least, row.last, row.kinds, row.best));
+
+const plainGroups = (rows: Iterable<Row>, keysOf: (row: Row) => string[]): Rows => {
+  const groups = new Map<string, Row[]>();
+  for (const row of rows) for (const key of keysOf(row)) groups.set(key, [...(groups.get(key) ?? []), row]);
+  const summed = (members: Row[]): Row => {
+    const numbers = members.map(({ n }) => n);
+    const total = numbers.reduce((x, y) => x + y);
+    const last = members
+      .map(({ g }) => g)
+      .sort()
+      .at(-1)!;
+    const best = members.toSorted((x, y) => y.n - x.n).slice(0, 2);
+    return summary(
+      members.length,
+      total,
+      total / members.length,
+      Math.min(...numbers),
+      last,
+      new Set(numbers).size,
+      best,
+    );
+  };
+  return new Map([...groups].map(([key, members]) => [key, summed(members)]));
+};
+
+const windowKeys = (row: Row, isKept: (start: number) => boolean): string[] =>
+  [0, 10]
+    .map((back) => Math.floor(timeOf(row) / 10) * 10 - back)
+    .filter(isKept)
+    .map((start) => `${row.g}/${new Date(start).toISOString()}`);
+
+const randomChain = (below: (bound: number) => number, depth: number, names: string[]): Chain => {
+  const hopping = { sizeMs: 20, everyMs: 10, at: timeOf };
+  const byG = ({ g }: Row): { g: string } => ({ g });
+  if (depth === 0) {
+    const name = (['a', 'b', 'events'] as const)[below(3)];
+    if (name !== 'events') return { rows: table(name), plain: (sources) => sources[name] };
+    return {
+      rows: aggregated(
+        events<Row>(name)
+          .groupBy(byG)
+          .window({ ...hopping, keepMs: 10 }),
+      ),
+      plain: (sources) => plainGroups(sources.events, (row) => windowKeys(row, (start) => start + 30 > sources.now)),
+    };
+  }
+  const { rows, plain } = randomChain(below, depth - 1, names);
+  const each = (change: (key: string, row: Row, sources: Sources) => [string, Row][]) => (sources: Sources) =>
+    new Map([...plain(sources)].flatMap(([key, row]) => change(key, row, sources)));
+  const shifted = ({ g, n }: Row): Row => ({ g, n: n + 1 });
+  const items = (row: Row): Row[] => [row, shifted(row)].slice(0, timeOf(row) % 3);
+  const kind = below(8);
+  if (kind === 0)
+    return { rows: rows.filter(({ n }) => n % 3), plain: each((key, row) => (row.n % 3 ? [[key, row]] : [])) };
+  if (kind === 1) return { rows: rows.map(shifted), plain: each((key, row) => [[key, shifted(row)]]) };
+  if (kind === 2)
+    return { rows: rows.flatMap(items), plain: each((key, row) => items(row).map((it, i) => [`${key}/${i}`, it])) };
+  if (kind === 3)
+    return { rows: aggregated(rows.groupBy(byG)), plain: (all) => plainGroups(plain(all).values(), ({ g }) => [g]) };
+  if (kind === 4) {
+    const windows = (all: Sources): Rows => plainGroups(plain(all).values(), (row) => windowKeys(row, () => true));
+    return { rows: aggregated(rows.groupBy(byG).window(hopping)), plain: windows };
+  }
+  if (kind === 5) return { rows: rows.view({ name: `part${names.push('')}`, version: 1 }), plain };
+  const other = randomChain(below, below(depth), names);
+  const combine = (row: Row, partner: Row | null): Row => ({ g: partner?.g ?? row.g, n: row.n - (partner?.n ?? 50) });
+  return {
+    rows: kind === 6 ? rows.join(other.rows, ({ g }) => g, combine) : rows.leftJoin(other.rows, ({ g }) => g, combine),
+    plain: each((key, row, sources) => {
+      const partner = other.plain(sources).get(row.g) ?? null;
+      return partner === null && kind === 6 ? [] : [[key, combine(row, partner)]];
+    }),
+  };
+};
+
+const play = (seed: number): number => {
+  const rng = new SeededRng(seed);
+  const below = (bound: number): number => randomBelow(rng, bound);
+  const chain = randomChain(below, 1 + below(4), []);
+  const partitioned = below(2) === 0;
+  const planned = new PlannedViews([viewDefinitionOf(chain.rows.view({ name: 'v', version: 1, partitioned }))]);
+  const [plan] = planned.derived.get('v')!;
+  const hostsOf = (inPlace: () => boolean, isImpure = false): Dataflow[] =>
+    (partitioned ? [[0, 2], [1]] : [[0]]).map((owned) => {
+      const sources = plan.sources.map(
+        () => ({ partitions: PARTITIONS, isScattered: false, inPlace: inPlace() ? 'all' : 'none' }) as const,
+      );
+      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure });
+    });
+  /** Each has the whole view. They keep all rows, keep none, and read some sources in place. Some begin when the sources have rows. */
+  const clusters = [hostsOf(() => false, true), hostsOf(() => true), hostsOf(() => below(2) === 0)].map((hosts, i) => ({
+    hosts,
+    firstRound: i === 0 ? 1 : 1 + below(8),
+    work: null as Work | null,
+  }));
+  const maps = new Map<string, MapView>();
+  const mapOf = (view: string, partition: number): MapView =>
+    maps.get(view + partition) ?? maps.set(view + partition, new MapView()).get(view + partition)!;
+  /** The entries of each source partition. Deleted ones stay, without a value. */
+  const stores = new Map<string, Map<string, FeedChange>>();
+  const storeOf = (view: string, partition: number): Map<string, FeedChange> =>
+    stores.get(view + partition) ?? stores.set(view + partition, new Map()).get(view + partition)!;
+  const appended: Row[] = [];
+  let now = 0;
+  let compared = 0;
+  let writes = 0;
+  const isLive = (entry?: FeedChange): boolean =>
+    typeof entry?.value === 'string' && (entry.expiresAt ?? Infinity) > now;
+  for (let round = 1; round <= 25; round++) {
+    now += below(4);
+    const logTime = asLogTime(now);
+    const changed = new Set<FeedChange>();
+    const write = (view: string, partition: number, key: Buffer, value: string | null, ttlMs: number | null): void => {
+      const change = {
+        key: key.toString('latin1'),
+        value,
+        expiresAt: ttlMs === null ? null : asLogTime(now + ttlMs),
+        logTime,
+      };
+      changed.add(change);
+      storeOf(view, partition).set(change.key, change);
+      const made = value === null ? null : { value: Buffer.from(value), ttlMs, contentType: '', isComputed: true };
+      mapOf(view, partition).set(key, made, { offset: asOffset(++writes), logTime });
+    };
+    for (let left = below(6); left > 0; left--) {
+      const row = { g: KEYS[below(KEYS.length)], n: below(60) - 20 };
+      const key = Buffer.from(KEYS[below(KEYS.length)]);
+      const value = [null, 'not JSON'][below(8)];
+      const ttlMs = below(3) === 0 ? 1 + below(8) : null;
+      write(
+        'ab'[below(2)],
+        partitionOf(key, PARTITIONS),
+        key,
+        value === undefined ? JSON.stringify(row) : value,
+        ttlMs,
+      );
+      appended.push(row);
+      const partition = below(PARTITIONS);
+      for (const hidden of planned.hidden) {
+        const read = (state: Buffer): string | null => {
+          const entry = storeOf(hidden.id, partition).get(state.toString('latin1'));
+          return isLive(entry) ? entry!.value : null;
+        };
+        // Entries of both rules are merged.
+        const [event, deferred] = [{ value: row, bytes: key, logTime } as ViewEvent, new DeferredStates()];
+        const own = round <= seed % 10 ? hidden.firstStep!(event, read) : hidden.step(event, read, deferred);
+        for (const [step] of [[own], ...deferred.take()])
+          if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
+      }
+    }
+    for (const map of maps.values()) {
+      map.moveTime(now);
+      if (below(3) === 0) map.expire({ until: logTime, max: 10 });
+    }
+    const [a, b] = ['a', 'b'].map((view): Rows => {
+      const entries = [0, 1, 2].flatMap((partition) => [...storeOf(view, partition).values()]);
+      const rows = entries.filter((entry) => isLive(entry) && entry.value !== 'not JSON');
+      return new Map(rows.map(({ key, value }) => [Buffer.from(key, 'latin1').toString(), JSON.parse(value!)]));
+    });
+    const textOf = (rows: Rows): string =>
+      `seed ${seed}, round ${round}: ${[...rows]
+        .map((row) => JSON.stringify(row))
+        .sort()
+        .join()}`;
+    const expected = textOf(chain.plain({ a, b, events: appended, now }));
+    const endOf = (view: string) => ({ view, offset: asOffset(round), commitOffset: asOffset(round), logTime });
+    const chunksOf = ({ source: { planned: source, selection }, partition, isLoaded }: FedPartition) => {
+      const all = [...storeOf(source.view, partition).values()].filter(
+        ({ key }) => selection === null || isSelected(key, selection),
+      );
+      // A feed may be lost and send all entries again, and may break off while it does.
+      const isFirst = !isLoaded || below(6) === 0;
+      const changes = all.filter((change) => (isFirst ? isLive(change) : changed.has(change)));
+      const broken = isFirst && below(2) === 0 ? [{ isFirst, changes: changes.slice(1, 2), end: null }] : [];
+      return [...broken, { isFirst, changes, end: endOf(source.view) }];
+    };
+    const load = function* (hosts: Dataflow[]): Work {
+      for (const host of hosts)
+        for (const input of host.inputs.toSorted(() => below(3) - 1)) {
+          if (!(input instanceof InPlacePartition)) continue;
+          input.attach(mapOf(input.source.planned.view, input.partition), {
+            isProjection: false,
+            memory: { bytes: 0 },
+          });
+          while (input.hasWork) yield* host.apply(input.applyNext());
+        }
+    };
+    const publishAndCompare = function* (hosts: Dataflow[], runs: Work[][]): Work {
+      const got: Rows = new Map();
+      for (const [i, host] of hosts.entries()) {
+        for (const run of runs[i]) yield* host.apply(run);
+        yield* host.publish();
+        for (const { map } of host.result.partitions.values()) {
+          const page = map.scanStored({ from: 0, limit: 1e6, time: logTime }, ({ key, valueText }) => [
+            key.toString(),
+            JSON.parse(valueText),
+          ]);
+          for (const [key, row] of page.items) got.set(key, row);
+        }
+      }
+      expect(textOf(got)).toBe(expected);
+      compared += got.size;
+    };
+    const runsOf = ({ inputs }: Dataflow): Work[] =>
+      inputs
+        .toSorted(() => below(3) - 1)
+        .flatMap((input) => {
+          if (!(input instanceof InPlacePartition))
+            return chunksOf(input as FedPartition).map((chunk) => (input as FedPartition).apply(chunk));
+          input.cut(endOf(input.source.planned.view));
+          return input.applyNext();
+        });
+    for (const cluster of clusters) {
+      const { hosts, firstRound } = cluster;
+      if (round < firstRound) continue;
+      Array.from(cluster.work ?? []);
+      cluster.work = round === firstRound ? load(hosts) : publishAndCompare(hosts, hosts.map(runsOf));
+      // The reader lags: the next round's writes come in the middle of this work.
+      for (let steps = below(12); steps > 0; steps--) cluster.work.next();
+    }
+  }
+  return compared;
+};
+
+test('random chains equal a plain recomputation, with kept rows or without, through lag, expiry, bad rows and lost feeds', () => {
+  let compared = 0;
+  for (let seed = 1; seed <= 50; seed++) compared += play(seed);
+  expect(compared).toBeGreaterThan(5000);
+});

@@ -1,0 +1,359 @@
+/**
+ * Runs the containers of the files in deploy/ as processes, with the image's command and the files' variables. Only what a container
+ * engine provides is replaced: host names become ports of the loopback address, and mounts become folders.
+ */
+import { execFileSync } from 'node:child_process';
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { get as getPlain } from 'node:http';
+import { get as getOverTls } from 'node:https';
+import { tmpdir } from 'node:os';
+import { basename, delimiter, join, resolve } from 'node:path';
+import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { parse, parseAllDocuments } from 'yaml';
+import { TidelineClient, type TidelineClientOptions } from '#client';
+import { loadOptions } from '#platform';
+import { Repository } from '../../libs/view-files/src/testing/index.js';
+import { reservePorts } from '../support/free-ports.js';
+import { TestProcess } from '../support/test-process.js';
+
+type Variables = Record<string, string>;
+
+interface Container {
+  /** The name under which the engine lets other containers find it. */
+  readonly host: string;
+  readonly variables: Variables;
+  /** The volume of each mounted path. Containers that name the same volume share its folder. */
+  readonly mounts: Variables;
+}
+
+/** A container that runs a command to its end. */
+interface Job extends Omit<Container, 'host'> {
+  readonly command: readonly string[];
+}
+
+interface Deployment {
+  readonly nodes: readonly Container[];
+  readonly probes: readonly { readonly scheme: string; readonly port: number; readonly path: string }[];
+  readonly credentials?: Partial<TidelineClientOptions>;
+  /** What the engine runs in a node's container before it stops it. */
+  readonly preStop?: readonly string[];
+  readonly backup: readonly Job[];
+  readonly restore: Job;
+}
+
+const CERTIFICATES = 'test/support/certificates';
+const ca = readFileSync(join(CERTIFICATES, 'authority.pem'));
+const PASSWORD = 'a password for this test';
+const VIEW = `import { Apply, View } from 'tideline/views';
+import { next } from '@app/shared';
+@View({ topic: 'default', name: 'writes', version: 1 })
+export class Writes { @Apply() any(count: number | null): number { return next(count); } }
+`;
+
+const dockerfile = readFileSync('Dockerfile', 'utf8');
+const instruction = (name: string): string[] => JSON.parse(new RegExp(`^${name} (.*)$`, 'm').exec(dockerfile)![1]);
+const [program, ...args] = [...instruction('ENTRYPOINT'), ...instruction('CMD')].map((word) =>
+  word.replace(/^dist\//, 'dist/image/'),
+);
+const IMAGE_VARIABLES: Variables = Object.fromEntries(
+  [...dockerfile.matchAll(/^(?:ENV|   ) (\w+)=(\S+)/gm)].map(([, name, value]) => [name, value]),
+);
+
+const [, LINKED_PROGRAM, LINKED_NAME] = /ln -s \/app\/(\S+) \/usr\/local\/bin\/(\S+)/.exec(dockerfile)!;
+
+let application: Repository | undefined;
+afterAll(() => application?.remove());
+
+/** Follows the Dockerfile's instructions, in an application that leaves a timer running. */
+const bundleOfViews = (): string => {
+  if (application === undefined) {
+    application = new Repository({
+      'tsconfig.json': { compilerOptions: { paths: { '@app/shared': ['./libs/shared'] } } },
+      'src/views.ts': VIEW,
+      'libs/shared/index.ts': `import { number, nullish, parse } from 'valibot';
+export const next = (count: unknown) => parse(nullish(number(), 0), count) + 1;
+setInterval(() => undefined, 1000);`,
+      'node_modules/valibot': `-> ${resolve('node_modules/valibot')}`,
+    });
+    const words = /npx tideline (bundle .*)/.exec(dockerfile)![1].split(' ');
+    const said = execFileSync(process.execPath, [resolve(LINKED_PROGRAM), ...words], {
+      cwd: application.root,
+      encoding: 'utf8',
+      timeout: 120_000,
+    });
+    expect(said).toBe('views-bundle has no topics, 1 view and 1 package\n');
+    for (const name of ['src', 'libs', 'node_modules']) application.remove(name);
+  }
+  return application.path(/^# +COPY (\S+)/m.exec(dockerfile)![1]);
+};
+
+const cleanUps: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanUp of cleanUps.splice(0).reverse()) await cleanUp();
+});
+
+/** Asks as a kubelet does, which does not verify certificates. */
+const answers = (url: string): Promise<boolean> =>
+  new Promise((answer) => {
+    const get = url.startsWith('https') ? getOverTls : getPlain;
+    get(url, { agent: false, rejectUnauthorized: false }, (response) =>
+      answer(response.resume().statusCode === 200),
+    ).on('error', () => answer(false));
+  });
+
+/** Stands in for a container engine. */
+class Engine {
+  private readonly folder = mkdtempSync(join(tmpdir(), 'tideline-deploy-'));
+
+  constructor(
+    private readonly nodes: readonly Container[],
+    private readonly basePort: number,
+  ) {
+    cleanUps.push(() => rmSync(this.folder, { recursive: true, force: true }));
+    mkdirSync(join(this.folder, 'bin'));
+    symlinkSync(resolve(LINKED_PROGRAM), join(this.folder, 'bin', LINKED_NAME));
+  }
+
+  /** A Service's name leads to the last node. */
+  addressOf(host: string, port: number): string {
+    const index = this.nodes.findIndex((one) => one.host === host);
+    return `127.0.0.1:${this.basePort + 100 * (index < 0 ? this.nodes.length - 1 : index) + port - 7400}`;
+  }
+
+  /** Fills the container's volumes. Returns a function that replaces a mounted path by the volume's folder. */
+  private mount({ mounts }: Pick<Container, 'mounts'>): (value: string) => string {
+    const folderOf = (path: string): string => join(this.folder, 'volumes', mounts[path]);
+    for (const path of Object.keys(mounts)) mkdirSync(folderOf(path), { recursive: true });
+    if ('/views' in mounts) cpSync(bundleOfViews(), folderOf('/views'), { recursive: true });
+    if ('/secrets' in mounts) {
+      // The manual's certificate is its own authority.
+      writeFileSync(
+        join(folderOf('/secrets'), 'node.pem'),
+        Buffer.concat([readFileSync(join(CERTIFICATES, 'first.pem')), ca]),
+      );
+      copyFileSync(join(CERTIFICATES, 'first.key'), join(folderOf('/secrets'), 'node.key'));
+      writeFileSync(join(folderOf('/secrets'), 'admin-password'), `${PASSWORD}\n`);
+      writeFileSync(join(folderOf('/secrets'), 'join-secret'), 'a'.repeat(64));
+    }
+    return (value) => {
+      const path = Object.keys(mounts).find((mounted) => value.startsWith(mounted));
+      return path === undefined ? value : folderOf(path) + value.slice(path.length);
+    };
+  }
+
+  private spawn(name: string, { command, ...container }: Job, replaced: Variables): TestProcess {
+    const mounted = this.mount(container);
+    const given = Object.entries({ ...IMAGE_VARIABLES, ...container.variables }).map(([key, value]) => [
+      key,
+      mounted(value),
+    ]);
+    const PATH = [join(this.folder, 'bin'), process.env['PATH']].join(delimiter);
+    const child = new TestProcess(command.map(mounted), {
+      name,
+      env: { ...Object.fromEntries(given), ...replaced, PATH },
+    });
+    cleanUps.push(() => child.stop());
+    return child;
+  }
+
+  startNode({ host, ...container }: Container): TestProcess {
+    // The unchanged variables must be valid together, for the address that a container listens on.
+    const options = loadOptions({
+      app: 'standalone',
+      argv: [],
+      env: { ...IMAGE_VARIABLES, ...container.variables },
+      readFile: () => '',
+    });
+    expect(options.advertiseHost).toBe(host);
+    expect(options.join.map((address) => address.host)).toEqual(this.nodes.map((one) => one.host));
+    return this.spawn(
+      host,
+      { ...container, command: [program, ...args] },
+      {
+        TIDELINE_BIND: '127.0.0.1',
+        TIDELINE_ADVERTISE_HOST: '127.0.0.1',
+        TIDELINE_BASE_PORT: this.addressOf(host, 7400).split(':')[1],
+        TIDELINE_JOIN: options.join.map((peer) => this.addressOf(peer.host, peer.port)).join(),
+      },
+    );
+  }
+
+  async run(job: Job): Promise<void> {
+    const addresses = job.variables['TIDELINE_ADDRESS']?.replaceAll(
+      /([\w.-]+):(\d+)/g,
+      (_all, host: string, port: string) => this.addressOf(host, Number(port)),
+    );
+    expect(await this.spawn(job.command.join(' '), job, addresses ? { TIDELINE_ADDRESS: addresses } : {}).ended).toBe(
+      0,
+    );
+  }
+
+  removeDataVolumes(): void {
+    for (const { mounts } of this.nodes)
+      rmSync(join(this.folder, 'volumes', mounts['/var/lib/tideline']), { recursive: true });
+  }
+}
+
+/** Starts the nodes, checks that views work before and after one stops, takes a backup without that node, and restores it. */
+const tryDeployment = async ({ nodes, probes, credentials, preStop, backup, restore }: Deployment): Promise<void> => {
+  const { basePort, release } = await reservePorts(nodes.length);
+  cleanUps.push(release);
+  const engine = new Engine(nodes, basePort);
+  const start = async (): Promise<[TestProcess[], TidelineClient]> => {
+    const children = nodes.map((node) => engine.startNode(node));
+    for (const [i, { host }] of nodes.entries())
+      for (const { scheme, port, path } of probes)
+        await children[i].until(() => answers(`${scheme.toLowerCase()}://${engine.addressOf(host, port)}${path}`));
+    const addresses = nodes.map(({ host }) => engine.addressOf(host, 7401)).reverse();
+    const connected = await TidelineClient.connect({ addresses, timeoutMs: 30_000, ...credentials });
+    cleanUps.push(() => connected.close());
+    expect(connected.cluster.nodes).toHaveLength(3);
+    return [children, connected];
+  };
+  const [children, client] = await start();
+  await client.set('default', 'k', '1');
+  if (preStop) await engine.run({ ...nodes[0], command: preStop });
+  expect(await children[0].stop()).toBe(0);
+  await client.set('default', 'k', '2');
+  expect(await client.view('writes').get('k')).toBe(2);
+
+  for (const job of backup) await engine.run(job);
+  await client.set('default', 'k', 'lost');
+  await client.close();
+  await Promise.all(children.map((child) => child.stop()));
+  engine.removeDataVolumes();
+  await engine.run(restore);
+  const [, restored] = await start();
+  await restored.set('default', 'k', '3');
+  expect(await restored.view('writes').get('k')).toBe(3);
+};
+
+const composeServices = (file: string, given: Variables = {}) => {
+  const text = readFileSync(file, 'utf8').replaceAll(
+    /\$\{(\w+):([-+])([^}]*)\}/g,
+    (_all, name: string, sign: string, word: string) =>
+      sign === '-' ? (given[name] ?? word) : name in given ? word : '',
+  );
+  return parse(text, { merge: true }).services as Record<
+    string,
+    {
+      build?: string;
+      image: string;
+      entrypoint?: string[];
+      environment: Record<string, string | null>;
+      volumes: string[];
+    }
+  >;
+};
+
+test.each(['docker-compose.yml', 'deploy/compose.yml'])('one service of %s builds the image', (file) => {
+  expect(Object.values(composeServices(file)).flatMap(({ build, image }) => (build ? [image] : []))).toEqual([
+    'tideline',
+  ]);
+});
+
+// The image's entry point needs setsid.
+const onLinux = process.platform === 'linux' ? test : test.skip;
+
+onLinux(
+  "the nodes of deploy/compose.yml form a cluster with the given views, which the manual's commands back up and restore",
+  async () => {
+    const containerOf = ({
+      environment,
+      volumes,
+    }: ReturnType<typeof composeServices>[string]): Omit<Container, 'host'> => ({
+      variables: Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, value ?? ''])),
+      mounts: Object.fromEntries(volumes.map((volume) => [volume.split(':')[1], basename(volume.split(':')[0])])),
+    });
+    const { variables: env } = containerOf(composeServices('deploy/compose.yml')['node-1']);
+    expect(loadOptions({ app: 'standalone', argv: [], env, readFile: () => '' }).views).toBeNull();
+    const { cli, ...nodes } = composeServices('deploy/compose.yml', { VIEWS: './views' });
+    const [backup, verify, restore] = [
+      ...readFileSync('docs/backup.md', 'utf8').matchAll(/^docker compose run --rm cli ([^#\n]*)/gm),
+    ].map(([, words]): Job => ({ ...containerOf(cli), command: [...cli.entrypoint!, ...words.trim().split(' ')] }));
+    await tryDeployment({
+      nodes: Object.entries(nodes).map(([host, service]) => ({ host, ...containerOf(service) })),
+      probes: [{ scheme: 'HTTP', port: 7400, path: '/readyz' }],
+      backup: [backup, verify],
+      restore,
+    });
+  },
+);
+
+const resources = ['', '-backup', '-restore'].flatMap((name) =>
+  parseAllDocuments(readFileSync(`deploy/kubernetes${name}.yaml`, 'utf8')).map((one) => one.toJS()),
+);
+const resourceOf = (wanted: string) => resources.find(({ kind }) => kind === wanted);
+
+interface PodSpec {
+  readonly containers: readonly {
+    readonly command?: readonly string[];
+    readonly env: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
+    readonly volumeMounts: readonly Variables[];
+  }[];
+  readonly volumes: readonly { name: string; persistentVolumeClaim?: { claimName: string } }[];
+}
+
+/** Describes the container of a pod in the namespace `shop`. A volume that the pod does not list is a claim of its StatefulSet. */
+const containerOfPod = (pod: string, { containers: [{ command = [], env, volumeMounts }], volumes }: PodSpec): Job => {
+  const fields: Variables = { 'metadata.name': pod, 'metadata.namespace': 'shop' };
+  const variables: Variables = {};
+  const expanded = (text: string): string =>
+    text.replaceAll(/\$\$|\$\((\w+)\)/g, (_all, name?: string) => (name ? variables[name] : '$'));
+  for (const { name, value, valueFrom } of env)
+    variables[name] = value === undefined ? fields[valueFrom!.fieldRef.fieldPath] : expanded(value);
+  const volumeOf = (name: string): string =>
+    volumes.find((one) => one.name === name)?.persistentVolumeClaim?.claimName ?? `${name}-${pod}`;
+  const mounts = Object.fromEntries(volumeMounts.map(({ name, mountPath }) => [mountPath, volumeOf(name)]));
+  return { command: command.map(expanded), variables, mounts };
+};
+
+test("pods accept the Service's names in other namespaces, which the manual's certificate has", () => {
+  const { variables: env } = containerOfPod('tideline-0', resourceOf('StatefulSet').spec.template.spec);
+  expect(loadOptions({ app: 'standalone', argv: [], env, readFile: () => '' }).allowedHosts).toEqual([
+    'tideline.shop',
+    'tideline.shop.svc',
+  ]);
+  expect(readFileSync('docs/operations.md', 'utf8')).toContain(
+    'DNS:tideline.default,DNS:tideline.default.svc,DNS:tideline.default.svc.cluster.local,',
+  );
+});
+
+onLinux(
+  'the pods of deploy/kubernetes.yaml form a secured cluster with the given views, which its jobs back up and restore',
+  async () => {
+    const { metadata, spec } = resourceOf('StatefulSet');
+    expect(resources.find((one) => one.metadata.name === spec.serviceName).spec).toMatchObject({
+      clusterIP: 'None',
+      publishNotReadyAddresses: true,
+      selector: spec.template.metadata.labels,
+    });
+    const nodes = Array.from({ length: spec.replicas }, (_, index): Container => {
+      const pod = `${metadata.name}-${index}`;
+      const { variables, mounts } = containerOfPod(pod, spec.template.spec);
+      return {
+        host: `${pod}.${spec.serviceName}.shop.svc.cluster.local`,
+        variables: { ...variables, TIDELINE_VIEWS: '/views' },
+        mounts,
+      };
+    });
+    const [container] = spec.template.spec.containers;
+    await tryDeployment({
+      nodes,
+      probes: ['startupProbe', 'livenessProbe', 'readinessProbe'].map((name) => container[name].httpGet),
+      credentials: { tls: { ca }, user: 'admin', password: PASSWORD },
+      preStop: container.lifecycle.preStop.exec.command,
+      backup: [containerOfPod('backup', resourceOf('CronJob').spec.jobTemplate.spec.template.spec)],
+      restore: containerOfPod('restore', resourceOf('Job').spec.template.spec),
+    });
+  },
+);

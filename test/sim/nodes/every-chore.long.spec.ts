@@ -1,0 +1,25 @@
+import { expect, test } from '@jest/globals';
+import { expectNoFailure, simulate } from '../simulate.js';
+import { NODE_MUTANTS } from './mutants.js';
+import { CHORE_NAMES, SEEDS_OF_ALL_CHORES } from './run.js';
+
+/** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
+/** This mutant is found at the first stop of a node. ../mutants.spec.ts checks that the others still apply. */
+const QUICK_MUTANTS = ['stopping-node-is-ready'];
+const MUTANT_SEEDS = 50;
+
+test('whole nodes live through every chore', async () => {
+  const result = await simulate('--nodes', '--seeds', String(Math.max(SEEDS, SEEDS_OF_ALL_CHORES)));
+  expectNoFailure(result);
+  for (const chore of CHORE_NAMES) expect(result.output).toMatch(new RegExp(`^chores: .*${chore} [1-9]`, 'm'));
+});
+
+test.each(SEEDS > 0 ? Object.keys(NODE_MUTANTS) : QUICK_MUTANTS)(
+  `whole nodes find the mutant %s within ${MUTANT_SEEDS} seeds`,
+  async (mutant) => {
+    const { code, output } = await simulate('--nodes', '--seeds', String(MUTANT_SEEDS), '--mutant', mutant);
+    expect(output).toMatch(new RegExp(`^again: npm run sim -- --nodes --seed \\d+ --mutant ${mutant}$`, 'm'));
+    expect(code).toBe(1);
+  },
+);

@@ -1,0 +1,76 @@
+import { describe, expect, test } from '@jest/globals';
+import { availableParallelism } from 'node:os';
+import { MUTANTS, SCENARIO_OF } from './mutants.js';
+import type { RunResult } from './run.js';
+import { expectNoFailure, simulate, simulateSeeds } from './simulate.js';
+
+/** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
+const IS_LONG = SEEDS > 0;
+/** Nearly every kind of fault strikes in one of these two runs. */
+const [SEED, OTHER_SEED] = ['330', '2812'];
+const LOST_HOME_SEED = '6';
+const LOST_DISKS_SEED = '3';
+/** These mutants are found at the first seed. mutants.spec.ts checks that the others still apply. */
+const QUICK_MUTANTS = ['ack-before-sync'];
+const PROCESSES = Math.min(4, availableParallelism());
+/** A mutant must be found within so many seeds. */
+const MUTANT_SEEDS = 200;
+
+let runs: Promise<RunResult[]> | undefined;
+const passedRun = async (seed: string): Promise<RunResult> => {
+  runs ??= simulateSeeds(LOST_HOME_SEED, LOST_DISKS_SEED, OTHER_SEED, SEED);
+  const run = (await runs).find((each) => each.seed === Number(seed))!;
+  expect([`npm run sim -- --seed ${seed}`, run.failure]).toEqual([expect.any(String), null]);
+  return run;
+};
+
+describe('the simulator', () => {
+  if (IS_LONG)
+    test(`finds nothing wrong in ${SEEDS} seeds`, async () => {
+      const each = Math.ceil(SEEDS / PROCESSES);
+      const parts = Array.from({ length: PROCESSES }, (_, i) => i * each);
+      const result = await Promise.all(
+        parts.map((from) => simulate('--seeds', String(Math.min(each, SEEDS - from)), '--from', String(from + 1))),
+      );
+      for (const one of result) expectNoFailure(one);
+    });
+
+  test('finds no violation, and has the same trace for the same seed and another for another', async () => {
+    const [alone, afterOthers, other] = await Promise.all([
+      simulate('--seed', SEED),
+      passedRun(SEED),
+      passedRun(OTHER_SEED),
+    ]);
+    expectNoFailure(alone);
+    const hash = /^trace hash ([0-9a-f]{16})$/m.exec(alone.output)?.[1];
+    expect(hash).toBeDefined();
+    expect(afterOthers.hash).toBe(hash);
+    expect(other.hash).not.toBe(hash);
+  });
+
+  test('recovers in another region after the home region is lost', async () => {
+    expect((await passedRun(LOST_HOME_SEED)).coverage).toMatchObject({ recoveries: 1 });
+  });
+
+  test('salvages one disk after most disks are lost', async () => {
+    expect((await passedRun(LOST_DISKS_SEED)).coverage).toMatchObject({ salvages: 1 });
+  });
+
+  test('exits with code 2 for an unknown mutant or scenario', async () => {
+    await expect(simulate('--mutant', 'no-such-defect')).rejects.toMatchObject({ code: 2 });
+    await expect(simulate('--scenario', 'no-such-story')).rejects.toMatchObject({ code: 2 });
+  });
+
+  test.each(IS_LONG ? Object.keys(MUTANTS) : QUICK_MUTANTS)(
+    `finds the mutant %s within ${MUTANT_SEEDS} seeds, and says how to see it again`,
+    async (mutant) => {
+      const given = ['--mutant', mutant, ...(mutant in SCENARIO_OF ? ['--scenario', SCENARIO_OF[mutant]] : [])];
+      const { code, output } = await simulate('--seeds', String(MUTANT_SEEDS), ...given);
+      expect(code).toBe(1);
+      expect(output).toMatch(/^(invariant \d+|failed): /m);
+      expect(output).toMatch(new RegExp(`^seed \\d+, commit .*, mutant ${mutant}$`, 'm'));
+      expect(output).toMatch(new RegExp(`^again: npm run sim -- --seed \\d+ ${given.join(' ')}$`, 'm'));
+    },
+  );
+});
