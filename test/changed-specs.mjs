@@ -16,7 +16,7 @@ export const AREAS = {
     sources: ['libs/kafka/', 'apps/gateway/src/kafka/'],
     specs: ['e2e/kafka/', 'processes/kafka-retention', 'processes/compaction'],
   },
-  'other systems': {
+  'PostgreSQL and external Kafka': {
     sources: [
       'libs/postgres/',
       'libs/kafka-log/',
@@ -121,7 +121,7 @@ export const SPECS_OF_SHARED_CODE = ['sim/nodes/every-chore', 'releases/', 'proc
 const REFERENCE = 'test/reference/';
 
 const git = (folder, ...args) =>
-  execFileSync('git', args, { cwd: folder, encoding: 'utf8' })
+  execFileSync('git', args, { cwd: folder, encoding: 'utf8', stdio: 'pipe' })
     .split(/[\0\n]/)
     .filter(Boolean);
 
@@ -173,7 +173,7 @@ export const chooseLongSpecs = (files) => {
 export const describeChoice = ({ areas, specs, leftOut }, since) => {
   const counts = new Map();
   for (const path of leftOut) {
-    const [folder] = /^[^/]+\/(e2e\/)?[^/]+/.exec(path);
+    const [folder] = /^(apps|libs|test\/[^/]+)/.exec(path);
     counts.set(folder, (counts.get(folder) ?? 0) + 1);
   }
   return [

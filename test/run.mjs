@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sourcesIn } from '../apps/package/build/folders.mjs';
+import { removeFolder, sourcesIn } from '../apps/package/build/folders.mjs';
 import { chooseLongSpecs, describeChoice, filesChangedSince, mainBranch } from './changed-specs.mjs';
 
 const BUILD = ['apps/package/build/build.mjs', '--if-needed', '--specs'];
@@ -31,6 +31,11 @@ const COVERAGE = [
 ];
 const WATCH_POLL_MS = 500;
 
+// A mistyped option or commit needs no stack trace.
+process.on('uncaughtException', (error) => {
+  console.error(error.message);
+  process.exit(1);
+});
 process.chdir(join(import.meta.dirname, '..'));
 const [kind, ...words] = process.argv.slice(2);
 const jestWords = words.filter((word) => !/^--(coverage|watch|since=.+)$/.test(word));
@@ -51,10 +56,15 @@ const runNode = (args, env) =>
     child.once('error', reject).once('exit', (code) => resolve(code === 0));
   });
 
-const runJest = (specs, paths = []) =>
-  runNode([...(words.includes('--coverage') ? COVERAGE : []), ...JEST, ...paths, ...jestWords], {
-    TIDELINE_TEST_SPECS: specs,
-  });
+const runJest = async (specs, paths = []) => {
+  const [jest, env] = [[...JEST, ...paths, ...jestWords], { TIDELINE_TEST_SPECS: specs }];
+  if (!words.includes('--coverage')) return runNode(jest, env);
+  await removeFolder('coverage');
+  const hasPassed = await runNode([...COVERAGE, ...jest], env);
+  await removeFolder('coverage/tmp');
+  console.log('These totals count every file that was loaded. coverage/index.html shows each folder and file.');
+  return hasPassed;
+};
 
 const runChanged = async () => {
   const since = words.find((word) => word.startsWith('--since='))?.slice('--since='.length) ?? mainBranch();

@@ -14,7 +14,7 @@ test('a change in one area chooses its long specs, and names the folders that it
   expect(choice.specs).toContain('test/e2e/redis/libraries.long.spec.ts');
   expect(choice.specs).toContain('libs/redis/src/lua/lua.long.spec.ts');
   expect(choice.leftOut).toContain('test/processes/failover.long.spec.ts');
-  expect(describeChoice(choice, 'main')).toMatch(/Left to CI: .*test\/e2e\/kafka \(\d+\)/);
+  expect(describeChoice(choice, 'main')).toMatch(/Left to CI: .*test\/e2e \(\d+\)/);
 });
 
 test('a change in shared code chooses the long specs of its library, the chores, the releases and a failover', () => {

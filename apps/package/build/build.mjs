@@ -59,6 +59,10 @@ if (work.length > 0) {
       swcrc: false,
       filename: source,
       sourceFileName: specifier(file, source),
+    }).catch((error) => {
+      // The message shows the source's line. The compiler's own stack would only hide it.
+      process.stderr.write(`${error.message.split('Stack backtrace:')[0]}\n`);
+      process.exit(1);
     });
     const name = file.split(sep).pop();
     if (map) writeFileSync(`${file}.map`, map);
