@@ -20,7 +20,7 @@ import { checkTransaction, commandFailed, withFailedKey } from './transaction-ch
 import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
 import { digestOf } from './request-names.js';
 
-/** What the transactor needs for requests that write to topics with constraints. */
+/** The transactor calls this interface when a request writes to a topic with constraints. */
 export interface ConstrainedCommitter {
   /** Returns whether a constraint concerns one of the writes, so that the request must go through `commit`. */
   needRound(writes: readonly TopicWrite[]): boolean;

@@ -114,7 +114,7 @@ export interface ConstrainedWrite<Result> {
   readonly plain: () => Promise<Result>;
 }
 
-/** What the write path needs for topics with constraints. `ConstrainedAppends` implements it with transactions. */
+/** The write path calls this interface for topics with constraints. `ConstrainedAppends` implements it with transactions. */
 export interface ConstrainedWriter {
   /** Returns whether the topic has constraints. */
   has(topic: string): boolean;
