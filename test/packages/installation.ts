@@ -56,7 +56,15 @@ export const installFromHere = (into: string, names: readonly string[], from = p
 
 /** Type-checks and compiles a program as a user's strict project would. */
 export const compile = async (project: string, ...filesAndFlags: string[]): Promise<void> => {
-  const options = ['--target', 'es2022', '--module', 'nodenext', '--strict', '--experimentalDecorators'];
+  const options = [
+    '--target',
+    'es2022',
+    '--module',
+    'nodenext',
+    '--strict',
+    '--experimentalDecorators',
+    '--skipDefaultLibCheck',
+  ];
   const types = ['--types', 'node', '--typeRoots', resolve('node_modules/@types')];
   await run('node', [resolve('node_modules/typescript/bin/tsc'), ...options, ...types, ...filesAndFlags], {
     cwd: project,

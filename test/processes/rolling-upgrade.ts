@@ -5,6 +5,9 @@ import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/clu
 import { runTideline } from '../support/command-line.js';
 import { untilTrue } from '../support/until-true.js';
 
+/** The pace of a load during an upgrade. Without a pause it fills the machine, and each node takes several times as long to start. */
+export const ROUND_MS = 100;
+
 export const statusOf = async ({ url }: LaunchedProcess): Promise<Cluster> =>
   (await fetch(`${url}/v1/cluster`)).json() as Promise<Cluster>;
 

@@ -1,15 +1,17 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { TidelineClient } from '#client';
 import { THIS_PROGRAM } from '#kernel';
 import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
+import { during } from '../e2e/repartition/split-node.js';
 import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
-import { ready, statusOf, untilAllRun, upgrade } from './rolling-upgrade.js';
+import { ROUND_MS, ready, statusOf, untilAllRun, upgrade } from './rolling-upgrade.js';
 
 /** A folder in which release 0.3.0 is built. */
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
@@ -197,43 +199,49 @@ test('beside nodes without a view or with code that halts it, reads and backups 
 
 const testWithRelease = RELEASE === undefined ? test.skip : test;
 
-for (const [version, variable] of [
-  ['0.5.0', 'TIDELINE_TEST_RELEASE_050'],
-  ['0.4.0', 'TIDELINE_TEST_RELEASE_040'],
-  ['0.3.0', 'TIDELINE_TEST_RELEASE_030'],
-])
-  (process.env[variable] === undefined ? test.skip : test)(
-    `the manual's rolling upgrade from ${version} (built in ${variable}) refuses no write and no read of a projection`,
-    async () => {
-      machines = await separateMachines();
-      const views = viewsFile(`
-      @View({ topic: 'default', name: 'writes', version: 1 })
-      export class Writes { @Apply() any(count) { return (count ?? 0) + 1; } }`);
-      machines.dist = join(process.env[variable]!, 'dist/image');
-      const nodes = await startThree(...views);
-      await untilAllRun(nodes[0], version);
-      const client = await connect(...nodes);
-      let isUpgrading = true;
-      const load = (async () => {
-        for (let count = 1; isUpgrading; count++) {
-          await client.set('default', 'k', '1');
-          expect(await client.view('writes').get('k')).toBe(count);
-        }
-      })();
-      await Promise.all([load, upgrade(nodes).finally(() => (isUpgrading = false))]);
-      expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
-      expect((await statusOf(nodes[0])).problems).toEqual([]);
+const WRITES = `
+  @View({ topic: 'beats', name: 'writes', version: 1 })
+  export class Writes { @Apply() any(count) { return (count ?? 0) + 1; } }`;
+
+/** Starts three nodes of the release that is built in `folder`, with the projection that `upgradeWhileCounting` reads. */
+const startRelease = async (version: string, folder: string, views = '', ...options: string[]) => {
+  machines = await separateMachines();
+  machines.dist = join(folder, 'dist/image');
+  const nodes = await startThree(...viewsFile(WRITES + views), '--topics', 'default,beats', ...options);
+  await untilAllRun(nodes[0], version);
+  return nodes;
+};
+
+/** Follows the manual's rolling upgrade, and fails if a write or a read of a projection is refused or wrong meanwhile. */
+const upgradeWhileCounting: typeof upgrade = async (nodes, beforeStop) => {
+  const client = await connect(...nodes);
+  await during(
+    () => upgrade(nodes, beforeStop),
+    async (count) => {
+      await client.set('beats', 'k', '1');
+      expect(await client.view('writes').get('k')).toBe(count);
     },
   );
+  expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
+};
+
+const RELEASE_050 = process.env['TIDELINE_TEST_RELEASE_050'];
+
+(RELEASE_050 === undefined ? test.skip : test)(
+  "the manual's rolling upgrade from 0.5.0 (built in TIDELINE_TEST_RELEASE_050) refuses no write and no read of a projection",
+  async () => {
+    const nodes = await startRelease('0.5.0', RELEASE_050!);
+    await upgradeWhileCounting(nodes);
+    expect((await statusOf(nodes[0])).problems).toEqual([]);
+  },
+);
 
 const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
 
 (RELEASE_040 === undefined ? test.skip : test)(
   "in a rolling upgrade from 0.4.0 transactions with commands take effect once, and a failing command then rejects this client's",
   async () => {
-    machines = await separateMachines();
-    machines.dist = join(RELEASE_040!, 'dist/image');
-    const nodes = await startThree();
+    const nodes = await startRelease('0.4.0', RELEASE_040!);
     const released = (await import(pathToFileURL(join(RELEASE_040!, 'dist/libs/client/src/index.js')).href)) as {
       readonly TidelineClient: typeof TidelineClient;
     };
@@ -253,7 +261,8 @@ const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
       const loads = clients.map(async (client) => {
         for (; isUpgrading; transfers++) await transfer(client, 'ann', 'bob');
       });
-      await Promise.all([...loads, upgrade(nodes).finally(() => (isUpgrading = false))]);
+      await Promise.all([...loads, upgradeWhileCounting(nodes).finally(() => (isUpgrading = false))]);
+      expect((await statusOf(nodes[0])).problems).toEqual([]);
       expect(await failures()).toEqual(['rejected', 'unknown']);
       expect(await Promise.all(['ann', 'bob', 'lost'].map(numberOf))).toEqual([-transfers, transfers, -3]);
       expect(await found()).toBe(1);
@@ -273,10 +282,10 @@ const VISITS = `
 testWithRelease(
   'in a rolling upgrade from 0.3.0 the hosts of an aggregate of events never differ, migrate and discards wait for the level, and a replay counts the events with null',
   async () => {
-    machines = await separateMachines();
-    machines.dist = join(RELEASE!, 'dist/image');
-    const nodes = await startThree(
-      ...viewsFile(VISITS + countsText('default', 1)),
+    const nodes = await startRelease(
+      '0.3.0',
+      RELEASE!,
+      VISITS + countsText('default', 1),
       '--digest-interval-ms',
       '200ms',
       '--snapshot-interval-ms',
@@ -285,17 +294,20 @@ testWithRelease(
     const client = await connect(...nodes);
     const rows = [0, 1].map(() => ({ visits: 0, users: new Set<string>(), cents: 0 }));
     let [written, isUpgrading] = [0, true];
+    const write = async (n: number): Promise<void> => {
+      const row = rows[n % 2];
+      // 0.3.0 makes dead letters of null cents, and has room for a thousand.
+      const visit = { page: `p${n % 2}`, user: n % 7 === 0 ? null : `u${n % 501}`, cents: n % 101 === 0 ? null : n };
+      await client.set('default', `k${n % 10}`, JSON.stringify(visit));
+      row.visits++;
+      row.cents += visit.cents ?? 0;
+      if (visit.user !== null) row.users.add(visit.user);
+      await client.view('visits').get(visit.page);
+    };
+    // Ten writes at once share a round of replication, and so cost little more than one.
     const load = (async () => {
-      for (; isUpgrading; written++) {
-        const [n, row] = [written, rows[written % 2]];
-        // 0.3.0 makes dead letters of null cents, and has room for a thousand.
-        const visit = { page: `p${n % 2}`, user: n % 7 === 0 ? null : `u${n % 501}`, cents: n % 101 === 0 ? null : n };
-        await client.set('default', `k${n % 10}`, JSON.stringify(visit));
-        row.visits++;
-        row.cents += visit.cents ?? 0;
-        if (visit.user !== null) row.users.add(visit.user);
-        await client.view('visits').get(visit.page);
-      }
+      for (; isUpgrading; written += 10)
+        await Promise.all([pause(ROUND_MS), ...Array.from({ length: 10 }, (_, i) => write(written + i))]);
     })();
     const expectAgreement = async (node: LaunchedProcess): Promise<void> => {
       const enough = written + 300;
@@ -315,8 +327,8 @@ testWithRelease(
       expect((await tideline(nodes[0], 'view', 'discard', 'visits', '--all')).stderr).toContain(reason);
     };
     const steps = async (): Promise<void> => {
-      viewsFile(VISITS + countsText('default', 2));
-      await upgrade(nodes, beforeStop);
+      viewsFile(WRITES + VISITS + countsText('default', 2));
+      await upgradeWhileCounting(nodes, beforeStop);
       for (const node of nodes) await expectAgreement(node);
     };
     await Promise.all([load, steps().finally(() => (isUpgrading = false))]);

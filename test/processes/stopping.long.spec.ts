@@ -6,6 +6,7 @@ import { TidelineClient } from '#client';
 import { isReadyAt } from '../../apps/cli/src/cluster-launcher.js';
 import { keysApart } from '../e2e/transactions/doors.js';
 import { reservePorts } from '../support/free-ports.js';
+import { SHORT_LIVED_NODE } from '../support/short-life-flags.js';
 import { TestProcess } from '../support/test-process.js';
 
 test('transactions go on while any node takes its last snapshots', async () => {
@@ -16,6 +17,7 @@ test('transactions go on while any node takes its last snapshots', async () => {
   const start = (i: number): TestProcess =>
     new TestProcess([
       process.execPath,
+      ...SHORT_LIVED_NODE,
       'dist/test/processes/slowly-stopping-node.js',
       `--base-port=${bases[i]}`,
       `--data-dir=${join(folder, String(i))}`,

@@ -1,5 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, expect, test } from '@jest/globals';
 import type { View } from '#api';
 import { TidelineClient } from '#client';
@@ -8,7 +9,7 @@ import { SERVERS, type LaunchedProcess } from '../../apps/cli/src/cluster-launch
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { sentTo } from '../support/timed-writes.js';
 import { untilTrue } from '../support/until-true.js';
-import { ready, statusOf, upgrade } from './rolling-upgrade.js';
+import { ROUND_MS, ready, statusOf, upgrade } from './rolling-upgrade.js';
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
 if (RELEASE === undefined) process.stderr.write('skipped: the upgrade of streams needs TIDELINE_TEST_RELEASE_040\n');
@@ -128,6 +129,7 @@ testWithRelease(
         await site.click();
         // The read keeps the load from running ahead of the streams.
         await site.client.get('stream.visits', 'ann');
+        await pause(ROUND_MS);
       }
     })();
     const oneMoreRun = (): Promise<void> => {

@@ -7,14 +7,16 @@ import type { RunResult as SeedResult } from './run.js';
 
 /** The simulator is a separate compiled program; `npm test` builds it first. */
 const PROGRAM = join(import.meta.dirname, 'main.js');
-/** These save a third of the CPU time. Inlining costs a short run more in the compiler than it gains. */
-const NODE_FLAGS = [
-  '--no-turbo-inlining',
+/** With these, a run spends less time in V8's collector. */
+const HEAP_FLAGS = [
   '--single-threaded-gc',
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
   '--initial-old-space-size=512',
 ];
+/** Inlining costs a short run more in the compiler than it gains. The run of all scenarios takes minutes, and keeps it. */
+const flagsFor = (args: readonly string[]): string[] =>
+  args.includes('all') ? HEAP_FLAGS : ['--no-turbo-inlining', ...HEAP_FLAGS];
 
 interface RunResult {
   readonly code: number;
@@ -26,7 +28,7 @@ export const simulate = (...args: readonly string[]): Promise<RunResult> =>
     expect(existsSync(PROGRAM)).toBe(true);
     execFile(
       process.execPath,
-      [...NODE_FLAGS, PROGRAM, '--quiet', ...args],
+      [...flagsFor(args), PROGRAM, '--quiet', ...args],
       { maxBuffer: 64 * 1024 * 1024 },
       (error, stdout, stderr) => {
         const code = error === null ? 0 : Number(error.code);
@@ -44,7 +46,7 @@ export const expectNoFailure = ({ code, output }: RunResult): void => {
 /** Runs seeds in one process, since most of a process's first run goes into loading and optimizing code. */
 export const simulateSeeds = async (...seeds: readonly string[]): Promise<SeedResult[]> => {
   const program = join(import.meta.dirname, 'listed-seeds.js');
-  const { stdout } = await promisify(execFile)(process.execPath, [...NODE_FLAGS, program, ...seeds]);
+  const { stdout } = await promisify(execFile)(process.execPath, [...flagsFor(seeds), program, ...seeds]);
   return stdout
     .trimEnd()
     .split('\n')

@@ -36,10 +36,12 @@ export class CappedNode {
   private constructor(
     private readonly ports: ReservedPorts,
     private readonly filesMax: number,
+    private readonly nodeFlags: readonly string[],
   ) {}
 
-  static async start(filesMax: number): Promise<CappedNode> {
-    const node = new CappedNode(await reservePorts(1), filesMax);
+  /** A test of the process's peak keeps production's flags, since they decide how the heap grows. */
+  static async start(filesMax: number, nodeFlags: readonly string[] = SERVER_NODE_FLAGS): Promise<CappedNode> {
+    const node = new CappedNode(await reservePorts(1), filesMax, nodeFlags);
     await node.launch();
     return node;
   }
@@ -115,14 +117,7 @@ export class CappedNode {
   private async launch(): Promise<void> {
     const main = join(SERVERS, 'apps/standalone/src/main.js');
     const options = [`--data-dir=${this.directory}`, `--base-port=${this.ports.basePort}`, '--log-level=warn'];
-    const command = [
-      process.execPath,
-      ...SERVER_NODE_FLAGS,
-      ...CAPPED,
-      '--heapsnapshot-signal=SIGUSR2',
-      main,
-      ...options,
-    ];
+    const command = [process.execPath, ...this.nodeFlags, ...CAPPED, '--heapsnapshot-signal=SIGUSR2', main, ...options];
     const limited = ['sh', '-c', `ulimit -n ${this.filesMax} && exec "$@"`, 'sh', ...command];
     this.process = new TestProcess(limited, { name: 'the node', cwd: this.scratch });
     await this.process.until(() => isReadyAt(`http://127.0.0.1:${this.port.http}`));

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
+import { launchedServers } from '../../../apps/cli/src/node-flags.js';
 import { RawKafka } from '../../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../../e2e/kafka/requests.js';
 import { namesBelow } from '../../support/names-below.js';
@@ -22,7 +23,7 @@ const CACHED = /^(Object|Array|Buffer|ArrayBuffer|Float32Array)$/;
   let node: CappedNode;
   let client: TidelineClient;
   beforeAll(async () => {
-    node = await CappedNode.start(1024);
+    node = await CappedNode.start(1024, launchedServers.nodeFlags);
     client = await TidelineClient.connect({ addresses: [`127.0.0.1:${node.port.native}`] });
   });
   afterAll(async () => {
