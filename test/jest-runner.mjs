@@ -1,16 +1,59 @@
 import { join } from 'node:path';
 import TestRunner from 'jest-runner';
 
-/**
- * This spec fills two cores by itself, and fails on a call that takes ten seconds. Beside a cluster that starts its processes, it gets a
- * fifth of the machine.
- */
-const ALONE = join(import.meta.dirname, 'chaos/life/life.long.spec.ts');
+/** Each long spec belongs to the first kind that lists the start of its path. */
+const STARTS_BY_KIND = {
+  // This spec fills two cores by itself, and fails on a call that takes ten seconds.
+  alone: ['test/chaos/life/'],
+  // Each of these starts up to seven servers, so more of them than cores would starve each other.
+  clusters: ['test/chaos/', 'test/processes/', 'test/bench/', 'test/e2e/kafka-topics/round-trip/'],
+  // These mostly compute on one core, and have no deadline that a cluster beside them could make them miss.
+  computing: ['test/packages/', 'test/sim/'],
+  others: [''],
+};
 
-/** Runs the spec that needs the whole machine first, and then all others in one pool of workers. */
-export default class LifeFirst extends TestRunner {
+const kindOf = ({ path }) =>
+  path.endsWith('.long.spec.ts')
+    ? Object.keys(STARTS_BY_KIND).find((kind) =>
+        STARTS_BY_KIND[kind].some((start) => path.startsWith(join(import.meta.dirname, '..', start))),
+      )
+    : 'quick';
+
+/**
+ * Decides which spec files run side by side. Long specs often wait, for an election or for a retention to pass, so one worker for each
+ * core would leave a fifth of the machine idle. They get one more worker, which never takes a spec of the kind `clusters`.
+ */
+export default class PoolsByKind {
+  supportsEventEmitters = true;
+  listeners = new Map();
+
+  constructor(config, context) {
+    this.config = config;
+    this.context = context;
+  }
+
+  on(event, listener) {
+    this.listeners.set(event, listener);
+    return () => this.listeners.delete(event);
+  }
+
   async runTests(tests, watcher, options) {
-    for (const part of [tests.filter(({ path }) => path === ALONE), tests.filter(({ path }) => path !== ALONE)])
-      if (part.length > 0) await super.runTests(part, watcher, options);
+    const runInPool = async (files, maxWorkers) => {
+      if (files.length === 0 || watcher.isInterrupted()) return;
+      const pool = new TestRunner({ ...this.config, maxWorkers }, this.context);
+      for (const [event, listener] of this.listeners) pool.on(event, listener);
+      await pool.runTests(files, watcher, options);
+    };
+    const { maxWorkers } = this.config;
+    if (options.serial || maxWorkers === 1) return runInPool(tests, 1);
+
+    const ofKind = (kind) => tests.filter((test) => kindOf(test) === kind);
+    const [clusters, computing, others] = ['clusters', 'computing', 'others'].map(ofKind);
+    await runInPool(ofKind('quick'), maxWorkers);
+    await runInPool(ofKind('alone'), 1);
+    // A few clusters would end long before the one worker beside them, which would then run alone.
+    const besideClusters = computing.splice(0, Math.floor(clusters.length / 2));
+    await Promise.all([runInPool(clusters, maxWorkers), runInPool(besideClusters, 1)]);
+    await runInPool([...computing, ...others], maxWorkers + 1);
   }
 }

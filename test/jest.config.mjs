@@ -33,7 +33,7 @@ export default {
   setupFiles: ['<rootDir>/test/support/property-seed.ts'],
   setupFilesAfterEnv: ['<rootDir>/test/support/jest-setup.ts'],
   reporters: specs === 'named' ? ['default'] : ['<rootDir>/test/jest-reporter.mjs', 'summary'],
-  // A spec may start six servers, so more files than cores would starve them.
+  // jest-runner.mjs adds one worker for the long specs.
   maxWorkers: Math.min(Math.max(2, availableParallelism()), WORKERS_MAX),
   // Jest kills a worker that has grown beyond this limit, which would lose its coverage.
   ...(!process.env.NODE_V8_COVERAGE && { workerIdleMemoryLimit: '1GB' }),
@@ -42,5 +42,5 @@ export default {
   runner: '<rootDir>/test/jest-runner.mjs',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
   // This limit only ends a test that hangs. No test sets its own, since a slow machine would exceed it.
-  testTimeout: (isExtended ? 24 * 60 : 15) * MINUTE_MS,
+  testTimeout: (isExtended ? 24 * 60 : 20) * MINUTE_MS,
 };
