@@ -1,13 +1,14 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, afterEach, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { buildProgram, main } from './main.js';
 
 const originalExitCode = process.exitCode;
-const stderrWrite = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+let stderrWrite: jest.SpiedFunction<typeof process.stderr.write>;
 
+beforeAll(() => void (stderrWrite = jest.spyOn(process.stderr, 'write').mockReturnValue(true)));
 afterAll(() => void jest.restoreAllMocks());
 
 afterEach(() => {

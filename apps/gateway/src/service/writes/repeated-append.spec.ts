@@ -1,11 +1,12 @@
-import { afterAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { RECORD_BYTES_MAX, THIS_PROGRAM } from '#kernel';
 import { flaggedCommand } from '#maps';
 import { encodeIdempotentBatch, encodeOp, type RecordInput } from '#wire';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
 import { appendRepeated, appendRepeatedBatch } from './repeated-append.js';
 
-const log = new MemoryCommandLog({ topics: [{ name: 'default' }] });
+let log: MemoryCommandLog;
+beforeAll(() => void (log = new MemoryCommandLog({ topics: [{ name: 'default' }] })));
 afterAll(() => log.close());
 
 const LIMIT = 5000;
