@@ -12,6 +12,9 @@ const STARTS_BY_KIND = {
   others: [''],
 };
 
+/** About so many specs of clusters pass while the worker beside them finishes one file. With more files, it would end up running alone. */
+const CLUSTERS_PER_COMPUTING = 5;
+
 const kindOf = ({ path }) =>
   path.endsWith('.long.spec.ts')
     ? Object.keys(STARTS_BY_KIND).find((kind) =>
@@ -51,8 +54,7 @@ export default class PoolsByKind {
     const [clusters, computing, others] = ['clusters', 'computing', 'others'].map(ofKind);
     await runInPool(ofKind('quick'), maxWorkers);
     await runInPool(ofKind('alone'), 1);
-    // A few clusters would end long before the one worker beside them, which would then run alone.
-    const besideClusters = computing.splice(0, Math.floor(clusters.length / 2));
+    const besideClusters = computing.splice(0, Math.floor(clusters.length / CLUSTERS_PER_COMPUTING));
     await Promise.all([runInPool(clusters, maxWorkers), runInPool(besideClusters, 1)]);
     await runInPool([...computing, ...others], maxWorkers + 1);
   }
