@@ -42,5 +42,5 @@ export default {
   runner: '<rootDir>/test/jest-runner.mjs',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
   // This limit only ends a test that hangs. No test sets its own, since a slow machine would exceed it.
-  testTimeout: (isExtended ? 24 * 60 : 20) * MINUTE_MS,
+  testTimeout: (isExtended ? 24 * 60 : 15) * MINUTE_MS,
 };

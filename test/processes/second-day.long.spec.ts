@@ -329,6 +329,10 @@ testWithRelease(
     const steps = async (): Promise<void> => {
       viewsFile(WRITES + VISITS + countsText('default', 2));
       await upgradeWhileCounting(nodes, beforeStop);
+      // These two views still need their replay and their migration. The upgrade itself must leave no problem.
+      expect((await statusOf(nodes[0])).problems.filter(({ detail }) => !/\b(visits|counts)\b/.test(detail))).toEqual(
+        [],
+      );
       for (const node of nodes) await expectAgreement(node);
     };
     await Promise.all([load, steps().finally(() => (isUpgrading = false))]);
