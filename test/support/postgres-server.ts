@@ -30,6 +30,8 @@ export const hasPostgres = (what: string): boolean => {
 };
 
 export interface PostgresOptions {
+  /** The folder of another version's programs. Default: `POSTGRES_PROGRAMS`. */
+  readonly programs?: string;
   /** Lines of postgresql.conf. The defaults are `wal_level=logical` and `fsync=off`. */
   readonly settings?: Readonly<Record<string, string | number>>;
   /** Fills the empty data folder instead of `initdb`, for example with a base backup. */
@@ -48,8 +50,6 @@ const DEFAULT_SETTINGS = {
 
 /** A private server on loopback that trusts every role. Its databases share the names of slots and roles. */
 export class PostgresServer {
-  /** The folder of `psql`, `pgbench`, `pg_basebackup` and the other programs. */
-  readonly programs = POSTGRES_PROGRAMS!;
   /** The data folder, which also has the Unix socket. PostgreSQL's own user could not enter a test's folder. */
   readonly folder = mkdtempSync(join(tmpdir(), 'tideline-postgres-'));
   readonly port: number;
@@ -64,7 +64,11 @@ export class PostgresServer {
       : null;
   private databases = 0;
 
-  constructor(private readonly ports: ReservedPorts) {
+  constructor(
+    private readonly ports: ReservedPorts,
+    /** The folder of `psql`, `pgbench`, `pg_basebackup` and the other programs. */
+    readonly programs = POSTGRES_PROGRAMS!,
+  ) {
     this.port = ports.basePort;
     this.url = `postgres://postgres@127.0.0.1:${this.port}/postgres`;
     this.own(this.folder);
@@ -79,10 +83,12 @@ export class PostgresServer {
     return Number(/\d+/.exec(this.version)![0]);
   }
 
-  /** Creates an empty database, and resolves with its URL. */
-  async createDatabase(): Promise<string> {
+  /** Creates an empty database, and resolves with its URL. `encoding` is a name such as `LATIN1`; the default is UTF-8. */
+  async createDatabase(encoding?: string): Promise<string> {
     const name = `db${++this.databases}`;
-    await this.sql(`CREATE DATABASE ${name}`);
+    await this.sql(
+      `CREATE DATABASE ${name}${encoding === undefined ? '' : ` ENCODING '${encoding}' TEMPLATE template0`}`,
+    );
     return Object.assign(new URL(this.url), { pathname: name }).href;
   }
 
@@ -144,8 +150,9 @@ export class PostgresServer {
 const INITDB_ARGS = ['-A', 'trust', '-U', 'postgres', '-E', 'UTF8', '--no-sync', '--no-locale'];
 
 /** Starts a server, which the caller must `stop`. Ask `hasPostgres` first. */
-export const startPostgres = async ({ settings, fill, files = {} }: PostgresOptions = {}): Promise<PostgresServer> => {
-  const server = new PostgresServer(await reservePorts(1));
+export const startPostgres = async (options: PostgresOptions = {}): Promise<PostgresServer> => {
+  const { programs, settings, fill, files = {} } = options;
+  const server = new PostgresServer(await reservePorts(1), programs);
   try {
     await (fill?.(server) ?? server.run('initdb', '-D', server.folder, ...INITDB_ARGS));
     for (const [name, text] of Object.entries(files)) server.write(name, text);
