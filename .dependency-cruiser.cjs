@@ -123,6 +123,13 @@ module.exports = {
       from: { path: '^apps/materializer/src/[^/]+/', pathNot: ['\\.spec\\.ts$', '/testing/'] },
       to: { path: '^apps/materializer/src/[^/]+$', pathNot: '/(host-events|view-memory-max)\\.ts$' },
     },
+    {
+      name: 'layers-apps-materializer-intake',
+      comment: "each source of the intake has its own folder, and imports nothing from another source's folder",
+      severity: 'error',
+      from: { path: '^apps/materializer/src/intake/([^/]+)/' },
+      to: { path: '^apps/materializer/src/intake/[^/]+/', pathNot: '^apps/materializer/src/intake/$1/' },
+    },
     ...roots.map((app) => ({
       name: `apps-${app}`,
       comment: `apps/${app} imports libraries only`,

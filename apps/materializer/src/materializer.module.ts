@@ -17,7 +17,7 @@ import {
   type ViewQuery,
 } from '#views';
 import { Intake } from './intake/intake.js';
-import { TopicBindings } from './intake/topic-bindings.js';
+import { TopicBindings } from './intake/postgres/topic-bindings.js';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';

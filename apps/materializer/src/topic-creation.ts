@@ -15,7 +15,7 @@ import type { TidelineOptions } from '#platform';
 import { constraintsOf, followsPostgres, inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
 import type { NodeProblem } from '#wire';
 import type { KafkaIntake } from './intake/kafka/kafka-intake.js';
-import type { TopicBindings } from './intake/topic-bindings.js';
+import type { TopicBindings } from './intake/postgres/topic-bindings.js';
 
 /** The pause between two looks at the topics. It is shorter at the start, since the node's readiness waits. */
 const ROUND_MS = 1_000;

@@ -1,13 +1,11 @@
 import type { BookmarkedLog, LogTopic, Target } from '#command-log';
-import { KEY_BYTES_MAX, TidelineError, confidential, partitionOf, pause } from '#kernel';
+import { TidelineError, partitionOf, pause } from '#kernel';
 import type { Clock, Scheduler } from '#kernel';
 import type { FullHosts } from '#views';
 import type { Bookmark, RecordInput } from '#wire';
 import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import { TopicEntries, type EntriesParts } from './topic-entries.js';
 
-/** A bound topic has no other writer with a low number, and no partition has this group. */
-export const INTAKE_WRITER = 0;
 /** A batch takes no further record beyond this size. */
 export const BATCH_BYTES = 2 * 1024 * 1024;
 const POLL_MS = 100;
@@ -16,10 +14,6 @@ const DISK_LOOKS_MAX = 20;
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 const WAITING_POLL_MS = 5;
 const WAITING_MS_MAX = 1_000;
-const SHOWN_KEY_CHARS = 100;
-const JSON_HEADERS = [{ name: 'content-type', value: Buffer.from('application/json') }];
-/** Gateways read records of these types as commands, and anybody may send an event to the source. */
-const RESERVED_TYPE = /^tideline\./;
 
 export interface TargetParts extends EntriesParts {
   readonly bookmarks: BookmarkedLog;
@@ -29,42 +23,13 @@ export interface TargetParts extends EntriesParts {
   readonly recordBytesMax: number;
 }
 
-/** A row or an event, as text. */
-export interface TextRecord {
-  readonly key: string | null;
-  readonly value: string | null;
-  readonly type?: string | undefined;
-}
-
-/** The place of a change: its transaction, and its number among that transaction's changes of the topic, from 1. */
-export interface ChangePlace {
-  readonly position: number;
-  readonly count: number;
-}
-
-type Place = Omit<Bookmark, 'sequence'>;
-
-export const placeBefore = (position: number, time: number): Place => ({ rank: 2 * position, time });
-export const placeWithin = ({ position, count }: ChangePlace): Place => ({ rank: 2 * position + 1, time: count });
-
-export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): RecordInput => ({
-  key: key === null ? null : Buffer.from(key),
-  value: value === null ? null : Buffer.from(value),
-  headers: value === null ? undefined : JSON_HEADERS,
-  type,
-  timestamp,
-});
+/** What a bookmark says of the source. Each source gives `rank` and `time` its own meaning. */
+export type BookmarkPosition = Omit<Bookmark, 'sequence'>;
 
 export const bytesOf = ({ key, value, type }: RecordInput): number =>
   (key?.length ?? 0) + (value?.length ?? 0) + (type?.length ?? 0);
 
-/**
- * The partitions of one topic, as one run of an intake appends to them. Each partition's bookmark tells which changes it has. For
- * PostgreSQL that is:
- *
- *     rank 2P       all transactions before position P       time: the timestamp of its last record
- *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
- */
+/** The partitions of one topic, as one run of an intake appends to them. Each partition's bookmark tells which changes it has. */
 export class IntakeTarget {
   readonly entries: TopicEntries;
   /** The number of each partition's last acknowledged batch. Appends change this list in place. */
@@ -75,28 +40,34 @@ export class IntakeTarget {
   /** True from a wait that has not helped until the derived views have caught up, so that a stuck one does not slow the intake. */
   private passesViews = false;
 
-  private constructor(
-    private readonly parts: TargetParts,
+  protected constructor(
+    protected readonly parts: TargetParts,
     readonly topic: LogTopic,
-    private readonly writers: readonly BookmarkedWriter[],
+    protected readonly writers: readonly BookmarkedWriter[],
   ) {
     this.entries = new TopicEntries(parts, topic);
     this.sequences = writers.map(({ bookmark }) => bookmark!.sequence);
   }
 
-  static async read(parts: TargetParts, topic: LogTopic, writer = INTAKE_WRITER): Promise<IntakeTarget> {
-    return (await IntakeTarget.readAll(parts, topic, [writer]))[0];
-  }
-
   /** Returns a target for each writer. */
   static async readAll(parts: TargetParts, topic: LogTopic, numbers: readonly number[]): Promise<IntakeTarget[]> {
+    const all = await IntakeTarget.readWriters(parts, topic, numbers);
+    return all.map((writers) => new IntakeTarget(parts, topic, writers));
+  }
+
+  /** Returns, for each of the numbers, one writer for each partition, which has read its bookmark. */
+  protected static async readWriters(
+    parts: TargetParts,
+    topic: LogTopic,
+    numbers: readonly number[],
+  ): Promise<BookmarkedWriter[][]> {
     const { name, id, partitions } = topic;
     const targets = Array.from({ length: partitions }, (_, partition) => ({ topic: name, id, partition, partitions }));
     const all = numbers.map((writer) =>
       targets.map((target) => new BookmarkedWriter(parts, target, { writer, hostsBefore: () => 0 })),
     );
     const read = async ({ partition }: Target): Promise<void> => {
-      // A leader's bookmark is outdated while it is new or deposed, or its own disk lags. `isBehind` would take that for a loss.
+      // A leader's bookmark is outdated while it is new or deposed, or its own disk lags. `lacks` would take that for a loss.
       const target = { topic: name, id, partition };
       const { offset } = await parts.log.barrier(target, { isUntimed: true });
       for (let looks = 0; (await parts.log.extent(target)).lastOffset < offset; looks++) {
@@ -106,28 +77,10 @@ export class IntakeTarget {
       for (const writers of all) await writers[partition].read();
     };
     await Promise.all(targets.map(read));
-    return all.map((writers) => new IntakeTarget(parts, topic, writers));
+    return all;
   }
 
-  /** False while an append is under way, and for good after one has failed. */
-  get isKnown(): boolean {
-    return this.writers.every(({ bookmark }) => bookmark !== null);
-  }
-
-  /** The greatest position and timestamp that a partition has reached. */
-  get reached(): { readonly position: number; readonly time: number } {
-    const bookmarks = this.writers.map(({ bookmark }) => bookmark!);
-    return {
-      position: Math.max(...bookmarks.map(({ rank }) => Math.floor(rank / 2))),
-      time: Math.max(...bookmarks.map(({ rank, time }) => (rank % 2 === 0 ? time : 0))),
-    };
-  }
-
-  /** Whether a partition lacks batches that it once had, as after the loss of a region. The numbers have 32 bits, and wrap. */
-  isBehind(earlier: readonly number[] = []): boolean {
-    return earlier.some((sequence, partition) => this.lacks(partition, sequence));
-  }
-
+  /** Whether the partition lacks a batch that it once had, as after the loss of a region. The numbers have 32 bits, and wrap. */
   lacks(partition: number, sequence: number | undefined): boolean {
     return sequence !== undefined && ((this.sequences[partition] - sequence) | 0) < 0;
   }
@@ -141,34 +94,8 @@ export class IntakeTarget {
     return key && this.writers.length > 1 ? partitionOf(key, this.writers.length) : 0;
   }
 
-  has(partition: number, { position, count }: ChangePlace): boolean {
-    const { rank, time } = this.writers[partition].bookmark!;
-    return rank > 2 * position + 1 || (rank === 2 * position + 1 && count <= time);
-  }
-
-  /** Returns why no client could have written this record, or null. */
-  problemOf(record: RecordInput): string | null {
-    const { key, type } = record;
-    const { recordBytesMax } = this.parts;
-    const problem =
-      key?.length === 0
-        ? 'is empty'
-        : key && key[0] === 0
-          ? 'begins with a zero byte'
-          : key && key.length > KEY_BYTES_MAX
-            ? `has more than ${KEY_BYTES_MAX} bytes`
-            : bytesOf(record) > recordBytesMax
-              ? `has a record of ${bytesOf(record)} bytes, and the limit is ${recordBytesMax} (--record-bytes-max)`
-              : type !== undefined && RESERVED_TYPE.test(type)
-                ? 'has an event whose type begins with "tideline."'
-                : null;
-    if (problem === null) return null;
-    const shown = JSON.stringify(key && Buffer.from(key).toString().slice(0, SHOWN_KEY_CHARS));
-    return `the key ${confidential([this.topic.name], shown)} ${problem}`;
-  }
-
   /** Moves the bookmark to `to`, or keeps its place. @throws (rejects) TidelineError `condition-failed` if a later run has moved it */
-  async append(partition: number, records: readonly RecordInput[], to?: Place): Promise<void> {
+  async append(partition: number, records: readonly RecordInput[], to?: BookmarkPosition): Promise<void> {
     const writer = this.writers[partition];
     if (this.topic.intake !== undefined && records.some(({ value }) => value)) await this.untilRoom(partition);
     if (!(await writer.append(records, to ?? writer.bookmark!)))
@@ -177,7 +104,7 @@ export class IntakeTarget {
   }
 
   /** Appends a skip to each partition. */
-  async skip(to?: Place): Promise<void> {
+  async skip(to?: BookmarkPosition): Promise<void> {
     await Promise.all(this.writers.map((_, partition) => this.append(partition, [], to)));
   }
 

@@ -15,15 +15,15 @@ import { intakeServiceV1, type RequestCall } from '#wire';
 import type { IntakeChangeRequest, IntakeDrainAnswer, IntakeDrainRequest, IntakeFollowRequest } from '#wire';
 import type { IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
 import { Subscription, combineLatest } from 'rxjs';
-import type { IntakeRun } from './intake-run.js';
+import type { IntakeRun } from './postgres/intake-run.js';
 import { runnerOf } from './intake-runner.js';
-import { IntakeRuns } from './intake-runs.js';
-import { IntakeState } from './intake-state.js';
+import { PostgresIntake } from './postgres/postgres-intake.js';
+import { IntakeState } from './postgres/intake-state.js';
 import { KafkaIntake, type KafkaIntakeOptions } from './kafka/kafka-intake.js';
 import { KafkaWrites } from './kafka/kafka-writes.js';
 import type { TopicIntake } from './kafka/topic-intake.js';
 import type { TopicRunParts } from './kafka/topic-run.js';
-import { copyingText } from './run-topic.js';
+import { copyingText } from './postgres/run-topic.js';
 
 const RETRY = { minMs: 2, maxMs: 100 };
 /** A node that does not answer may have been replaced, so it gets this long before the caller looks again. */
@@ -53,12 +53,12 @@ export interface IntakeOptions {
 export class Intake {
   readonly kafka: KafkaIntake | null;
   readonly kafkaWrites: KafkaWrites | undefined;
-  private readonly runs: IntakeRuns | null;
+  private readonly runs: PostgresIntake | null;
   private readonly subscription = new Subscription();
 
   constructor(private readonly parts: IntakeOptions & Omit<TopicRunParts, 'source'>) {
     const { source, kafka } = parts;
-    this.runs = source && new IntakeRuns({ ...parts, source, say: (line) => parts.logger.log(line) });
+    this.runs = source && new PostgresIntake({ ...parts, source, say: (line) => parts.logger.log(line) });
     this.kafka = kafka && new KafkaIntake({ ...parts, ...kafka });
     this.kafkaWrites = kafka?.isWritable ? new KafkaWrites({ ...parts, ...kafka }, this) : undefined;
   }
@@ -175,7 +175,7 @@ export class Intake {
     return this.kafka.of(topic);
   }
 
-  private get runsHere(): IntakeRuns {
+  private get runsHere(): PostgresIntake {
     if (this.runs === null) throw lastingRefusal(this.lackOfSource);
     return this.runs;
   }

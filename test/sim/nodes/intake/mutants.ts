@@ -1,11 +1,12 @@
 import type { Replacement } from '../../mutants.js';
 
 const APP = 'apps/materializer/src';
-const COPY = `${APP}/intake/table-copy.js`;
-const ROUND = `${APP}/intake/change-round.js`;
-const RUN = `${APP}/intake/intake-run.js`;
+const COPY = `${APP}/intake/postgres/table-copy.js`;
+const POSTGRES_TARGET = `${APP}/intake/postgres/postgres-target.js`;
+const ROUND = `${APP}/intake/postgres/change-round.js`;
+const RUN = `${APP}/intake/postgres/intake-run.js`;
 const TARGET = `${APP}/intake/intake-target.js`;
-const WRITER = `${APP}/intake/change-writer.js`;
+const WRITER = `${APP}/intake/postgres/change-writer.js`;
 
 /** Defects of the intake that whole nodes must find. */
 export const INTAKE_MUTANTS = {
@@ -23,8 +24,10 @@ export const INTAKE_MUTANTS = {
       replace: 'await pause(this.parts.scheduler, POLL_MS)',
     },
   ],
-  'changes-are-appended-again': [{ file: TARGET, find: 'return rank > 2 * position + 1 ||', replace: 'return ' }],
-  'piece-is-appended-again': [{ file: TARGET, find: 'count <= time', replace: 'false' }],
+  'changes-are-appended-again': [
+    { file: POSTGRES_TARGET, find: 'return rank > 2 * position + 1 ||', replace: 'return ' },
+  ],
+  'piece-is-appended-again': [{ file: POSTGRES_TARGET, find: 'count <= time', replace: 'false' }],
   'piece-counts-as-whole': [{ file: ROUND, find: 'last.position === unfinished', replace: 'false' }],
   'received-is-confirmed': [
     { file: WRITER, find: 'this.expected === null ? position : 0', replace: 'this.received.position' },
@@ -48,7 +51,9 @@ export const INTAKE_MUTANTS = {
   'copy-appends-every-row': [{ file: COPY, find: '!isSameRow(rows[i]', replace: 'true || !isSameRow(rows[i]' }],
   'position-moves-during-a-copy': [{ file: RUN, find: '&& !copies.holdsPosition', replace: '' }],
   'former-row-is-old': [{ file: ROUND, find: 'rows?.set(change.key, value);', replace: '' }],
-  'gap-is-not-reported': [{ file: `${APP}/intake/intake-state.js`, find: 'topic.gap ??= reason', replace: '' }],
+  'gap-is-not-reported': [
+    { file: `${APP}/intake/postgres/intake-state.js`, find: 'topic.gap ??= reason', replace: '' },
+  ],
   'last-transaction-is-not-compared': [
     { file: RUN, find: 'diverged() {', replace: 'diverged() { return;' },
     { file: WRITER, find: 'last !== null && last.position >= keptFrom', replace: 'false' },

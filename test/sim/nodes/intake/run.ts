@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import { partitionOf, randomChance } from '#kernel';
-import { INTAKE_WRITER, placeWithin } from '../../../../apps/materializer/src/intake/intake-target.js';
+import { INTAKE_WRITER, placeWithin } from '../../../../apps/materializer/src/intake/postgres/postgres-target.js';
 import type { RunResult } from '../../run.js';
 import { Delays } from '../delays.js';
 import type { LifeOptions } from '../run.js';

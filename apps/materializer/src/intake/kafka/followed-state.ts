@@ -1,6 +1,7 @@
 import type { SharedFinding, TopicSource } from '#command-log';
-import { INTAKE_TOPIC, KAFKA_INTAKE } from '#kernel';
-import { IntakeTarget, type TargetParts } from '../intake-target.js';
+import { KAFKA_INTAKE } from '#kernel';
+import { FencedRecord } from '../fenced-record.js';
+import type { TargetParts } from '../intake-target.js';
 
 /** How far one partition of Kafka is appended. The bookmarks decide what is appended again, so this only says where to resume. */
 export interface LaneProgress {
@@ -101,26 +102,23 @@ export const stateAfterGap = async (parts: SourceParts, name: string, state: Fol
 
 /** The stored state of one followed topic. Its bookmark fences earlier runs. */
 export class FollowedState {
-  private lastSave: Promise<unknown> = Promise.resolve();
-
   private constructor(
-    private readonly target: IntakeTarget,
+    private readonly record: FencedRecord,
     private readonly key: string,
     /** Null if the topic has never followed Kafka. */
     readonly stored: Followed | null,
   ) {}
 
-  /** The bookmark is read before the entry, so a save succeeds only if that was the latest. */
   static async read(parts: TargetParts, name: string, group: number): Promise<FollowedState> {
-    const target = await IntakeTarget.read(parts, await parts.log.topic(INTAKE_TOPIC), group);
     const key = `${KAFKA_INTAKE}/topic/${name}`;
-    const stored = JSON.parse((await target.entries.all([key])).get(key) ?? 'null') as Followed | null;
-    return new FollowedState(target, key, stored?.group === group ? stored : null);
+    const record = await FencedRecord.read(parts, group, [key]);
+    const stored = record.values[0] as Followed | null;
+    return new FollowedState(record, key, stored?.group === group ? stored : null);
   }
 
   /** Appends the state as it is at the call. After a failure, every later save fails. */
   save(state: Followed): Promise<unknown> {
-    const record = { key: Buffer.from(this.key), value: Buffer.from(JSON.stringify(state)) };
-    return (this.lastSave = this.lastSave.then(() => this.target.append(0, [record])));
+    const texts = { [this.key]: JSON.stringify(state) };
+    return this.record.save(() => texts);
   }
 }

@@ -13,7 +13,7 @@ import {
 } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
-import { ensureStateTopic } from '../topic-bindings.js';
+import { ensureStateTopic } from '../fenced-record.js';
 import { FollowedState, firstStateOf, stateAfterGap, type Followed, type Start } from './followed-state.js';
 import { obstacleToMove } from './topic-move.js';
 import { TopicRun, type TopicRunParts } from './topic-run.js';

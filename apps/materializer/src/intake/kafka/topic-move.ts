@@ -1,7 +1,7 @@
 import { logTopicOf, type ClusterAdmin, type TopicDescription } from '#command-log';
 import { sourceNameOf, toTidelineError } from '#kernel';
 import { intakeServiceV1 } from '#wire';
-import { hasRecords } from '../topic-bindings.js';
+import { hasRecords } from '../topic-records.js';
 import type { Start } from './followed-state.js';
 import type { TopicRunParts } from './topic-run.js';
 

@@ -1,18 +1,11 @@
 import type { PartialRow, SourceChange } from '#kernel';
 import type { RecordInput } from '#wire';
-import {
-  BATCH_BYTES,
-  bytesOf,
-  placeBefore,
-  placeWithin,
-  recordOf,
-  type ChangePlace,
-  type IntakeTarget,
-} from './intake-target.js';
+import { BATCH_BYTES, bytesOf } from '../intake-target.js';
+import { placeBefore, placeWithin, recordOf, type ChangePlace, type PostgresTarget } from './postgres-target.js';
 
 /** A topic that takes the stream's changes. */
 export interface FedTopic {
-  readonly target: IntakeTarget;
+  readonly target: PostgresTarget;
   /** False once the topic waits for a copy. */
   readonly isFed: boolean;
   /** The topic cannot have a change. */

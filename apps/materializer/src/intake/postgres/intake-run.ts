@@ -1,11 +1,12 @@
 import { logTopicOf, type ClusterAdmin } from '#command-log';
 import { TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
 import type { FollowedTopic, IntakeSource, SourceClaim, SourceSession } from '#kernel';
+import type { TargetParts } from '../intake-target.js';
 import { ChangeWriter, type WriterRun } from './change-writer.js';
 import { CopyQueue, type CopyingRun } from './copy-queue.js';
 import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
-import { IntakeTarget, placeBefore, type TargetParts } from './intake-target.js';
+import { PostgresTarget, placeBefore } from './postgres-target.js';
 import { RunTopic } from './run-topic.js';
 
 /** The position is stored and confirmed this often. */
@@ -222,7 +223,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
       return stored === null ? [] : { stored, topic: logTopicOf(clusterId, topic) };
     });
     this.topics = await Promise.all(
-      bound.map(async ({ stored, topic }) => new RunTopic(this, stored, await IntakeTarget.read(parts, topic))),
+      bound.map(async ({ stored, topic }) => new RunTopic(this, stored, await PostgresTarget.read(parts, topic))),
     );
     this.byName = new Map(this.topics.map((topic) => [topic.follows.name, topic]));
     state.topics = bound.map(({ stored }) => stored);

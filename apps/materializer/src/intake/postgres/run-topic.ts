@@ -3,7 +3,7 @@ import { lastingRefusal } from '#views';
 import type { IntakeStatus } from '#wire';
 import type { StreamedTopic } from './change-writer.js';
 import type { IntakeState, TopicState } from './intake-state.js';
-import type { IntakeTarget } from './intake-target.js';
+import type { PostgresTarget } from './postgres-target.js';
 import type { TableCopy } from './table-copy.js';
 
 /**
@@ -31,7 +31,7 @@ export class RunTopic implements StreamedTopic {
   constructor(
     private readonly run: { readonly state: IntakeState; copySoon(): void },
     readonly stored: TopicState,
-    readonly target: IntakeTarget,
+    readonly target: PostgresTarget,
   ) {}
 
   get follows(): FollowedTopic {

@@ -23,14 +23,14 @@ const FAILURES_REPORTED = 4;
 /** A run that has followed the source for this many seconds has got past what made earlier ones fail. */
 const PROVEN_TICKS = 2;
 
-export interface RunsParts extends Omit<RunParts, 'followsOf'> {
+export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf'> {
   readonly declared: Pick<DeclaredTopics, 'byName'>;
 }
 
 type Failure = Exclude<RunEnd, string> & { readonly count: number };
 
 /** The runs of an intake on this node, one after the other, while it is the node's turn. */
-export class IntakeRuns {
+export class PostgresIntake {
   private run: IntakeRun | null = null;
   private lastShown: IntakeRun | null = null;
   private failure: Failure | null = null;
@@ -47,7 +47,7 @@ export class IntakeRuns {
   private readonly introduced = new Map<string, FollowedTopic>();
   private description: ClusterDescription | null = null;
 
-  constructor(private readonly parts: RunsParts) {}
+  constructor(private readonly parts: PostgresIntakeParts) {}
 
   /** Takes the cluster's description while it is this node's turn, and null otherwise. It is also called when the declarations change. */
   follow(description: ClusterDescription | null): void {

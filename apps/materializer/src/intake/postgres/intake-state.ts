@@ -1,6 +1,7 @@
 import type { FollowedTopic } from '#kernel';
-import { INTAKE_TOPIC } from '#kernel';
-import { IntakeTarget, type TargetParts } from './intake-target.js';
+import { FencedRecord } from '../fenced-record.js';
+import type { TargetParts } from '../intake-target.js';
+import { INTAKE_WRITER } from './postgres-target.js';
 
 /**
  * The state of an intake, as two JSON entries of INTAKE_TOPIC. One batch changes both, and its bookmark fences earlier runs.
@@ -46,10 +47,9 @@ export class IntakeState {
   /** The position in the last record that was appended. Only this one may be confirmed to the source. */
   storedPosition: number;
   private storedTopics: string;
-  private lastSave: Promise<unknown> = Promise.resolve();
 
   private constructor(
-    private readonly target: IntakeTarget,
+    private readonly record: FencedRecord,
     private readonly kind: string,
     public progress: Progress,
     public topics: TopicState[],
@@ -58,13 +58,10 @@ export class IntakeState {
     this.storedTopics = JSON.stringify(topics);
   }
 
-  /** The bookmark is read before the entries, so a save succeeds only if they were the latest. */
   static async read(parts: TargetParts, kind: string): Promise<IntakeState> {
-    const target = await IntakeTarget.read(parts, await parts.log.topic(INTAKE_TOPIC));
-    const keys = [`${kind}/progress`, `${kind}/topics`];
-    const texts = await target.entries.all(keys);
-    const [progress, topics] = keys.map((key) => JSON.parse(texts.get(key) ?? 'null') as unknown);
-    return new IntakeState(target, kind, (progress ?? NO_PROGRESS) as Progress, (topics ?? []) as TopicState[]);
+    const record = await FencedRecord.read(parts, INTAKE_WRITER, [`${kind}/progress`, `${kind}/topics`]);
+    const [progress, topics] = record.values;
+    return new IntakeState(record, kind, (progress ?? NO_PROGRESS) as Progress, (topics ?? []) as TopicState[]);
   }
 
   /** Notes that a topic has missed changes: a table is then copied, and events have a gap. */
@@ -83,20 +80,17 @@ export class IntakeState {
   }
 
   /** Appends the state as it is when the earlier saves have ended. After a failure, every later save fails. */
-  save(): Promise<void> {
-    const saved = this.lastSave.then(async () => {
-      const { progress, kind } = this;
-      const topics = JSON.stringify(this.topics);
-      const texts = [
-        ['progress', JSON.stringify(progress)],
-        ...(topics === this.storedTopics ? [] : [['topics', topics]]),
-      ];
-      const records = texts.map(([name, text]) => ({ key: Buffer.from(`${kind}/${name}`), value: Buffer.from(text) }));
-      await this.target.append(0, records);
-      this.storedPosition = progress.position;
-      this.storedTopics = topics;
+  async save(): Promise<void> {
+    let position = 0;
+    await this.record.save(() => {
+      const { progress, kind, storedTopics: before } = this;
+      const topics = (this.storedTopics = JSON.stringify(this.topics));
+      position = progress.position;
+      return {
+        [`${kind}/progress`]: JSON.stringify(progress),
+        ...(topics !== before && { [`${kind}/topics`]: topics }),
+      };
     });
-    this.lastSave = saved;
-    return saved;
+    this.storedPosition = position;
   }
 }

@@ -1,7 +1,8 @@
 import { TidelineError, exactJson, exactText, type TableSnapshot } from '#kernel';
 import { HashSet, hashOf } from '#views';
 import type { RecordInput } from '#wire';
-import { BATCH_BYTES, bytesOf, placeBefore, recordOf, type IntakeTarget } from './intake-target.js';
+import { BATCH_BYTES, bytesOf } from '../intake-target.js';
+import { placeBefore, recordOf, type PostgresTarget } from './postgres-target.js';
 
 /** A completed row has its JSON columns without the source's spaces. */
 const isSameRow = (one: string, other: string | null | undefined): boolean =>
@@ -16,7 +17,7 @@ export class TableCopy {
   recordsAppended = 0;
 
   constructor(
-    private readonly target: IntakeTarget,
+    private readonly target: PostgresTarget,
     private readonly timestamp: number,
   ) {}
 

@@ -3,18 +3,16 @@ import {
   type BookmarkedLog,
   type ClusterAdmin,
   type CommandLog,
-  type LogTopic,
   type TopicDescription,
 } from '#command-log';
-import { INTAKE_TOPIC, VIEW_LIMIT_NAMES, asOffset, toTidelineError, topicSettingsOf } from '#kernel';
-import type { FollowedTopic, TopicSettings } from '#kernel';
+import { VIEW_LIMIT_NAMES, toTidelineError, type FollowedTopic } from '#kernel';
 import { followedTopicOf, followsPostgres, type DeclaredTopic } from '#views';
-import { NO_BOOKMARK, batchIsControl, forEachBatch, type NodeProblem } from '#wire';
-import { INTAKE_WRITER } from './intake-target.js';
-import type { Intake } from './intake.js';
+import { NO_BOOKMARK, type NodeProblem } from '#wire';
+import { ensureStateTopic } from '../fenced-record.js';
+import type { Intake } from '../intake.js';
+import { hasRecords } from '../topic-records.js';
+import { INTAKE_WRITER } from './postgres-target.js';
 
-const STATE_SETTINGS = topicSettingsOf({ retention: 'state' }) as TopicSettings;
-const PAGE = { maxBytes: 64 * 1024, maxWaitMs: 0, isStored: true };
 /** A node's readiness waits this long for the source to give the changes of its topics, so that no event after that is missed. */
 const FOLLOW_TIMEOUT_MS = 5_000;
 const WAY_OUT = 'Take postgres out of its declaration, give it another name, or delete it and run: tideline apply FILE';
@@ -27,30 +25,6 @@ export interface BindingParts {
   readonly cluster: Pick<ClusterAdmin, 'describe' | 'refresh' | 'controller'>;
   readonly intake: Pick<Intake, 'followTopic'>;
 }
-
-export const ensureStateTopic = async (cluster: Pick<ClusterAdmin, 'describe' | 'controller'>): Promise<void> => {
-  if (!cluster.describe().topics.some(({ name }) => name === INTAKE_TOPIC))
-    await cluster.controller.ensureTopic({ name: INTAKE_TOPIC, ...STATE_SETTINGS });
-};
-
-/** Whether the topic has a record, or may have had one. */
-export const hasRecords = async (
-  log: CommandLog,
-  { name: topic, id, partitions }: Pick<LogTopic, 'name' | 'id' | 'partitions'>,
-): Promise<boolean> => {
-  for (let partition = 0; partition < partitions; partition++) {
-    const target = { topic, id, partition };
-    const { offset: end } = await log.barrier(target, { isUntimed: true });
-    let isFound = (await log.extent(target)).firstOffset > 1;
-    for (let from = asOffset(1); from <= end && !isFound;) {
-      const { batches, nextOffset } = await log.fetch(target, from, { ...PAGE, isCommitted: true });
-      forEachBatch(batches, (at) => void (isFound ||= !batchIsControl(batches, at)));
-      from = nextOffset;
-    }
-    if (isFound) return true;
-  }
-  return false;
-};
 
 /** Binds the declared topics that follow a source, on a node that has the source. A topic that has had another writer is never bound. */
 export class TopicBindings {
