@@ -31,6 +31,10 @@ export interface FollowedTopic {
   readonly origin: string;
   /** An outbox has the fields `key`, `type` and `value`. Messages have none. */
   readonly fields: readonly FollowedField[];
+  /** Present if each part of a table's key has the form that a field of its column has. Otherwise the parts are PostgreSQL's text. */
+  readonly keys?: 'fields';
+  /** Present if the declaration has `where`. A function cannot be stored, so only a node with the declaration can follow the table. */
+  readonly isFiltered?: true;
 }
 
 /** The state of a topic's origin. */

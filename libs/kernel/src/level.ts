@@ -139,6 +139,8 @@ export const LEVEL_OF = {
   publishedTopics: 7,
   /** 0.5.0: transactions of one partition that ask for a round. */
   joinedRounds: 7,
+  /** 0.6.0: followed tables with `where` or `keys`. */
+  tableOptions: 8,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */
