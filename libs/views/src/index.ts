@@ -78,10 +78,19 @@ export type { TopicWriter, TopicWriters } from './streams/topic-writers.js';
 export { TopicDifferences } from './derived/topic-differences.js';
 export * from './declarations.js';
 export { endsLiveQuery, isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
-export { misfitsOf, validate, type InputOf, type Misfit, type OutputOf, type Schema } from './topics/schema.js';
+export {
+  isSchema,
+  misfitsOf,
+  validate,
+  type InputOf,
+  type Misfit,
+  type OutputOf,
+  type Schema,
+} from './topics/schema.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/followed-topics.js';
+export { TableFilter, type FilterProblem } from './topics/table-filter.js';
 export * from './topics/outlet-topics.js';
 export { HashSet, hashOf } from './topics/hash-set.js';
 export type { PostgresBinding, PostgresEvents, PostgresRows } from './topics/postgres-binding.js';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { z } from 'zod';
-import { asLogTime, asOffset } from '#kernel';
+import { asLogTime, asOffset, revealed, withheld } from '#kernel';
 import { events, table } from '../derived/sources.js';
 import type { ChainStep, DerivedViewOptions, WindowOptions } from '../derived/steps.js';
 import { count, max, sum, top } from '../derived/table.js';
@@ -10,6 +10,7 @@ import { foldView } from '../projection/fold-view.js';
 import { fold } from '../projection/fold.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { withinSchemas } from '../topics/schema-boundary.js';
+import { TableFilter } from '../topics/table-filter.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { topic } from '../topics/topic.js';
 import { Overrun } from './boundary.js';
@@ -230,6 +231,46 @@ describe.each(Object.entries(PLACES) as [Name, Place][])('in %s', (name, place) 
 
   test('a promise fails the record', () => {
     expect(place((correct) => Promise.resolve(correct) as any).errors).toHaveLength(1);
+  });
+});
+
+// A row of PostgreSQL has no time on which two copies of its table agree, so this place has rules of its own.
+describe('in postgres.where', () => {
+  const filterOf = (where: (row: any) => any, value: z.ZodType = n) =>
+    new TableFilter(topic('t', { value, postgres: { table: 't', where } }));
+  const stop = (): never => {
+    throw new Overrun('a function did not return');
+  };
+
+  test("the filter gets the schema's output, whose checks may read the clock", () => {
+    const past = z.object({ at: z.coerce.date().refine((at) => +at < Date.now() + Math.random()) });
+    const filter = filterOf(({ at }) => at >= new Date('2020-01-01'), past);
+    expect(['2019', '2021'].map((at) => filter.test('k', JSON.stringify({ at })))).toEqual([false, true]);
+  });
+
+  test.each([
+    ['{"n":"1"}', /does not fit.*field n: .*for key "ann"/],
+    ['{"n":101}', /has thrown.*RangeError.*for key "ann", at .*boundary\.spec/],
+  ])('the row %s fails alone, and its key is confidential', (json, text) => {
+    const filter = filterOf((row) => (1).toFixed(row.n));
+    const { problem, stopsTopic } = filter.test('ann', json) as any;
+    expect([revealed(problem), stopsTopic]).toEqual([expect.stringMatching(text), false]);
+    expect(withheld(problem)).not.toContain('"ann"');
+    expect(filter.test('k', '{"n":1}')).toBe(true);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['did not return', stop],
+    ['returns a promise', () => Promise.reject(new Error('late'))],
+    ['reads the clock', () => Date.now() > 0],
+    ['reads the clock', () => JSON.parse(String(new Date()))],
+    ['calls Math.random', () => Math.random() < 1],
+  ])('a filter that %s stops the topic, and is not called again', (text, act) => {
+    let calls = 0;
+    const filter = filterOf(() => (calls++, act()));
+    for (const key of ['a', 'b'])
+      expect(filter.test(key, '{"n":1}')).toEqual({ problem: expect.stringContaining(text), stopsTopic: true });
+    expect(calls).toBe(1);
   });
 });
 

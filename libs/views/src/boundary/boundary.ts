@@ -52,8 +52,11 @@ export interface Mistake extends Failure {
 }
 
 export interface BoundaryOwner {
-  /** The schemas of a topic check writes with the real clock and random numbers. `files` stands for code that no call has run. */
-  readonly kind: 'view' | 'topic' | 'files';
+  /**
+   * The schemas of a topic check writes with the real clock and random numbers. `filter` is the `postgres.where` of a topic. `files` stands
+   * for code that no call has run.
+   */
+  readonly kind: 'view' | 'topic' | 'filter' | 'files';
   readonly name: string;
   /** Stands for the declaration where a stack trace has no line of the user's. */
   readonly declaredAt: Place | null;
@@ -129,6 +132,7 @@ export class Boundary {
   /** Names the owner in a message. */
   get title(): string {
     const { kind, name } = this.owner;
+    if (kind === 'filter') return `postgres.where of topic ${name}`;
     return kind === 'files' ? 'the code of --views' : `${kind} ${viewNameOf(name)}`;
   }
 
@@ -149,7 +153,7 @@ export class Boundary {
     const { cells } = running;
     const date = Date;
     const { random } = Math;
-    if (this.owner.kind === 'view') {
+    if (this.owner.kind === 'view' || this.owner.kind === 'filter') {
       globalThis.Date = recordDateFor(date);
       Math.random = recordRandom;
     }

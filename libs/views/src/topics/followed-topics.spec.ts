@@ -45,6 +45,25 @@ describe('the declaration', () => {
     expect(followedTopicOf(topic('rows', { value: order, postgres: { into: 'rows' } }))).toBeNull();
   });
 
+  test('tells of where and keys only if they are chosen, so that stored states stay equal', () => {
+    const postgres = { table: 'shop.orders', keys: 'text', where: undefined } as const;
+    expect(followedTopicOf(topic('orders', { value: order, postgres }))).toStrictEqual(followedTopicOf(orders));
+    const value = z.object({ at: z.coerce.date() });
+    const late = topic('t', { value, postgres: { table: 't', keys: 'fields', where: (row) => row.at.getTime() > 0 } });
+    expect(followedTopicOf(late)).toMatchObject({ keys: 'fields', isFiltered: true });
+    expect(followedTopicOf(late)).toBe(followedTopicOf(late));
+    // @ts-expect-error The row has no such field.
+    topic('t', { value, postgres: { table: 't', where: (row) => row.ta > 0 } });
+    // @ts-expect-error Only a followed table has a filter.
+    expect(() => topic('t', { value, postgres: { into: 't', where: () => true } })).toThrow('where goes only with');
+  });
+
+  test('of a link table needs no fields', () => {
+    for (const value of [z.object({}), z.strictObject({}), v.object({}), type({})])
+      expect(numbersOf(value)).toEqual({});
+    expect(() => numbersOf(z.looseObject({}))).toThrow('must name each one');
+  });
+
   test("makes a table's topic compacted unless it states a retention", () => {
     const retention = { ms: 1000, bytes: null };
     expect(orders.settings).toEqual({ compact: true });
@@ -128,6 +147,10 @@ describe('the declaration', () => {
 
   test.each([
     [{ postgres: 'orders' }, 'either table or into'],
+    [{ postgres: { table: 't', where: 'total > 0' } }, 'where must be an ordinary function'],
+    [{ postgres: { table: 't', where: async () => true } }, 'where must be an ordinary function'],
+    [{ postgres: { table: 't', keys: ['id'] } }, "keys is 'text', which is the default, or 'fields'"],
+    [{ postgres: { into: 't', keys: 'text' } }, 'keys goes only with postgres.table'],
     [{ postgres: null }, 'either table or into'],
     [{ postgres: { table: '' } }, 'either table or into'],
     [{ postgres: { table: 'a\0b' } }, 'either table or into'],

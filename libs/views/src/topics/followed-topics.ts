@@ -12,6 +12,7 @@ interface JsonSchema {
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
   readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly additionalProperties?: unknown;
   readonly items?: JsonSchema;
   readonly anyOf?: readonly JsonSchema[];
   readonly oneOf?: readonly JsonSchema[];
@@ -46,17 +47,21 @@ const typesOf = (schema: JsonSchema, root: JsonSchema): string[] =>
     [type, choices.map((choice) => typeof choice)].flat(),
   );
 
-/** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
-export const membersOf = (schema: Schema): Map<string, string[]> => {
-  const members = new Map<string, string[]>();
-  let root: JsonSchema;
+/** Returns the JSON Schema of a schema's input. It is empty if the validator gives none. */
+export const inputJsonSchemaOf = (schema: Schema): JsonSchema => {
   try {
     // The options keep zod and ArkType from refusing a schema with a date or a check that JSON Schema cannot state.
     const libraryOptions = { unrepresentable: 'any', fallback: ({ base }: { base: unknown }) => base };
-    root = schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions }) ?? {};
+    return schema['~standard'].jsonSchema?.input({ target: 'draft-07', libraryOptions }) ?? {};
   } catch {
-    return members;
+    return {};
   }
+};
+
+/** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
+export const membersOf = (schema: Schema): Map<string, string[]> => {
+  const members = new Map<string, string[]>();
+  const root = inputJsonSchemaOf(schema);
   for (const [name, member] of branchesOf(root, root).flatMap(({ properties = {} }) => Object.entries(properties)))
     members.set(name, [...(members.get(name) ?? []), ...typesOf(member, root)]);
   return members;
@@ -72,9 +77,19 @@ const valibotTypesOf = (schema: unknown): string[] => {
 export const undescribedTypesOf = (schema: Schema, name: string): string[] =>
   schema['~standard'].vendor === 'valibot' ? valibotTypesOf((schema as ValibotSchema).entries?.[name]) : [];
 
+/** Whether a schema that tells no members has none, as `z.object({})`. A record has members whose names it cannot tell. */
+const isEmptyObject = (schema: Schema): boolean => {
+  if (schema['~standard'].vendor === 'valibot') {
+    const { type, entries = {} } = schema as ValibotSchema;
+    return (type === 'object' || type === 'strict_object') && Object.keys(entries).length === 0;
+  }
+  const root = inputJsonSchemaOf(schema);
+  return branchesOf(root, root).some(({ properties, additionalProperties }) => properties && !additionalProperties);
+};
+
 /** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */
 export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
-  const { columns = {}, messages } = declared.postgres!;
+  const { columns = {}, messages, table } = declared.postgres!;
   const members =
     declared.kind === 'values'
       ? membersOf(declared.value)
@@ -83,7 +98,7 @@ export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
   const unknown = Object.keys(columns).find((name) => isDescribed && !members.has(name));
   if (unknown !== undefined) throw wrong(declared, `postgres.columns names ${unknown}, which is no field of it`);
   const names = isDescribed ? [...members.keys()] : Object.keys(columns);
-  if (!isDescribed && names.length === 0)
+  if (!isDescribed && names.length === 0 && (table === undefined || !isEmptyObject(declared.value)))
     throw wrong(declared, 'its schema tells no fields by JSON Schema, so postgres.columns must name each one');
   return names.map((name) => {
     const types = members.get(name) ?? (declared.kind === 'values' ? undescribedTypesOf(declared.value, name) : []);
@@ -96,12 +111,27 @@ export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
 export const followsPostgres = (declared: DeclaredTopic | undefined): boolean =>
   declared?.postgres !== undefined && declared.postgres.into === undefined;
 
+/** Every status asks what the topics follow, and a JSON Schema is costly to make. */
+const followedTopics = new WeakMap<DeclaredTopic, FollowedTopic>();
+
 /** Returns what the topic follows, or null. @throws TidelineError `bad-option` */
 export const followedTopicOf = (declared: DeclaredTopic): FollowedTopic | null => {
   if (!followsPostgres(declared)) return null;
+  const known = followedTopics.get(declared);
+  if (known !== undefined) return known;
   const kind = (['table', 'outbox', 'messages'] as const).find((each) => declared.postgres![each] !== undefined)!;
   const { view } = declared.settings;
   if (kind === 'table' && (view?.kind === 'none' || VIEW_LIMIT_NAMES.some((limit) => view?.[limit])))
     throw wrong(declared, 'postgres.table needs a view without expiry or eviction, which copies are compared with');
-  return { name: declared.name, kind, origin: declared.postgres![kind]!, fields: postgresFieldsOf(declared) };
+  const { keys, where } = declared.postgres!;
+  const followed: FollowedTopic = {
+    name: declared.name,
+    kind,
+    origin: declared.postgres![kind]!,
+    fields: postgresFieldsOf(declared),
+    ...(keys === 'fields' && { keys }),
+    ...(where !== undefined && { isFiltered: true }),
+  };
+  followedTopics.set(declared, followed);
+  return followed;
 };

@@ -1,4 +1,5 @@
 import type { GivenTopicSettings } from '#kernel';
+import { isOrdinaryFunction } from './upgrade.js';
 
 /**
  * The option `postgres` of a topic of values. A table's name keeps its case, and is in the schema `public` unless it is `schema.table`.
@@ -20,10 +21,40 @@ import type { GivenTopicSettings } from '#kernel';
  * | the rest | PostgreSQL's text, with ISO dates and intervals |
  *
  * `columns` names the column of a field, unless that has the field's name or that name in snake case. A validator without JSON Schema needs every field in `columns`.
+ * A link table, whose key says everything, can be followed with a schema without fields, such as `z.object({})`.
+ *
+ * `where` and `keys` go with `table`. When either changes, the node copies the table again.
+ *
+ * `where: (row) => row.region === 'eu'` follows a part of the table. The node calls it with the schema's output for each row, and deletes the
+ * entry of a row that stops matching. A topic that is not bound, as in a test without a database, keeps all that is written to it.
+ *
+ * - A row that does not fit the schema, or for which the filter throws, is left out and reported.
+ * - The filter must depend only on the row and on constants. If it reads the clock or `Math.random`, returns a promise or does not return,
+ *   the topic stops. "The last 30 days" cannot work, because PostgreSQL sends no change when a row grows old.
+ * - The filter counts as changed when its text changes, a constant or function that it uses, or a conversion in the schema. If the node
+ *   cannot read such a value, as with an object that has private fields, it copies the table after every restart.
+ *
+ * `keys: 'fields'` gives each part of the key the form that a field of that column has, so that a join by a foreign key finds its row. A time
+ * is then in ISO form, `bytea` in Base64, a boolean `true` or `false`, and `citext` in lower case. The `numeric` 7.50 is `7.5`, unless the
+ * topic declares that column as a text field. With the default, `'text'`, each part is PostgreSQL's text.
  */
-export type PostgresRows<Field extends string = string> =
-  | { readonly table: string; readonly into?: undefined; readonly columns?: Readonly<Partial<Record<Field, string>>> }
-  | { readonly into: string; readonly table?: undefined; readonly columns?: Readonly<Partial<Record<Field, string>>> };
+export type PostgresRows<Field extends string = string, Row = any> =
+  | {
+      readonly table: string;
+      readonly into?: undefined;
+      readonly columns?: Readonly<Partial<Record<Field, string>>>;
+      /** Chooses the rows that the topic has. It must depend only on the row and on constants. Default: all rows. */
+      readonly where?: ((row: Row) => boolean | null | undefined) | undefined;
+      /** With `fields`, each part of the key has the form of a field, as joins by foreign keys need. Default `text`. */
+      readonly keys?: 'text' | 'fields' | undefined;
+    }
+  | {
+      readonly into: string;
+      readonly table?: undefined;
+      readonly columns?: Readonly<Partial<Record<Field, string>>>;
+      readonly where?: undefined;
+      readonly keys?: undefined;
+    };
 
 /**
  * The option `postgres` of a topic of events.
@@ -46,17 +77,25 @@ export interface PostgresBinding {
   readonly outbox?: string;
   readonly messages?: string;
   readonly columns?: Readonly<Record<string, string>>;
+  readonly where?: ((row: any) => unknown) | undefined;
+  readonly keys?: 'text' | 'fields' | undefined;
 }
 
 const isName = (value: unknown): boolean => typeof value === 'string' && /^[^\0]+$/.test(value);
 
 export const postgresProblem = (postgres: unknown, hasEvents: boolean): string | null => {
   if (postgres === undefined) return null;
-  const { columns = {}, ...named } = (postgres ?? {}) as PostgresBinding;
+  const { columns = {}, where, keys, ...named } = (postgres ?? {}) as PostgresBinding;
   const given = Object.entries(named).filter(([, name]) => name !== undefined);
   const kinds = hasEvents ? ['outbox', 'messages'] : ['table', 'into'];
   if (given.length !== 1 || !kinds.includes(given[0][0]) || !isName(given[0][1]))
     return `postgres of a topic of ${hasEvents ? 'events' : 'values'} has either ${kinds.join(' or ')}, as { ${kinds[0]}: 'name' }`;
+  if (named.table === undefined && (where !== undefined || keys !== undefined))
+    return `postgres.${where === undefined ? 'keys' : 'where'} goes only with postgres.table, and not with postgres.${given[0][0]}`;
+  if (where !== undefined && !isOrdinaryFunction(where))
+    return "postgres.where must be an ordinary function, neither SQL nor async, as (row) => row.region === 'eu'";
+  if (keys !== undefined && keys !== 'text' && keys !== 'fields')
+    return "postgres.keys is 'text', which is the default, or 'fields'";
   return typeof columns === 'object' && !Array.isArray(columns) && Object.values(columns ?? [null]).every(isName)
     ? null
     : "postgres.columns has the name of a column for each field, as { total: 'total_cents' }";

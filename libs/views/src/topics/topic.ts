@@ -223,7 +223,7 @@ export function topic<Value extends Schema>(
     /** The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it. */
     readonly belongsTo?: { readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string };
     /** The table that the topic follows, or fills, on a node with `--postgres`. */
-    readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string>;
+    readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string, OutputOf<NoInfer<Value>>>;
   },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(

@@ -7,16 +7,17 @@ export type UpgradeFunction = (stored: unknown, type: string | null) => unknown;
 const PROBLEM_CHARS_MAX = 300;
 const ASYNCHRONOUS = 'upgrade is asynchronous: it must return the value itself';
 
-const isOrdinary = (given: unknown): boolean => typeof given === 'function' && given.constructor.name === 'Function';
+export const isOrdinaryFunction = (given: unknown): boolean =>
+  typeof given === 'function' && given.constructor.name === 'Function';
 
 /** Returns what is wrong with the option `upgrade`, or null. `events` is undefined for a topic of values. */
 export const upgradeProblem = (upgrade: unknown, events: object | undefined): string | null => {
   const ordinary = 'must be an ordinary function (stored) => value, neither async nor a generator';
-  if (upgrade === undefined || isOrdinary(upgrade)) return null;
+  if (upgrade === undefined || isOrdinaryFunction(upgrade)) return null;
   if (events === undefined || typeof upgrade !== 'object' || upgrade === null) return `upgrade ${ordinary}`;
   for (const [type, each] of Object.entries(upgrade)) {
     if (!Object.hasOwn(events, type)) return `upgrade names ${JSON.stringify(type)}, which is no declared event`;
-    if (!isOrdinary(each)) return `upgrade.${type} ${ordinary}`;
+    if (!isOrdinaryFunction(each)) return `upgrade.${type} ${ordinary}`;
   }
   return null;
 };
