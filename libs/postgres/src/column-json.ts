@@ -29,11 +29,25 @@ export const OID = {
 
 const TIMESTAMP = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d+))?(?:\+00)?$/;
 const MICROSECOND_DIGITS = 6;
+/** A JavaScript number keeps every decimal number with at most this many digits. */
+export const NUMBER_DIGITS_MAX = 15;
+/** Prices and rates have up to six decimal places, whereas PostgreSQL gives a quotient below 10^12 at least eight. */
+const AMOUNT = /^(-?\d+\.\d{0,5}[1-9])0*$/;
 
 const asIs: ToJson = (text) => text;
 const asText: ToJson = (text) => JSON.stringify(text);
 const asFinite: ToJson = (text) => (Number.isFinite(Number(text)) ? text : `"${text}"`);
-const asSafe: ToJson = (text) => (Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER ? text : `"${text}"`);
+
+/**
+ * An integer or an amount that a number would change stays text, so its field refuses it and the row is reported. A longer fraction, such
+ * as 0.33333333333333333333, is taken for an approximation, and its reader gets the nearest number.
+ */
+const asSafe: ToJson = (text) => {
+  const number = Number(text);
+  const amount = text.length > NUMBER_DIGITS_MAX ? AMOUNT.exec(text)?.[1] : undefined;
+  const isKept = Math.abs(number) <= Number.MAX_SAFE_INTEGER && (amount === undefined || amount === String(number));
+  return isKept ? text : `"${text}"`;
+};
 
 /** All six digits are given, so that the order of the texts is that of the times. Infinity and years beyond 1 to 9999 stay as they are. */
 const asTime: ToJson = (text) => {
