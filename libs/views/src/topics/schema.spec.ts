@@ -41,3 +41,10 @@ test('a topic is refused at the start only if promises would fail all its writes
   ])
     expect(start(declared)).not.toThrow();
 });
+
+test('a text that is no date is shown in the problem', () => {
+  expect(validate(z.object({ days: z.array(z.coerce.date()) }), { days: ['infinity'] })).toEqual({
+    field: 'days.0',
+    problem: '"infinity" cannot be read as a date',
+  });
+});

@@ -43,11 +43,19 @@ const ASYNCHRONOUS = 'the schema is asynchronous, or one of its checks has throw
 export const isSchema = (value: unknown): value is Schema =>
   typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
 
-const misfitOf = ({ message, path = [] }: SchemaIssue): Misfit => {
-  const field = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
+/** zod says "expected date, received Date" of a value that it could not turn into a date, so that message gets the value instead. */
+const problemOf = (message: string, keys: readonly PropertyKey[], whole: unknown): string => {
+  if (!message.endsWith('expected date, received Date')) return message;
+  const given = keys.reduce((value, key) => (value as Record<PropertyKey, unknown> | undefined)?.[key], whole);
+  return `${typeof given === 'string' ? JSON.stringify(given) : 'the value'} cannot be read as a date`;
+};
+
+const misfitOf = ({ message, path = [] }: SchemaIssue, value: unknown): Misfit => {
+  const keys = Array.from(path, (part) => (typeof part === 'object' ? part.key : part));
+  const field = keys.map(String).join('.');
   return {
     field: field === '' ? null : field.slice(0, PROBLEM_CHARS_MAX),
-    problem: message.slice(0, PROBLEM_CHARS_MAX),
+    problem: problemOf(message, keys, value).slice(0, PROBLEM_CHARS_MAX),
   };
 };
 
@@ -95,7 +103,7 @@ export const validate = (schema: Schema, value: unknown): { readonly value: unkn
       rethrowOfZod(schema, value);
       return { field: null, problem: ASYNCHRONOUS };
     }
-    return result.issues ? misfitOf(result.issues[0]) : result;
+    return result.issues ? misfitOf(result.issues[0], value) : result;
   } catch (thrown) {
     return {
       field: null,
@@ -109,7 +117,7 @@ export const validate = (schema: Schema, value: unknown): { readonly value: unkn
 export const misfitsOf = (schema: Schema, value: unknown, max: number): Misfit[] => {
   try {
     const result = resultOf(schema, value);
-    if (!('then' in result)) return (result.issues || []).slice(0, max).map(misfitOf);
+    if (!('then' in result)) return (result.issues || []).slice(0, max).map((issue) => misfitOf(issue, value));
     result.catch(() => undefined);
     return [];
   } catch {
