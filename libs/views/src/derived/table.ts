@@ -210,7 +210,12 @@ interface NumericAggregate {
   <Row, Context>(of: (row: Row, context: Context) => number | Absent): Aggregate<Row, number | null, Context>;
 }
 
-/** The exact sum, rounded once. It does not depend on the order of the rows. A summand is within ±1e290. */
+/**
+ * The sum of the numbers, which does not depend on the order of the rows. A summand is within ±1e290.
+ *
+ * A total of integers is exact up to 2^53. A number only approximates a decimal fraction, so 0.1 and 0.2 give 0.30000000000000004, where
+ * SQL's `numeric` gives 0.3. Add up money in whole cents: `sum(({ price }) => Math.round(price * 100))`.
+ */
 export const sum = ((of: RowFunction) => ({ kind: 'sum', of })) as NumericAggregate;
 
 /** The mean of the numbers, without null and undefined. */
