@@ -10,6 +10,8 @@ test.each([
   ['postgres://%2Frun%2Fpostgresql/shop?dbname=other&password=a=b', { dbname: 'other', password: 'a=b' }],
   ['postgres://db/shop?ssl=true', { sslmode: 'require' }],
   ['postgres://db/shop?sslrootcert=system', { sslmode: 'verify-full' }],
+  ['postgres://db/shop?requiressl=1', { sslmode: 'require' }],
+  ['postgres://db/shop?gsslib=gssapi&load_balance_hosts=random&max_protocol_version=latest', { host: 'db' }],
 ])('%s is read', (url, expected) => {
   expect(connectionParametersOf(url, {})).toMatchObject(expected);
 });
@@ -28,11 +30,12 @@ test('variables give what the URL leaves out', () => {
 
 test.each([
   ['postgres://ada:s3cret@db/shop?schema=public', 'the parameter schema is not supported'],
-  ['postgres://ada:s3cret@db/shop?application_name=a', 'the parameter application_name is not supported'],
+  ['postgres://ada:s3cret@db/shop?target_session_attrs=standby', 'the parameter target_session_attrs must be'],
+  ['postgres://ada:s3cret@db/shop?sslnegotiation=direct', 'needs sslmode=require'],
   ['postgres://ada:s3cret@db/shop?sslmode=no-verify', 'the parameter sslmode must be disable or allow or'],
   ['postgres://ada:s3cret@db/shop?sslmode', 'the parameter sslmode has no value'],
   ['postgres://ada:s3cret@db/shop?gssencmode=require', 'the parameter gssencmode must be'],
-  ['postgres://ada:s3cret@db/shop?connect_timeout=0', 'the parameter connect_timeout must be'],
+  ['postgres://ada:s3cret@db/shop?connect_timeout=soon', 'the parameter connect_timeout must be'],
   ['postgres://ada:s3cret@db/shop?sslrootcert=system&sslmode=require', 'needs sslmode=verify-full'],
   ['postgres://ada:s3cret@one:1,two:2/shop', 'several hosts'],
   ['postgres://ada:s3cret/shop', 'the parameter port must be'],

@@ -37,21 +37,54 @@ const PARAMETERS = {
   sslpassword: {},
   ssl_min_protocol_version: { variable: 'PGSSLMINPROTOCOLVERSION', values: TLS_VERSIONS },
   ssl_max_protocol_version: { variable: 'PGSSLMAXPROTOCOLVERSION', values: TLS_VERSIONS },
-  // These values ask for what is done anyway.
-  fallback_application_name: {},
-  client_encoding: { values: ['UTF8', 'utf8'] },
+  sslcertmode: { variable: 'PGSSLCERTMODE', values: ['allow', 'disable'] },
+  sslnegotiation: { variable: 'PGSSLNEGOTIATION', values: ['postgres', 'direct'] },
+  requiressl: { variable: 'PGREQUIRESSL', values: ['0', '1'] },
+  keepalives: {},
+  keepalives_idle: {},
+  // With a single host, `prefer-standby` takes any server.
+  target_session_attrs: {
+    variable: 'PGTARGETSESSIONATTRS',
+    values: ['any', 'read-write', 'primary', 'prefer-standby'],
+  },
+  // If other values of these were ignored, a connection would go elsewhere or be less safe than that of `psql`.
   gssencmode: { variable: 'PGGSSENCMODE', values: ['disable', 'prefer'] },
-  sslcertmode: { variable: 'PGSSLCERTMODE', values: ['allow'] },
-  sslnegotiation: { variable: 'PGSSLNEGOTIATION', values: ['postgres'] },
   sslsni: { variable: 'PGSSLSNI', values: ['1'] },
-  target_session_attrs: { variable: 'PGTARGETSESSIONATTRS', values: ['any'] },
-  // Without these, a connection would go elsewhere or be less safe than that of `psql`.
   service: { variable: 'PGSERVICE', values: [] },
   require_auth: { variable: 'PGREQUIREAUTH', values: [] },
   requirepeer: { variable: 'PGREQUIREPEER', values: [] },
-  requiressl: { variable: 'PGREQUIRESSL', values: [] },
   sslcrldir: { variable: 'PGSSLCRLDIR', values: [] },
 } satisfies Record<string, Parameter>;
+
+const IGNORED = new Set([
+  // Each connection sets these itself. The intake recognizes its connections by their name.
+  'application_name',
+  'fallback_application_name',
+  'client_encoding',
+  'replication',
+  // Node cannot set these on a socket. A connection notices a silent server by itself.
+  'keepalives_interval',
+  'keepalives_count',
+  'tcp_user_timeout',
+  // These change neither the server that is reached nor the protection of the data.
+  'sslcompression',
+  'sslkeylogfile',
+  'load_balance_hosts',
+  'min_protocol_version',
+  'max_protocol_version',
+  // These belong to ways of logging in that the driver lacks. The login fails if the server insists on one of them.
+  'krbsrvname',
+  'gsslib',
+  'gssdelegation',
+  'scram_client_key',
+  'scram_server_key',
+  'oauth_issuer',
+  'oauth_client_id',
+  'oauth_client_secret',
+  'oauth_scope',
+]);
+
+export const DEFAULT_CONNECT_TIMEOUT = '5';
 
 type Name = keyof typeof PARAMETERS;
 type Given = { [Each in Name]?: string };
@@ -89,12 +122,12 @@ const givenIn = (url: string): Given => {
   let mayBePassword = false;
   for (const pair of parts[7]?.split('&').filter(Boolean) ?? []) {
     const [name, value] = pair.split(/=(.*)/s, 2).map((part) => decoded(part));
-    if (name === 'ssl' && value === 'true') given.sslmode = 'require';
-    else if (Object.hasOwn(PARAMETERS, name) && value !== undefined) given[name as Name] = value;
+    const isKnown = Object.hasOwn(PARAMETERS, name) || IGNORED.has(name);
+    if ((name === 'ssl' && value === 'true') || (name === 'requiressl' && value === '1')) given.sslmode = 'require';
+    else if (isKnown && value !== undefined) given[name as Name] = value;
     else if (mayBePassword) throw refused(`the parameter after the password is not supported; ${ENCODING}`);
-    else
-      throw refused(`the parameter ${name} ${Object.hasOwn(PARAMETERS, name) ? 'has no value' : 'is not supported'}`);
-    mayBePassword = name.endsWith('password');
+    else throw refused(`the parameter ${name} ${isKnown ? 'has no value' : 'is not supported'}`);
+    mayBePassword = /(password|secret|_key)$/.test(name);
   }
   return given;
 };
@@ -116,14 +149,18 @@ export const connectionParametersOf = (url: string, env: Environment = process.e
       throw refused(`${spellingOf(name)} ${values.length > 0 ? `must be ${values.join(' or ')}` : 'is not supported'}`);
     given[name] = value;
   }
-  const { port = '5432', connect_timeout = '5', user = userInfo().username } = given;
+  const { port = '5432', connect_timeout = DEFAULT_CONNECT_TIMEOUT, user = userInfo().username } = given;
   if (`${given.host}${given.hostaddr}${port}`.includes(','))
     throw refused('several hosts are not supported; give a name or an address that leads to the primary');
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65_535)
     throw refused(`${spellingOf('port')} must be 1 to 65535`);
-  if (!/^[1-9]\d{0,3}$/.test(connect_timeout))
-    throw refused(`${spellingOf('connect_timeout')} must be 1 to 9999 seconds`);
-  const { sslmode = given.sslrootcert === 'system' ? 'verify-full' : 'prefer' } = given;
+  for (const name of ['connect_timeout', 'keepalives', 'keepalives_idle'] as const)
+    if (!/^-?\d{1,6}$/.test(given[name] ?? '0'))
+      throw refused(`${spellingOf(name)} must be a whole number of at most six digits`);
+  const usualMode = given.requiressl === '1' ? 'require' : 'prefer';
+  const { sslmode = given.sslrootcert === 'system' ? 'verify-full' : usualMode } = given;
+  if (given.sslnegotiation === 'direct' && !/^(require|verify)/.test(sslmode))
+    throw refused('sslnegotiation=direct needs sslmode=require, verify-ca or verify-full');
   if (given.sslrootcert === 'system' && sslmode !== 'verify-full')
     throw refused('sslrootcert=system needs sslmode=verify-full, since anyone can get a certificate that it accepts');
   const isWindows = process.platform === 'win32';
@@ -142,5 +179,6 @@ export const connectionParametersOf = (url: string, env: Environment = process.e
     sslcert: join(folder, 'postgresql.crt'),
     sslkey: join(folder, 'postgresql.key'),
     ...given,
+    ...(given.sslcertmode === 'disable' && { sslcert: '' }),
   };
 };

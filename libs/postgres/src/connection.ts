@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import pg from 'pg';
 import { TidelineError } from '#kernel';
-import { connectionParametersOf, type Environment } from './connection-parameters.js';
+import { DEFAULT_CONNECT_TIMEOUT, connectionParametersOf, type Environment } from './connection-parameters.js';
 import { Login, messageOf } from './login.js';
 
 /** The settings fix the text of values, and keep the role's own timeouts from ending a copy. */
@@ -14,6 +14,7 @@ const SETTINGS = {
   standard_conforming_strings: 'on',
   row_security: 'off',
   statement_timeout: '0',
+  // The intake goes on following a database that the team has made read-only.
   default_transaction_read_only: 'off',
   // The server ends the session of a machine that is gone within a minute, and frees its locks and its slot.
   tcp_keepalives_idle: '30',
@@ -23,7 +24,7 @@ const SETTINGS = {
   'tideline.is_direct': 'on',
 };
 const POOLER = "the URL leads to a connection pooler, such as PgBouncer: give the database's own host and port";
-const KEEP_ALIVE_AFTER_MS = 10_000;
+const STANDBY = "the server is a standby, which target_session_attrs rules out: give the primary's host and port";
 const SILENCE_MS = 4_000;
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
 
@@ -34,7 +35,8 @@ export interface ConnectionOptions {
   readonly name: string;
   /** True for a connection that takes replication commands. Such a connection takes no bound values. */
   readonly isReplication?: boolean;
-  readonly settings?: Readonly<Record<string, string>>;
+  /** These replace the connection's usual settings. Null leaves a setting as the server has it. */
+  readonly settings?: Readonly<Record<string, string | null>>;
   /** The PG* variables. Default: those of the process. */
   readonly env?: Environment;
   /** The pause between two looks at a statement or a stream that gets no answer. */
@@ -86,14 +88,15 @@ const errorOf = (cause: unknown): TidelineError => {
 
 /** The server takes the last value of a setting, so ours follow those of the URL. */
 const optionsOf = (ofUrl: string | undefined, settings: ConnectionOptions['settings']): string =>
-  Object.entries({ ...SETTINGS, ...settings }).reduce(
-    (options, [setting, value]) => `${options} -c ${setting}=${value.replaceAll(/[\\\s]/g, '\\$&')}`,
+  Object.entries<string | null>({ ...SETTINGS, ...settings }).reduce(
+    (options, [setting, value]) =>
+      value === null ? options : `${options} -c ${setting}=${value.replaceAll(/[\\\s]/g, '\\$&')}`,
     ofUrl ?? '',
   );
 
 /** The statement also lifts two more timeouts of the role. They are not among `SETTINGS`, since earlier versions refuse their names. */
 const IDENTITY = `
-  SELECT pg_backend_pid() AS pid, current_setting('tideline.is_direct', true) AS "isDirect", (
+  SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS "isStandby", current_setting('tideline.is_direct', true) AS "isDirect", (
     SELECT count(set_config(name, '0', false)) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[]) name
     WHERE current_setting('tideline.is_direct', true) = 'on' AND current_setting(name, true) <> '0')`;
 /** A backend that waits for its client has not got the statement, or its answer does not arrive. A stream answers each confirmation. */
@@ -122,24 +125,30 @@ export class PostgresConnection {
   private timer: NodeJS.Timeout | undefined;
   /** The latest connection that has asked about this one. Nothing asks about a probe. */
   private probe: PostgresConnection | null = null;
-  private isProbe = false;
+  /** A primary that is read-only by default also counts as `read-write`, since the intake must go on following it. */
+  private readonly needsPrimary: boolean;
   /** The language's own privacy keeps the password out of a printed object. */
   readonly #url: string;
   readonly #options: ConnectionOptions;
 
   /** @throws TidelineError `bad-option` for a URL that cannot be used */
-  constructor(url: string, options: ConnectionOptions) {
+  constructor(
+    url: string,
+    options: ConnectionOptions,
+    private readonly isProbe = false,
+  ) {
     const { name, isReplication = false, settings, env = process.env } = options;
     const parameters = connectionParametersOf(url, env);
     this.#url = url;
     this.#options = options;
     this.ended = new Promise((resolve) => (this.end = resolve));
-    this.login = new Login(parameters, env);
+    this.needsPrimary = ['read-write', 'primary'].includes(parameters.target_session_attrs ?? 'any');
+    // A probe that waited without a limit would never find that the server is gone.
+    const needsLimit = isProbe && Number(parameters.connect_timeout) <= 0;
+    this.login = new Login(needsLimit ? { ...parameters, connect_timeout: DEFAULT_CONNECT_TIMEOUT } : parameters, env);
     this.last = this.open({
       application_name: name,
       types: AS_TEXT,
-      keepAlive: true,
-      keepAliveInitialDelayMillis: KEEP_ALIVE_AFTER_MS,
       options: optionsOf(parameters.options, settings),
       ...(isReplication && { replication: 'database' }),
     }).catch((error: unknown) => this.close(errorOf(error)));
@@ -200,9 +209,10 @@ export class PostgresConnection {
     this.client = await this.login.connect(config);
     this.client.on('error', (error) => this.close(errorOf(error)));
     this.watch('', 0);
-    const [{ pid, isDirect }] = (await this.ask({ text: IDENTITY })).rows as Record<string, Text>[];
+    const [{ pid, isStandby, isDirect }] = (await this.ask({ text: IDENTITY })).rows as Record<string, Text>[];
     if (isDirect !== 'on') throw new Error(POOLER);
     this.pid = pid;
+    if (this.needsPrimary && isStandby === 't') throw new Error(STANDBY);
   }
 
   private run(query: pg.QueryConfig, before?: (connection: DriverConnection) => void): Promise<pg.QueryResult> {
@@ -248,8 +258,7 @@ export class PostgresConnection {
 
   private async isAtWork(): Promise<boolean> {
     if (this.pid === null || this.isProbe) return false;
-    const probe = (this.probe = new PostgresConnection(this.#url, { ...this.#options, isReplication: false }));
-    probe.isProbe = true;
+    const probe = (this.probe = new PostgresConnection(this.#url, { ...this.#options, isReplication: false }, true));
     try {
       return (await probe.rows(AT_WORK, [this.pid, this.stream !== 'none'])).length > 0;
     } catch (error) {

@@ -11,6 +11,7 @@ const ATTEMPTS: Readonly<Record<string, readonly boolean[]>> = {
   allow: [false, true],
   prefer: [true, false],
 };
+const KEEP_ALIVE_AFTER_MS = 10_000;
 /** The driver's message for a server without TLS. */
 const NO_TLS = 'The server does not support SSL connections';
 const UNBOUND = 'channel_binding=require needs TLS and SCRAM-SHA-256, which the server does not use here';
@@ -65,6 +66,7 @@ export class Login {
     this.isReached = true;
     const ssl = hasTls && tlsOptionsOf(parameters, this.#env);
     this.isReached = false;
+    const idleMs = Number(parameters.keepalives_idle ?? 0) * 1000;
     let isBinding = false;
     let isBound = false;
     const client = (this.client = new pg.Client({
@@ -74,7 +76,9 @@ export class Login {
       user,
       database: dbname,
       ssl,
-      sslnegotiation: 'postgres',
+      sslnegotiation: hasTls && parameters.sslnegotiation === 'direct' ? 'direct' : 'postgres',
+      keepAlive: Number(parameters.keepalives) !== 0,
+      keepAliveInitialDelayMillis: idleMs > 0 ? idleMs : KEEP_ALIVE_AFTER_MS,
       enableChannelBinding: hasTls && channel_binding !== 'disable',
       password: () => {
         if (channel_binding === 'require' && !isBinding) throw new Error(UNBOUND);
@@ -88,10 +92,12 @@ export class Login {
         isBinding = hasTls && mechanisms.includes('SCRAM-SHA-256-PLUS');
       })
       .once('authenticationSASLFinal', () => (isBound = isBinding));
-    const cancelTimer = afterRunningTime(systemScheduler, Number(connect_timeout) * 1000, () => {
+    const giveUp = (): void => {
       this.isReached = false;
       client.connection.emit('error', new Error(`the server has not answered within ${connect_timeout} s`));
-    });
+    };
+    const timeoutMs = Number(connect_timeout) * 1000;
+    const cancelTimer = timeoutMs > 0 ? afterRunningTime(systemScheduler, timeoutMs, giveUp) : undefined;
     await client.connect().finally(cancelTimer);
     if (channel_binding === 'require' && !isBound) throw new Error(UNBOUND);
     return client;

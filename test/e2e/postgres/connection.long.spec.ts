@@ -182,6 +182,36 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     expect(await refusalOf(urlOf('ada'))).toContain('the server asks for a password');
   });
 
+  test('reads .pgpass for each connection, so that a renewed token needs no restart', async () => {
+    const env = { PGPASSFILE: fileOf('tokens', '*:*:*:ada:expired') };
+    expect(await outcomeOf(urlOf('ada'), env)).toBe('refused');
+    fileOf('tokens', `*:*:*:ada:${PASSWORD.replaceAll(/[:\\]/g, '\\$&')}`);
+    expect(await outcomeOf(urlOf('ada'), env)).toBe('tls');
+  });
+
+  test.each([
+    'keepalives=1&keepalives_idle=30&keepalives_interval=5&keepalives_count=3&tcp_user_timeout=9000',
+    'keepalives=0&sslcompression=0&client_encoding=LATIN1&connect_timeout=0',
+  ])('takes %s as psql does', async (query) => {
+    expect(await outcomeOf(urlOf('postgres', query))).toBe('tls');
+  });
+
+  test("begins with TLS at once, or withholds the client's certificate, if the URL says so", async () => {
+    const direct = urlOf('postgres', 'sslmode=require&sslnegotiation=direct');
+    expect(await outcomeOf(direct)).toBe(secure.majorVersion >= 17 ? 'tls' : 'refused');
+    const env = { PGSSLCERT: fileOf('own.pem', pem('second.pem')), PGSSLKEY: fileOf('own.key', pem('second.key')) };
+    expect(await refusalOf(urlOf('second', 'sslcertmode=disable'), env)).toContain('valid client certificate');
+  });
+
+  test('refuses a standby if target_session_attrs asks for a primary', async () => {
+    const standby = await startPostgres({ files: { 'standby.signal': '' } });
+    cleanups.push(() => standby.stop());
+    for (const query of ['target_session_attrs=read-write', 'target_session_attrs=primary']) {
+      expect(await outcomeOf(urlOf('postgres', query, plain))).toBe('plain');
+      expect(await refusalOf(urlOf('postgres', query, standby))).toContain('the server is a standby');
+    }
+  });
+
   test('binds the password to the TLS channel if that is required', async () => {
     const env = { PGPASSWORD: PASSWORD, PGCHANNELBINDING: 'require' };
     expect(await outcomeOf(urlOf('ada'), env)).toBe('tls');
@@ -199,7 +229,7 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
   test("takes the URL's options, but keeps its own settings and name", async () => {
     const options = encodeURIComponent('-c TimeZone=Asia/Tokyo -c application_name=other -c work_mem=7MB');
     const settings = `SELECT current_setting('TimeZone') AS zone, current_setting('application_name') AS name, current_setting('work_mem') AS memory`;
-    expect(await open(urlOf('postgres', `options=${options}`)).rows(settings)).toEqual([
+    expect(await open(urlOf('postgres', `options=${options}&application_name=another`)).rows(settings)).toEqual([
       { zone: 'UTC', name: 'tideline', memory: '7MB' },
     ]);
   });
