@@ -9,6 +9,8 @@ const SETTINGS = {
   // The team's statements queue behind one that waits for a lock. The limit is also below `deadlock_timeout`, so ours is the one to fail.
   lock_timeout: '200ms',
   default_transaction_isolation: 'read committed',
+  // A team freezes its database with this setting, for example during a migration.
+  default_transaction_read_only: null,
   // A plan from when the table was empty would scan all of it.
   plan_cache_mode: 'force_custom_plan',
   jit: 'off',

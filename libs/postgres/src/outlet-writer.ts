@@ -14,8 +14,22 @@ const CONFLICTS = new Set(['23503', '23505', '23P01']);
 /** Another node has just created the same schema or table. */
 const DUPLICATES = new Set(['23505', '42P06', '42P07', '42710']);
 
+/**
+ * Whether the team has made the database read-only. `ALTER SYSTEM` reaches an open session, but `ALTER DATABASE` and `ALTER ROLE` do not.
+ * So the catalog is asked what a new session would get, where a role's setting overrides that of the database.
+ */
+const IS_FROZEN = `(current_setting('transaction_read_only')::bool or (
+  select split_part(setting, '=', 2) from pg_db_role_setting, unnest(setconfig) setting
+  where starts_with(setting, 'default_transaction_read_only=') and setrole in (0, to_regrole(quote_ident(session_user))::oid)
+    and setdatabase in (0, (select oid from pg_database where datname = current_database()))
+  order by setrole desc, setdatabase desc limit 1)::bool is true)`;
+const FROZEN =
+  'the database is read-only, because default_transaction_read_only is on. The outlet goes on by itself once that setting is off for its role';
+
+const SERVER_STATE = `select pg_is_in_recovery() is_standby, ${IS_FROZEN} is_frozen`;
+
 const LOOK = `
-  select pg_is_in_recovery() is_standby, ${STAMP_OF_TABLES} stamp,
+  select ${STAMP_OF_TABLES} stamp,
     (select json_agg(json_build_array(partition, position)) from tideline.positions where outlet = $3) positions`;
 
 const CLAIM = `
@@ -25,7 +39,7 @@ const CLAIM = `
 /** The position is compared too, because a standby that takes over may have the claim and lack the last writes. */
 const MOVE = `
   update tideline.positions set position = $5
-  where outlet = $1 and partition = $2 and claim = $3 and position is not distinct from $4 returning 1`;
+  where outlet = $1 and partition = $2 and claim = $3 and position is not distinct from $4 and not ${IS_FROZEN} returning 1`;
 
 /** Deletions come first, since they may free a unique value. A row that would stay as it is, is not written, so no trigger sees it twice. */
 const writeOf = (table: string, columns: readonly OutletColumn[]): string => {
@@ -81,14 +95,10 @@ export class PostgresOutletWriter implements OutletWriter {
 
   async inspect(): Promise<TargetState> {
     const connection = this.connect();
+    await this.requireWritable(connection);
     if (this.stamp === null) await this.providePositions(connection);
     const values = [...namesOf([this.topic.target]), this.outlet];
-    const [{ is_standby, stamp, positions }] = await this.watched(connection.rows(LOOK, values));
-    if (is_standby === 't') {
-      // The next connection may lead to the primary.
-      connection.close();
-      throw new TidelineError('not-ready', 'the server is a standby');
-    }
+    const [{ stamp, positions }] = await this.watched(connection.rows(LOOK, values));
     if (stamp !== this.stamp) {
       this.stamp = null;
       this.checked = await this.check(connection);
@@ -130,6 +140,15 @@ export class PostgresOutletWriter implements OutletWriter {
       this.stamp = null;
       throw error;
     }
+  }
+
+  private async requireWritable(connection: PostgresConnection): Promise<void> {
+    const [{ is_standby, is_frozen }] = await this.watched(connection.rows(SERVER_STATE));
+    if (is_standby !== 't' && is_frozen !== 't') return;
+    const reason = new TidelineError('not-ready', is_standby === 't' ? 'the server is a standby' : FROZEN);
+    // Only a new connection can lead to the primary, or lose the setting with which this session began.
+    connection.close(reason);
+    throw reason;
   }
 
   private async providePositions(connection: PostgresConnection): Promise<void> {

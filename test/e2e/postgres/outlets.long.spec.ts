@@ -204,6 +204,43 @@ test.each([
     await untilNames({ a: 'anna', b: 'bob' });
   });
 
+  test.each(['database', 'system'])('waits during a freeze by ALTER %s, while the intake goes on', async (scope) => {
+    await db.sql(`${tableOf('rows')} ${tableOf('others')} set default_transaction_read_only = off`);
+    const alter = async (change: string): Promise<void> => {
+      await db.sql(`alter ${scope} ${scope === 'database' ? db.slot : ''} ${change}`);
+      await db.sql('select pg_reload_conf()');
+    };
+    await db.follow([rows, topic('others', { value, postgres: { table: 'others' } })]);
+    await put('a', { name: 'ann' });
+    await untilNames({ a: 'ann' });
+    await alter('set default_transaction_read_only = on');
+    try {
+      await db.untilProblem(/^outlet-stopped: .* default_transaction_read_only is on/);
+      await put('a', { name: 'anna' });
+      await db.sql(`insert into others values ('b', 'bob', 1)`);
+      expect(await db.rows('others')).toEqual({ b: { name: 'bob', totalCents: 1 } });
+      expect(await db.sql('select name from rows')).toEqual([{ name: 'ann' }]);
+    } finally {
+      await alter('reset default_transaction_read_only');
+    }
+    await untilNames({ a: 'anna' });
+    await untilTrue('no problem', async () => (await db.problems()).length === 0);
+  });
+
+  test('writes no row on a connection from before a freeze, unless its role is exempt', async () => {
+    await db.sql(tableOf('rows'));
+    const sink = postgresSinkOf(db.url);
+    const writer = sink.open(outletTopicsOf([rows])[0]);
+    const write = () => writer.write(0, [{ key: 'a', values: ['ann', 0] }], '1');
+    await writer.inspect();
+    await writer.claim(0);
+    await db.sql(`alter database ${db.slot} set default_transaction_read_only = on`);
+    expect([await write(), await db.sql('table rows')]).toEqual([false, []]);
+    await db.sql(`alter role postgres in database ${db.slot} set default_transaction_read_only = off`);
+    expect(await write()).toBe(true);
+    sink.close();
+  });
+
   test('leaves the table of another cluster alone, until its positions are removed', async () => {
     await db.sql(tableOf('rows'));
     const first = await db.follow([rows]);
