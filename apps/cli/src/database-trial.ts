@@ -46,7 +46,7 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
       slot,
       topics,
       outlets: release.outlets(),
-      refuses: release.refuses,
+      fieldOf: release.fieldOf,
       isFollowing,
     });
     const taken: DatabaseFinding[] = [];

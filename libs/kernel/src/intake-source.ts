@@ -14,6 +14,17 @@ export const KAFKA_INTAKE = 'kafka';
 
 export const sourceNameOf = (intake: string): string => (intake === KAFKA_INTAKE ? 'Kafka' : 'PostgreSQL');
 
+/** One field of a topic's schema, which can be tried without values for the other fields. */
+export interface DeclaredField {
+  /** The names of the types that the field and the elements of its lists take, as far as the validator tells them. */
+  readonly types: readonly string[];
+  /**
+   * Returns the field's output, which is undefined if the validator cannot run one field alone, or null if the field refuses the value.
+   * A list is judged by its first element, so that its length does not matter.
+   */
+  read(value: unknown): { readonly value: unknown } | null;
+}
+
 export interface FollowedField {
   readonly name: string;
   /** The column that the declaration names. With null, the column has the field's name, or that name in snake case. */

@@ -1,9 +1,10 @@
 import type { FollowedTopic, OutletTopic, TidelineError } from '#kernel';
 import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
+import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
 import { outletProblemsOf } from './outlet-checks.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
-import { tableShapesOf, type TableShape } from './table-shapes.js';
+import { tableShapesOf } from './table-shapes.js';
 
 const CHECKING = { name: 'tideline-check', settings: { default_transaction_read_only: 'on' } };
 const INSUFFICIENT_PRIVILEGE = '42501';
@@ -14,8 +15,7 @@ export interface DatabaseCheck {
   readonly slot: string;
   readonly topics: readonly FollowedTopic[];
   readonly outlets: readonly OutletTopic[];
-  /** Whether a topic's schema refuses this value of a field. */
-  readonly refuses: (topic: string, field: string, value: unknown) => boolean;
+  readonly fieldOf: FieldLookup;
   /** Whether the cluster follows PostgreSQL already, so that a slot of this name is probably its own. */
   readonly isFollowing: boolean;
 }
@@ -43,18 +43,6 @@ const slotProblemsOf = async (
   return [{ detail: `the slot ${slot} ${whose}. --postgres-slot names another one`, sql: null, stops }];
 };
 
-/** The table may never have such a value, so these are warnings. */
-const refusedValuesOf = ({ topic, fields }: TableShape, { refuses }: DatabaseCheck): DatabaseFinding[] =>
-  fields.flatMap(({ name, column }) => {
-    const labels = column.base.element === null && column.labels !== '' ? (JSON.parse(column.labels) as string[]) : [];
-    const refused = [...(column.isNullable ? [null] : []), ...labels].filter((value) =>
-      refuses(topic.name, name, value),
-    );
-    const values = refused.map((value) => JSON.stringify(value)).join(' or ');
-    const detail = `column ${column.name} can be ${values}, which the field ${name} refuses. Views leave such rows out`;
-    return refused.length === 0 ? [] : { topic: topic.name, detail, sql: null, stops: false };
-  });
-
 const followingFindingsOf = async (
   connection: PostgresConnection,
   check: DatabaseCheck,
@@ -74,10 +62,14 @@ const followingFindingsOf = async (
     replication.close();
   }
   const shapes = await tableShapesOf(connection, slot, topics);
+  const ofFields: DatabaseFinding[] = [];
+  for (const shape of shapes)
+    for (const detail of await fieldWarningsOf(connection, shape, check.fieldOf))
+      ofFields.push({ topic: shape.topic.name, detail, sql: null, stops: false });
   return [
     ...[...ofServer, ...(await slotProblemsOf(connection, check))].map((problem) => ({ ...problem, topic: null })),
     ...shapes.flatMap(({ topic, problems }) => problems.map((each) => ({ ...each, stops: true, topic: topic.name }))),
-    ...shapes.flatMap((shape) => refusedValuesOf(shape, check)),
+    ...ofFields,
   ];
 };
 

@@ -1,11 +1,10 @@
-import { VIEW_TIME_MAX_MS, type FollowedTopic, type OutletTopic } from '#kernel';
+import { VIEW_TIME_MAX_MS, type DeclaredField, type FollowedTopic, type OutletTopic } from '#kernel';
 import {
+  declaredFieldOf,
   followedTopicOf,
   outletTopicsOf,
   inOrderOfCreation,
-  misfitsOf,
   topicsOf,
-  withinSchemas,
   type DeclaredTopic,
 } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
@@ -22,8 +21,8 @@ export interface Release {
   /** @throws TidelineError `bad-option` */
   followedTopics(): FollowedTopic[];
   outlets(): OutletTopic[];
-  /** Whether the schema of a topic of values refuses this value of a field. It is false for a topic with an `upgrade`. */
-  refuses(topic: string, field: string, value: unknown): boolean;
+  /** Returns null for a topic of events, and for one with an `upgrade`. */
+  fieldOf(topic: string, field: string): DeclaredField | null;
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
   tryOnData(
     cluster: StoringCluster,
@@ -47,14 +46,11 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
     topics,
     followedTopics: () => topics.flatMap((each) => followedTopicOf(each) ?? []),
     outlets: () => outletTopicsOf(topics),
-    refuses: (name, field, value) => {
-      const declared = topics.find((each) => each.name === name);
-      if (declared?.kind !== 'values' || declared.upgrade !== undefined) return false;
-      const misfits = withinSchemas(declared, { key: null }, () =>
-        misfitsOf(declared.value, { [field]: value }, Infinity),
-      );
-      return misfits.some((misfit) => misfit.field === field);
-    },
+    fieldOf: (name, field) =>
+      declaredFieldOf(
+        topics.find((each) => each.name === name),
+        field,
+      ),
     tryOnData: async (cluster, scope) => {
       const views = new ViewTrial(files.definitions);
       const stopWatching = watchCalls(watchdogUser(warnings));

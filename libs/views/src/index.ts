@@ -87,6 +87,7 @@ export {
   type OutputOf,
   type Schema,
 } from './topics/schema.js';
+export { declaredFieldOf } from './topics/declared-field.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/followed-topics.js';

@@ -137,6 +137,23 @@ const billsOf = (fields: string): string => {
     ]);
   });
 
+  test("finds a column's precision, null and type behind its domains and arrays", async () => {
+    const url = await server.createDatabase();
+    const sql = `CREATE DOMAIN price AS numeric(8, 2) NOT NULL; CREATE DOMAIN total AS numeric(18, 2); CREATE DOMAIN totals AS total[] NOT NULL;
+      CREATE TABLE bills (id bigint PRIMARY KEY, price price, prices price[], rates numeric(4, 2)[] NOT NULL, totals totals, paid timestamptz(3), sources regclass[] NOT NULL)`;
+    await server.sql(sql, undefined, url);
+    const lists = ['prices', 'rates', 'totals'].map((name) => `${name}: z.array(z.number())`).join();
+    const views = billsOf(
+      `id: z.int(), price: z.number(), ${lists}, paid: z.coerce.date(), sources: z.array(z.string())`,
+    );
+    expect((await dryRunWithoutNode(views, '--postgres', url)).stdout.match(/(?<=topic bills: ).*?(?=\. )/g)).toEqual([
+      'column prices can be null, which the field prices refuses',
+      'column totals has the type totals, but the field totals is a number, which can lose digits after the first 15',
+      'column paid can be null, which the field paid turns into "1970-01-01T00:00:00.000Z"',
+      'column sources has the type regclass[], whose text changes when the object that it names is renamed',
+    ]);
+  });
+
   test('passes over stored rows that lack a newly declared column, since a copy replaces them', async () => {
     const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 'bills' });
     cleanups.push(() => cluster.stop());
