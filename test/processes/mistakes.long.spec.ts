@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
+import { THIS_PROGRAM } from '#kernel';
 import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
 import { runTideline } from '../support/command-line.js';
 import { startRealCluster } from '../support/real-cluster.js';
@@ -323,7 +324,7 @@ if (RELEASE === undefined)
     processes[2].dist = processes[0].dist;
     processes[2].start();
     await cluster.launcher.ready();
-    await untilTrue('the level', async () => (await nodes[0].ask('GET', 'cluster')).level === 7);
+    await untilTrue('the level', async () => (await nodes[0].ask('GET', 'cluster')).level === THIS_PROGRAM.level);
     await untilTrue('the switch', async () => {
       await nodes[0].append('debts', 'probe', {});
       return (await nodes[0].ask('GET', 'views/debts/dead-letters')).events.length > 0;
