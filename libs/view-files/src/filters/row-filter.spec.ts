@@ -28,6 +28,10 @@ test('a declaration with where has one filter, and another has none', () => {
 });
 
 describe('the id', () => {
+  test('is the one that clusters have stored, so that an upgrade copies no table', () => {
+    expect(compiled('const all = new Set([X]); return (r) => all.has(r.a)').id).toBe('0d70f4faa63234a4');
+  });
+
   test.each([
     'return (r) => r.a === X',
     'const r = Y, other = () => r + Y; return (r) => r.Y === "Y" || r === `${X}` /* not this Y */',
