@@ -1,6 +1,7 @@
-import { isTidelineError } from '#kernel';
+import { isTidelineError, revealed } from '#kernel';
 import { acceptedValue, checkNotGenerated, postgresFieldsOf, withinSchemas, type DeclaredTopic } from '#views';
 import { tryConstraints } from './constraint-trial.js';
+import { rowFilterOf } from './filters/row-filter.js';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
 
 export type DataScope = 'all' | 'entries';
@@ -14,6 +15,7 @@ export interface DataFinding {
     | 'differ at each read'
     | 'cannot be written back'
     | 'break a constraint'
+    | 'fail in postgres.where'
     | 'are skipped'
     | 'not read';
   /** The values that this is about, among `of` that were read. It is 0 for `not read`. */
@@ -69,6 +71,13 @@ const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null 
 const isOfEarlierFields = (fields: readonly string[], { outcome, bytes }: StoredValue): boolean =>
   outcome === 'unfit' && fields.some((field) => !bytes.includes(`${JSON.stringify(field)}:`));
 
+/** Returns whether an entry outlasts the copy that a changed `postgres.where` causes. Records stay in the log whatever the filter says. */
+const filterResultOf = (declared: DeclaredTopic, { outcome, record, key, bytes }: StoredValue): boolean | Problem => {
+  if (outcome !== 'parsed' || record !== null) return true;
+  const result = rowFilterOf(declared)?.test(String(key), bytes.toString()) ?? true;
+  return typeof result === 'boolean' ? result : { action: 'fail in postgres.where', note: revealed(result.problem) };
+};
+
 /** Parses the stored data of these topics, and counts what their readers will fail on, with one example of each kind. */
 export const tryOnStoredData = async (
   cluster: StoringCluster,
@@ -84,9 +93,11 @@ export const tryOnStoredData = async (
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
         if (isOfEarlierFields(copied, value)) return;
+        const filtered = filterResultOf(declared, value);
+        if (filtered === false) return;
         of++;
-        const problem = problemOf(declared, value);
-        visit?.(declared, value);
+        const problem = filtered === true ? problemOf(declared, value) : filtered;
+        if (filtered === true) visit?.(declared, value);
         if (problem === null) return;
         const place =
           value.record === null ? '' : `partition ${value.record.partition}, offset ${value.record.offset}, `;

@@ -1,4 +1,4 @@
-import { VIEW_TIME_MAX_MS, type DeclaredField, type FollowedTopic, type OutletTopic } from '#kernel';
+import { VIEW_TIME_MAX_MS, revealed, type DeclaredField, type FollowedTopic, type OutletTopic } from '#kernel';
 import {
   declaredFieldOf,
   followedTopicOf,
@@ -8,6 +8,7 @@ import {
   type DeclaredTopic,
 } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
+import { rowFilterOf } from './filters/row-filter.js';
 import type { StoringCluster } from './stored-values.js';
 import { watchCalls, type WatchdogUser } from './supervision/watchdog.js';
 import { ViewFiles, type Warnings } from './view-files.js';
@@ -54,6 +55,10 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
     tryOnData: async (cluster, scope) => {
       const views = new ViewTrial(files.definitions);
       const stopWatching = watchCalls(watchdogUser(warnings));
+      for (const declared of topics) {
+        const problem = rowFilterOf(declared)?.idProblem;
+        if (problem !== undefined) warnings.warn(`topic ${declared.name}: ${revealed(problem)}`);
+      }
       const visit = views.take.bind(views);
       const trial = await tryOnStoredData(cluster, topics, { scope, visit }).finally(stopWatching);
       return { ...trial, ofViews: views.findings };

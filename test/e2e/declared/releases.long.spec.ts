@@ -162,6 +162,15 @@ describe('the trial of a release on the stored data', () => {
     expect([trial, german]).toEqual([{ findings: [], entries: 2499, records: 0 }, 23]);
   });
 
+  test('passes over the entries that postgres.where will delete, and counts those on which it fails', async () => {
+    const filtered = (where: (row: { language?: string | undefined }) => boolean) =>
+      tried(topic('posts', { value: post.partial(), postgres: { table: 'posts', where } }), 'entries');
+    expect(await filtered(({ language }) => language === undefined)).toMatchObject({ findings: [], entries: 23 });
+    expect((await filtered(({ language }) => language!.length > 0)).findings).toMatchObject([
+      { action: 'fail in postgres.where', count: 23, note: expect.stringMatching(/TypeError.*for key "p1000"/) },
+    ]);
+  });
+
   test('finds an upgrade that spoils the values which it has made', async () => {
     const value = z.object({ heading: z.string() });
     const posts = topic('posts', { value, upgrade: ({ title, ...rest }) => ({ ...rest, heading: title }) });
