@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Beats, LogTopic } from '#command-log';
-import { KAFKA_INTAKE, LEVEL_OF } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, ProblemLog } from '#kernel';
 import type { Beat, NodeProblem, OutletStatus } from '#wire';
 import { TopicSender, type SenderParts } from './topic-sender.js';
 
@@ -21,18 +21,16 @@ export class KafkaOutlets {
   private readonly senders = new Map<string, TopicSender>();
   private readonly stopListening: () => void;
   private answers = 0;
-  private logged: ReadonlySet<string> = new Set();
 
   constructor(private readonly parts: KafkaOutletsParts) {
     const { beats } = parts;
+    const problemLog = new ProblemLog(parts.warn);
     beats.publisher = this;
     beats.problemSources.add(() => this.problems);
     this.stopListening = beats.onAnswer(({ sends = [] }) => {
       this.answers++;
       this.send(sends);
-      const details = new Set(this.problems.map(({ detail }) => detail));
-      for (const detail of details) if (!this.logged.has(detail)) parts.warn(detail);
-      this.logged = details;
+      problemLog.update(this.problems.map(({ detail }) => detail));
     });
   }
 

@@ -1,12 +1,11 @@
 import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#command-log';
 import type { TopicSink, TopicSinks } from '#kafka-log';
-import { retryDelayMs, toTidelineError, waitAtMost, type ErrorCode, type GroupId, type Offset } from '#kernel';
+import { RestartLoop, type AttemptEnd, type ErrorCode, type GroupId, type LoopAttempt, type Offset } from '#kernel';
 import type { OutletStatus } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { OutletServices } from './outlet-services.js';
 import type { OutletPosition, StoredState } from './outlet-states.js';
 import { OutletRun, type RunOwner, type Suspect } from './outlet-run.js';
-import type { PartitionBacklog } from './partition-backlog.js';
 
 const RETRY = { minMs: 100, maxMs: 5_000 };
 /** These errors need an operator. Others count as a problem once they have outlasted an election. */
@@ -31,13 +30,11 @@ export class TopicSender implements RunOwner {
   suspect: Suspect | null = null;
   private readonly cluster: ClusterAdmin;
   private readonly groups: readonly GroupId[];
-  private run: OutletRun | null = null;
-  private failure: PartitionBacklog['failure'] = null;
-  private failures = 0;
+  private readonly loop: RestartLoop<OutletRun>;
+  /** The positions in Kafka, as the last run that knew them has left them. */
+  private committed: readonly OutletPosition[] | null = null;
   /** The log time of the oldest record that a failed run has left unpublished. */
   private leftSince = Infinity;
-  private isClosed = false;
-  private endPause: () => void = () => undefined;
 
   constructor(
     readonly topic: LogTopic,
@@ -48,19 +45,28 @@ export class TopicSender implements RunOwner {
     this.groups = topics.find(({ name }) => name === topic.name)?.partitions.map(({ group }) => group) ?? [];
     // A restored cluster has the same id there, so it finds the positions of the one that it continues.
     this.sink = sinks({ topic: topic.name, id: `tideline-${originOf(clusterId)}-${topic.name}` });
-    void this.keepRunning();
+    this.loop = new RestartLoop(services.time, {
+      retry: { ...RETRY, rng: services.rng },
+      attempt: (attempt) => this.attempt(attempt),
+      stop: (run) => run.close(),
+      isLasting: ({ code }) => LASTING.includes(code),
+      isOverdue: (failure) => this.isOverdue(failure),
+      afterFailure: async () => {
+        if (this.leftSince === Infinity) this.leftSince = await this.oldestAfter(this.committed ?? this.copied);
+      },
+    });
+    this.loop.restart();
   }
 
   get problem(): string | null {
-    const dueMs = this.services.time.clock.monotonicMs() - PASSING_MS_MAX;
-    const failures = [this.failure, ...(this.run?.backlogs ?? []).map(({ failure }) => failure)];
-    const shown = failures.find((each) => each && (each.sinceMs <= dueMs || LASTING.includes(each.error.code)));
-    return shown?.error.message ?? null;
+    const failures = (this.loop.run?.backlogs ?? []).flatMap(({ failure }) => failure ?? []);
+    const ofPartition = failures.find((each) => this.isOverdue(each) || LASTING.includes(each.error.code));
+    return (this.loop.problem ?? ofPartition?.error)?.message ?? null;
   }
 
   get status(): OutletStatus {
     const { name } = this.topic;
-    const times = (this.run?.backlogs ?? []).map(({ pages }) => pages[0]?.logTime ?? Infinity);
+    const times = (this.loop.run?.backlogs ?? []).map(({ pages }) => pages[0]?.logTime ?? Infinity);
     const ageMs = Math.max(0, this.services.time.clock.wallMs() - Math.min(this.leftSince, ...times));
     const state = this.problem === null ? 'following' : 'stopped';
     return { topic: name, sink: 'kafka', target: name, state, lagMs: 1000 * Math.floor(ageMs / 1000) };
@@ -73,38 +79,34 @@ export class TopicSender implements RunOwner {
   }
 
   succeeded(): void {
-    [this.failure, this.failures, this.leftSince] = [null, 0, Infinity];
+    this.loop.forgetFailure();
+    this.leftSince = Infinity;
   }
 
   close(): void {
-    this.isClosed = true;
-    this.run?.close();
+    this.loop.close();
     this.sink.close();
-    this.endPause();
   }
 
   private get copied(): readonly OutletPosition[] {
     return this.stored?.state.topicId === this.topic.id ? this.stored.state.positions : [];
   }
 
-  private async keepRunning(): Promise<void> {
-    const { time, declared, rng } = this.services;
+  private isOverdue({ sinceMs }: { readonly sinceMs: number }): boolean {
+    return this.services.time.clock.monotonicMs() - sinceMs >= PASSING_MS_MAX;
+  }
+
+  private async attempt(attempt: LoopAttempt<OutletRun>): Promise<AttemptEnd> {
     const { name } = this.topic;
-    let committed: readonly OutletPosition[] | null = null;
-    while (!this.isClosed) {
-      const { retention = 'state' } = this.cluster.describe().topics.find((each) => each.name === name) ?? {};
-      const hasEvents = declared.byName.get(name)?.kind === 'events';
-      const run = (this.run = new OutletRun(this, { ...this.topic, retention, hasEvents }));
-      const error = await run.run().then(() => null, toTidelineError);
+    const { retention = 'state' } = this.cluster.describe().topics.find((each) => each.name === name) ?? {};
+    const hasEvents = this.services.declared.byName.get(name)?.kind === 'events';
+    const run = new OutletRun(this, { ...this.topic, retention, hasEvents });
+    attempt.begin(run);
+    await run.run().finally(() => {
       run.close();
-      this.run = null;
-      if (run.positions.length > 0) committed = run.positions;
-      if (error === null || this.isClosed) continue;
-      this.failure = { error, sinceMs: this.failure?.sinceMs ?? time.clock.monotonicMs() };
-      if (this.leftSince === Infinity) this.leftSince = await this.oldestAfter(committed ?? this.copied);
-      const closed = new Promise<void>((resolve) => (this.endPause = resolve));
-      if (!this.isClosed) await waitAtMost(time.scheduler, retryDelayMs(this.failures++, { ...RETRY, rng }), closed);
-    }
+      if (run.positions.length > 0) this.committed = run.positions;
+    });
+    return { pauseMs: 0 };
   }
 
   /** Returns the log time of the oldest record that can be read at these positions. */

@@ -1,5 +1,5 @@
 import { viewOffsetOf } from '#command-log';
-import { NO_NODE, type NodeId, type OutletTopic, type OutletWriter } from '#kernel';
+import { NO_NODE, ProblemLog, type NodeId, type OutletTopic, type OutletWriter } from '#kernel';
 import { outletValuesOf, type ValueTopic } from '#views';
 import type { OutletStatus } from '#wire';
 import { Subscription, repeat } from 'rxjs';
@@ -69,7 +69,7 @@ export class TopicOutlet implements Sender, PartitionHolder {
   private sweep: TableSweep | null = null;
   private keeps = 0;
   private keptAtMs = -Infinity;
-  private said: string | null = null;
+  private readonly problemLog = new ProblemLog((line) => this.host.warn(line));
 
   constructor(
     public declaration: OutletDeclaration,
@@ -127,7 +127,7 @@ export class TopicOutlet implements Sender, PartitionHolder {
         await this.host.share.next();
         if (!held.hosted.isClosed && !held.isLost) await held.send();
       }
-      this.said = null;
+      this.problemLog.update([]);
     } catch (error) {
       this.isLookDue = true;
       throw error;
@@ -138,7 +138,7 @@ export class TopicOutlet implements Sender, PartitionHolder {
   }
 
   failed(): void {
-    if (this.said !== this.problem) this.host.warn((this.said = this.problem!));
+    this.problemLog.update([this.problem!]);
   }
 
   close(): void {
