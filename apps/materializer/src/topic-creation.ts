@@ -2,6 +2,7 @@ import type { ClusterAdmin } from '#command-log';
 import {
   KAFKA_INTAKE,
   LEVEL_OF,
+  ProblemLog,
   TidelineError,
   assertLevel,
   differenceText,
@@ -71,7 +72,7 @@ export class TopicCreation {
   isStarting = true;
   private isClosed = false;
   private cancelRound: () => void = () => undefined;
-  private said = new Set<string>();
+  private readonly problemLog = new ProblemLog((line) => this.parts.warn(line));
   /** The reason why each missing topic is not created, by the topic's name. */
   private readonly obstacles = new Map<string, string>();
 
@@ -120,7 +121,7 @@ export class TopicCreation {
   }
 
   private async round(): Promise<void> {
-    const { scheduler, warn } = this.parts;
+    const { scheduler } = this.parts;
     // A failure that passes by itself ends the round, and the next one tries again.
     await this.createMissing().catch(() => undefined);
     const isBound = await this.parts.bindings?.bind(this.own).then(
@@ -129,9 +130,7 @@ export class TopicCreation {
     );
     if (this.isClosed) return;
     this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
-    const details = this.problems.map(({ detail }) => detail);
-    for (const detail of details) if (!this.said.has(detail)) warn(detail);
-    this.said = new Set(details);
+    this.problemLog.update(this.problems.map(({ detail }) => detail));
     this.cancelRound = scheduler.after(this.isStarting ? FIRST_ROUND_MS : ROUND_MS, () => void this.round());
   }
 

@@ -44,7 +44,7 @@ export class KafkaIntake {
   }
 
   /** @throws TidelineError `not-leader` */
-  of(topic: string): TopicIntake {
+  followerOf(topic: string): TopicIntake {
     const intake = this.running.get(topic);
     if (intake === undefined) throw new TidelineError('not-leader', 'another node runs the intake now');
     return intake;

@@ -1,25 +1,15 @@
 import { logTopicOf, type ClusterAdmin, type TopicDescription } from '#command-log';
-import {
-  KAFKA_INTAKE,
-  LEVEL_OF,
-  TidelineError,
-  assertLevel,
-  pause,
-  retryDelayMs,
-  toTidelineError,
-  waitAtMost,
-  type GroupId,
-  type NodeId,
-} from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAtMost } from '#kernel';
+import type { AttemptEnd, GroupId, LoopAttempt, NodeId } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
 import { ensureStateTopic } from '../fenced-record.js';
+import type { TopicFollower } from '../topic-follower.js';
 import { FollowedState, firstStateOf, stateAfterGap, type Followed, type Start } from './followed-state.js';
 import { obstacleToMove } from './topic-move.js';
 import { TopicRun, type TopicRunParts } from './topic-run.js';
 
 const RETRY = { minMs: 20, maxMs: 1_000 };
-const WAIT_RETRY = { minMs: 2, maxMs: 50 };
 /** A failure is reported once it has lasted longer than an election. */
 const REPORTED_AFTER_MS = 5_000;
 /** A stream that wants a time gets an answer after this long. */
@@ -30,23 +20,17 @@ export interface TopicIntakeParts extends TopicRunParts {
   readonly cluster: Pick<ClusterAdmin, 'describe' | 'controller' | 'refresh'>;
 }
 
-/**
- *     starting ──► running ──► gap, until it is accepted
- *        ▲ ▲─────────┘ a failure, with a pause
- *        └── unbound, while the topic cannot move to Kafka
- */
-type Stage =
-  | { readonly name: 'starting' }
-  | { readonly name: 'running'; readonly run: TopicRun }
-  | { readonly name: 'gap' | 'unbound'; readonly reason: string };
+/** What keeps a run from beginning: a gap until it is accepted, or the reason why the topic cannot move to Kafka. */
+interface Obstacle {
+  readonly name: 'gap' | 'unbound';
+  readonly reason: string;
+}
 
 /** The runs of one topic's intake on this node, one after the other, while it is the node's turn. */
-export class TopicIntake {
-  private stage: Stage = { name: 'starting' };
-  /** The last failure, and since when no run has made a pass. */
-  private failure: { readonly reason: string; readonly sinceMs: number; readonly count: number } | null = null;
+export class TopicIntake implements TopicFollower {
+  private readonly loop: RestartLoop<TopicRun>;
+  private obstacle: Obstacle | null = null;
   private heardAt: number | null = null;
-  private isClosed = false;
 
   constructor(
     private readonly parts: TopicIntakeParts,
@@ -54,32 +38,42 @@ export class TopicIntake {
     readonly group: GroupId,
     private readonly start: Start | null,
   ) {
-    void this.loop();
+    this.loop = new RestartLoop(parts, {
+      retry: RETRY,
+      attempt: (attempt) => this.attempt(attempt),
+      stop: (run) => run.stop(new TidelineError('not-ready', 'the intake is starting again')),
+      isLasting: () => false,
+      isOverdue: (failure) => this.isOverdue(failure),
+      hasRecovered: ({ passes }) => passes > 0,
+    });
+    this.loop.restart();
   }
 
   close(): void {
-    this.isClosed = true;
-    this.restart();
+    this.loop.close();
   }
 
   restart(): void {
-    this.run?.stop(new TidelineError('not-ready', 'the intake is starting again'));
+    this.loop.restart();
   }
 
   get problem(): NodeProblem | null {
-    const { stage, name, stoppage } = this;
+    const { obstacle, name, stoppage } = this;
     const [code, detail] =
-      stage.name === 'gap'
-        ? ['intake-gap', `has stopped at a gap: ${stage.reason}. To go on after it: tideline intake accept-gap ${name}`]
-        : stage.name === 'unbound'
-          ? ['intake-unbound', `is in --kafka-follow, and does not follow Kafka: ${stage.reason}`]
+      obstacle?.name === 'gap'
+        ? [
+            'intake-gap',
+            `has stopped at a gap: ${obstacle.reason}. To go on after it: tideline intake accept-gap ${name}`,
+          ]
+        : obstacle?.name === 'unbound'
+          ? ['intake-unbound', `is in --kafka-follow, and does not follow Kafka: ${obstacle.reason}`]
           : ['intake-stopped', stoppage && `gets no records from Kafka: ${stoppage}`];
     return detail === null ? null : { code, view: '', detail: `topic ${name} ${detail}` };
   }
 
   get status(): IntakeStatus['topics'][number] {
-    const { name, problem, run, stage } = this;
-    const state = problem !== null ? 'stopped' : run?.passes ? 'following' : 'waiting';
+    const { name, problem, loop, obstacle } = this;
+    const state = problem !== null ? 'stopped' : loop.run?.passes ? 'following' : 'waiting';
     return {
       name,
       kind: 'topic',
@@ -87,17 +81,16 @@ export class TopicIntake {
       state,
       rowsCopied: 0,
       rowsEstimate: null,
-      hasGap: stage.name === 'gap',
+      hasGap: obstacle?.name === 'gap',
     };
   }
 
   /** The time since the topic last had all records, in whole seconds. */
   get lagMs(): number | null {
-    const heardAt = this.run?.state.heardAt ?? this.heardAt;
+    const heardAt = this.loop.run?.state.heardAt ?? this.heardAt;
     return heardAt && 1000 * Math.floor(Math.max(0, this.parts.clock.wallMs() - heardAt) / 1000);
   }
 
-  /** See `intakeServiceV1.drainIntake`. */
   drain(timeoutMs: number): Promise<IntakeDrainAnswer> {
     return this.within(timeoutMs, async (run) => {
       await run.drain({ isUrgent: true });
@@ -105,8 +98,7 @@ export class TopicIntake {
     });
   }
 
-  /** See `intakeServiceV1.intakeTime`. */
-  time({ wanted, isForRead }: IntakeTimeRequest, timeoutMs: number): Promise<IntakeTimeAnswer> {
+  time({ wanted, isForRead, timeoutMs }: IntakeTimeRequest): Promise<IntakeTimeAnswer> {
     return this.within(timeoutMs, async (run) => {
       const { time, state, lanes } = run;
       if (time.before > wanted) return { before: time.before, partition: 0, reason: '' };
@@ -130,74 +122,56 @@ export class TopicIntake {
     });
   }
 
-  /** Returns whether the topic had a gap. */
   async acceptGap(): Promise<boolean> {
     const { parts, name } = this;
     const store = await FollowedState.read(parts, name, this.group);
     if (!store.stored?.gap) return false;
     await store.save(await stateAfterGap(parts, name, store.stored));
-    if (this.stage.name === 'gap') this.stage = { name: 'starting' };
+    if (this.obstacle?.name === 'gap') this.obstacle = null;
     return true;
   }
 
-  private get run(): TopicRun | null {
-    return this.stage.name === 'running' ? this.stage.run : null;
+  private isOverdue({ sinceMs }: { readonly sinceMs: number }): boolean {
+    return this.parts.clock.monotonicMs() - sinceMs >= REPORTED_AFTER_MS;
   }
 
   private get stoppage(): string | null {
-    const { run, parts } = this;
-    const failure = run?.passes ? run.silence : (this.failure ?? run?.silence);
-    if (failure && parts.clock.monotonicMs() - failure.sinceMs >= REPORTED_AFTER_MS) return failure.reason;
+    const { parts } = this;
+    const { run, problem } = this.loop;
+    if (problem !== null) return problem.message;
+    if (run?.silence && this.isOverdue(run.silence)) return run.silence.reason;
     return run?.lanes.find(({ target }) => target.holdup !== null)?.target.holdup ?? parts.source.problemOf(this.name);
   }
 
   private get behindText(): string {
-    const { run, name } = this;
+    const { run, failure } = this.loop;
     const offsets = run?.lanes.reduce(
       (sum, { progress, end }) => sum + Math.max(0, (end?.stable ?? 0) + 1 - progress.next),
       0,
     );
-    const why = this.stoppage ?? (run ? run.silence?.reason : this.failure?.reason);
-    return `topic ${name} is ${offsets ? `${offsets} offsets ` : ''}behind Kafka${why ? `: ${why}` : ''}`;
+    const why = this.stoppage ?? (run ? run.silence?.reason : failure?.error.message);
+    return `topic ${this.name} is ${offsets ? `${offsets} offsets ` : ''}behind Kafka${why ? `: ${why}` : ''}`;
   }
 
-  private async within<Result extends object>(
-    timeoutMs: number,
-    use: (run: TopicRun) => Promise<Result>,
-  ): Promise<Result> {
-    const { clock, scheduler } = this.parts;
-    const untilMs = clock.monotonicMs() + timeoutMs;
-    for (let tries = 0; ; tries++) {
-      if (this.isClosed) throw new TidelineError('not-leader', 'another node runs the intake now');
-      if (this.stage.name === 'gap') throw lastingRefusal(this.problem!.detail);
-      const used = this.run && use(this.run).catch(() => null);
-      const result = used && (await waitAtMost(scheduler, untilMs - clock.monotonicMs(), used));
-      if (result) return result as Result;
-      const leftMs = untilMs - clock.monotonicMs();
-      if (leftMs <= 0) throw new TidelineError('not-ready', this.behindText);
-      await pause(scheduler, Math.min(Math.ceil(leftMs), retryDelayMs(tries, WAIT_RETRY)));
-    }
+  private within<Result>(timeoutMs: number, use: (run: TopicRun) => Promise<Result>): Promise<Result> {
+    const check = (): void => {
+      if (this.loop.isClosed) throw new TidelineError('not-leader', 'another node runs the intake now');
+      if (this.obstacle?.name === 'gap') throw lastingRefusal(this.problem!.detail);
+    };
+    return this.loop.within(timeoutMs, { check, use, timeoutText: () => this.behindText });
   }
 
-  private async loop(): Promise<void> {
-    const { clock, scheduler } = this.parts;
-    while (!this.isClosed) {
-      try {
-        this.stage = await this.attempt();
-        this.failure = null;
-      } catch (thrown) {
-        const { sinceMs = clock.monotonicMs(), count = 0 } = (this.run?.passes ? null : this.failure) ?? {};
-        this.failure = { reason: toTidelineError(thrown).message, sinceMs, count: count + 1 };
-        this.heardAt = this.run?.state.heardAt ?? this.heardAt;
-        this.stage = { name: 'starting' };
-      }
-      const isStarting = this.stage.name === 'starting';
-      if (!this.isClosed)
-        await pause(scheduler, isStarting ? retryDelayMs(this.failure?.count ?? 0, RETRY) : RETRY.maxMs);
-    }
+  private async attempt(attempt: LoopAttempt<TopicRun>): Promise<AttemptEnd> {
+    this.obstacle = await this.runOnce(attempt).catch((error: unknown) => {
+      this.heardAt = this.loop.run?.state.heardAt ?? this.heardAt;
+      this.obstacle = null;
+      throw error;
+    });
+    this.loop.forgetFailure();
+    return { pauseMs: this.obstacle === null ? RETRY.minMs : RETRY.maxMs };
   }
 
-  private async attempt(): Promise<Stage> {
+  private async runOnce(attempt: LoopAttempt<TopicRun>): Promise<Obstacle | null> {
     const { parts, name, group } = this;
     const { cluster, source, recordBytesMax } = parts;
     assertLevel(cluster.describe(), LEVEL_OF.intakes, 'topics that follow Kafka');
@@ -205,7 +179,7 @@ export class TopicIntake {
     const store = await FollowedState.read(parts, name, group);
     const { clusterId, topics } = await cluster.controller.describe();
     const described = topics.find(({ partitions }) => partitions[0].group === group);
-    if (described === undefined) return { name: 'starting' };
+    if (described === undefined) return null;
     if (described.intake !== KAFKA_INTAKE) return this.move(described, store);
     const state: Followed = store.stored ?? (await firstStateOf(parts, this, this.start ?? 'earliest'));
     this.heardAt = state.heardAt;
@@ -215,20 +189,21 @@ export class TopicIntake {
       await store.save(state);
     }
     if (state.gap !== null) return { name: 'gap', reason: state.gap.reason };
-    if (this.isClosed) return { name: 'starting' };
+    if (attempt.isOutdated) return null;
     const run = new TopicRun(parts, logTopicOf(clusterId, described), store, { ...state, wasBound: true });
-    this.stage = { name: 'running', run };
+    this.obstacle = null;
+    attempt.begin(run);
     await run.run();
-    return { name: 'starting' };
+    return null;
   }
 
   /** Binds a topic that exists. Its start is stored first, and only once, since the cluster's clients then write to Kafka. */
-  private async move(topic: TopicDescription, store: FollowedState): Promise<Stage> {
+  private async move(topic: TopicDescription, store: FollowedState): Promise<Obstacle | null> {
     const { parts, start, group } = this;
     const reason = await obstacleToMove(parts, topic, { start, wasBound: store.stored?.wasBound === true });
     if (reason !== null) return { name: 'unbound', reason };
     if (store.stored === null) await store.save(await firstStateOf(parts, this, start ?? 'earliest'));
     await parts.cluster.controller.bindTopic({ group, intake: KAFKA_INTAKE });
-    return { name: 'starting' };
+    return null;
   }
 }

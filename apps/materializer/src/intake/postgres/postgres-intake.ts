@@ -1,23 +1,14 @@
 import type { ClusterDescription } from '#command-log';
-import {
-  TidelineError,
-  isTidelineError,
-  pause,
-  retryDelayMs,
-  toTidelineError,
-  waitAtMost,
-  type FollowedTopic,
-} from '#kernel';
+import { RestartLoop, TidelineError, isTidelineError, pause, retryDelayMs, toTidelineError } from '#kernel';
+import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
+import type { TopicFollower } from '../topic-follower.js';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
 import { IntakeState } from './intake-state.js';
 
 const RETRY = { minMs: 20, maxMs: 2_000 };
-/** Readers have a refusing source asked again at most this often. */
-const HURRY_MS = 100;
 const REPEATS_MAX = 4;
-const DRAIN_RETRY = { minMs: 2, maxMs: 50 };
 /** Other failures than the source's refusal are reported once this many runs in a row have had one. */
 const FAILURES_REPORTED = 4;
 /** A run that has followed the source for this many seconds has got past what made earlier ones fail. */
@@ -27,27 +18,30 @@ export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf'> {
   readonly declared: Pick<DeclaredTopics, 'byName'>;
 }
 
-type Failure = Exclude<RunEnd, string> & { readonly count: number };
-
-/** The runs of an intake on this node, one after the other, while it is the node's turn. */
+/** The runs of PostgreSQL's intake on this node, one after the other, while it is the node's turn. */
 export class PostgresIntake {
-  private run: IntakeRun | null = null;
+  private readonly loop: RestartLoop<IntakeRun>;
   private lastShown: IntakeRun | null = null;
-  private failure: Failure | null = null;
   /** The bound topics with their declarations, whose change restarts the run; null while it is another node's turn. */
   private basis: string | null = null;
-  private isLooping = false;
-  private attempts = 0;
-  /** The number of the last attempt that has failed. */
-  private failedAttempt = 0;
-  private hurry: () => void = () => undefined;
+  /** The callers who wait for the end of the next attempt. */
+  private readonly awaitingNext: ((end: Promise<RunEnd>) => void)[] = [];
   /** Runs and changes of the state take turns. */
   private lastTurn: Promise<unknown> = Promise.resolve();
   /** The declarations that other nodes have sent. */
   private readonly introduced = new Map<string, FollowedTopic>();
   private description: ClusterDescription | null = null;
 
-  constructor(private readonly parts: PostgresIntakeParts) {}
+  constructor(private readonly parts: PostgresIntakeParts) {
+    this.loop = new RestartLoop(parts, {
+      retry: RETRY,
+      attempt: (attempt) => this.attempt(attempt),
+      stop: (run) => run.restart(),
+      isLasting,
+      isOverdue: ({ count }) => count >= FAILURES_REPORTED,
+      hasRecovered: (run, { error }) => (isLasting(error) ? run.hasFollowed : run.ticks >= PROVEN_TICKS),
+    });
+  }
 
   /** Takes the cluster's description while it is this node's turn, and null otherwise. It is also called when the declarations change. */
   follow(description: ClusterDescription | null): void {
@@ -58,89 +52,64 @@ export class PostgresIntake {
     this.description = description;
     this.basis = basis === undefined ? null : JSON.stringify(basis);
     if (this.basis === before) return;
-    if (this.basis === null) this.lastShown = this.failure = null;
-    this.run?.restart();
-    this.hurry();
-    void this.loop();
-  }
-
-  introduce(follows: FollowedTopic): void {
-    if (this.shown?.topicNamed(follows.name) !== undefined) return;
-    this.introduced.set(follows.name, follows);
-    this.follow(this.description);
-  }
-
-  followsOf(name: string, stored: FollowedTopic | null): FollowedTopic | null {
-    const declared = this.parts.declared.byName.get(name);
-    return (declared && followedTopicOf(declared)) ?? stored ?? this.introduced.get(name) ?? null;
-  }
-
-  /** Resolves with the result of `use` on a run, and tries again on later runs while that is not ready. */
-  async within<Result>(timeoutMs: number, use: (run: IntakeRun) => Promise<Result>): Promise<Result> {
-    const { clock, scheduler, source } = this.parts;
-    const untilMs = clock.monotonicMs() + timeoutMs;
-    const attemptsBefore = this.attempts;
-    for (let tries = 0; ; tries++) {
-      let error = new TidelineError('not-ready', 'the intake is starting');
-      if (this.basis === null) throw new TidelineError('not-leader', 'another node runs the intake now');
-      try {
-        const used = this.run && use(this.run).then((result) => ({ result }));
-        const inTime = used && (await waitAtMost(scheduler, untilMs - clock.monotonicMs(), used));
-        if (inTime) return (inTime as Awaited<NonNullable<typeof used>>).result;
-        if (used) error = new TidelineError('not-ready', `the intake has not caught up with ${source.label}`);
-      } catch (thrown) {
-        error = toTidelineError(thrown);
-      }
-      if (isLasting(error)) throw error;
-      const { stoppage } = this;
-      // The cause of an earlier refusal may be gone, so only that of a later attempt counts.
-      if (this.failure?.isRefusal && this.failedAttempt > attemptsBefore && stoppage) throw lastingRefusal(stoppage);
-      const leftMs = untilMs - clock.monotonicMs();
-      if (leftMs <= 0) throw new TidelineError('not-ready', stoppage ? `${error.message}; ${stoppage}` : error.message);
-      if (this.failure?.isRefusal) this.hurry();
-      await pause(scheduler, Math.min(leftMs, retryDelayMs(tries, DRAIN_RETRY)));
+    if (this.basis === null) {
+      this.lastShown = null;
+      this.loop.forgetFailure();
     }
+    this.loop.restart();
   }
 
-  /**
-   * Ends the present run, and does the work before the next one begins. The work is repeated if its save fails the bookmark: the last save of
-   * that run may still be under way, and a bookmark that is read just after an append may be outdated.
-   */
-  between<Result>(work: () => Promise<Result>): Promise<Result> {
-    const done = this.inTurn(async () => {
-      for (let failures = 0; ; failures++) {
-        try {
-          return await work();
-        } catch (error) {
-          if (!isTidelineError(error, 'condition-failed') || failures === REPEATS_MAX) throw error;
-          await pause(this.parts.scheduler, retryDelayMs(failures, RETRY));
-        }
-      }
-    });
-    this.run?.restart();
-    return done;
+  /** Takes a node's declaration of a topic, and resolves when a run follows that topic. */
+  introduce(follows: FollowedTopic, timeoutMs: number): Promise<void> {
+    if (this.shown?.topicNamed(follows.name) === undefined) {
+      this.introduced.set(follows.name, follows);
+      this.follow(this.description);
+    }
+    return this.within(timeoutMs, async (run) => run.assertFollows(follows.name));
+  }
+
+  followerOf(topic: string): TopicFollower {
+    return {
+      drain: (timeoutMs) => this.within(timeoutMs, (run) => run.drain(topic, null)).then(() => ({ isDecoded: false })),
+      time: ({ wanted, timeoutMs }) =>
+        this.within(timeoutMs, async (run) => ({ before: await run.drain(topic, wanted), partition: 0, reason: '' })),
+      acceptGap: async () => (await this.acceptGaps(topic)).length > 0,
+    };
+  }
+
+  /** Accepts the gap of one topic, or of all with null, between two runs. Returns the topics that had a gap. */
+  acceptGaps(topic: string | null): Promise<readonly string[]> {
+    const accept = async (): Promise<string[]> => {
+      const state = await IntakeState.read(this.parts, this.parts.source.kind);
+      const gaps = state.topics.filter(({ follows, gap }) => gap !== null && (topic ?? follows.name) === follows.name);
+      for (const each of gaps) each.gap = null;
+      await state.save();
+      return gaps.map(({ follows }) => follows.name);
+    };
+    const accepted = this.inTurn(() => this.repeated(accept));
+    this.loop.restart();
+    return accepted;
   }
 
   /** Resolves when the source keeps nothing for the intake. No topic may be bound. */
   release(): Promise<void> {
-    return this.between(async () => {
-      const end = await this.attempt();
+    return this.repeated(async () => {
+      const ended = new Promise<RunEnd>((resolve) => this.awaitingNext.push(resolve));
+      this.loop.restart();
+      const end = await ended;
       if (typeof end !== 'string') throw end.error;
     });
   }
 
   /** The last run that has known its topics. */
   private get shown(): IntakeRun | null {
-    return this.basis !== null && this.run?.isFenced ? this.run : this.lastShown;
+    return this.basis !== null && this.loop.run?.isFenced ? this.loop.run : this.lastShown;
   }
 
   /** Why the intake as a whole does not go on, or null. */
   private get stoppage(): string | null {
-    const { failure, run, parts } = this;
-    const isMended = run?.isFollowing && (failure?.isRefusal || run.ticks >= PROVEN_TICKS);
-    const isReported = failure !== null && !isMended && (failure.isRefusal || failure.count >= FAILURES_REPORTED);
-    const why = run?.holdup ?? (isReported ? failure.error.message : null);
-    return why === null ? null : `the intake of ${parts.source.label} is held up: ${why}`;
+    const { run, problem } = this.loop;
+    return run?.holdup ? this.heldUpText(run.holdup) : (problem?.message ?? null);
   }
 
   get problems(): NodeProblem[] {
@@ -165,11 +134,20 @@ export class PostgresIntake {
   }
 
   get status(): IntakeStatus | null {
-    const { shown, run, parts } = this;
+    const { shown, loop, parts } = this;
     if (shown === null || shown.topics.length === 0) return null;
-    const state = this.stoppage !== null ? 'stopped' : run?.isFollowing ? 'following' : 'starting';
+    const state = this.stoppage !== null ? 'stopped' : loop.run?.isFollowing ? 'following' : 'starting';
     const { kind: source, label } = parts.source;
     return { source, label, state, ...shown.lag.figures, topics: shown.topics.map(({ status }) => status) };
+  }
+
+  private heldUpText(reason: string): string {
+    return `the intake of ${this.parts.source.label} is held up: ${reason}`;
+  }
+
+  private followsOf(name: string, stored: FollowedTopic | null): FollowedTopic | null {
+    const declared = this.parts.declared.byName.get(name);
+    return (declared && followedTopicOf(declared)) ?? stored ?? this.introduced.get(name) ?? null;
   }
 
   private isDeclared(name: string): boolean {
@@ -183,47 +161,51 @@ export class PostgresIntake {
     return done;
   }
 
-  private async loop(): Promise<void> {
-    const { scheduler } = this.parts;
-    if (this.isLooping) return;
-    this.isLooping = true;
-    while (this.basis !== null) {
-      const { basis } = this;
-      const end = await this.inTurn(() => this.attempt());
-      if (end === 'idle' && this.basis === basis) break;
-      if (typeof end === 'string' || this.basis === null) continue;
-      const delayMs = retryDelayMs(this.failure!.count - 1, RETRY);
-      const hurried = new Promise<void>((resolve) => (this.hurry = resolve));
-      await pause(scheduler, Math.min(delayMs, HURRY_MS));
-      if (delayMs > HURRY_MS) await waitAtMost(scheduler, delayMs - HURRY_MS, hurried);
-    }
-    this.isLooping = false;
+  private within<Result>(timeoutMs: number, use: (run: IntakeRun) => Promise<Result>): Promise<Result> {
+    const check = (): void => {
+      if (this.basis === null) throw new TidelineError('not-leader', 'another node runs the intake now');
+    };
+    const timeoutText = (error: TidelineError | null): string => {
+      const state = this.loop.run ? `has not caught up with ${this.parts.source.label}` : 'is starting';
+      return [error?.message ?? `the intake ${state}`, this.stoppage].filter(Boolean).join('; ');
+    };
+    return this.loop.within(timeoutMs, { check, use, timeoutText });
   }
 
-  private async attempt(): Promise<RunEnd> {
-    const { parts, basis } = this;
-    const attempt = ++this.attempts;
-    let end: RunEnd;
-    let isProven = false;
-    try {
-      const state = await IntakeState.read(parts, parts.source.kind);
-      if (this.basis !== basis || basis === null) return 'restart';
-      const run = (this.run = new IntakeRun(
-        { ...parts, followsOf: (name, stored) => this.followsOf(name, stored) },
-        state,
-      ));
-      end = await run.ended;
-      isProven = run.ticks >= PROVEN_TICKS;
-      if (run.hasFollowed && this.failure?.isRefusal) this.failure = null;
-    } catch (thrown) {
-      end = { error: toTidelineError(thrown), isRefusal: false };
+  /**
+   * Repeats the work if its save fails the bookmark. The last save of the run before it may still be under way, and a bookmark that is
+   * read just after an append may be outdated.
+   */
+  private async repeated<Result>(work: () => Promise<Result>): Promise<Result> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!isTidelineError(error, 'condition-failed') || failures === REPEATS_MAX) throw error;
+        await pause(this.parts.scheduler, retryDelayMs(failures, RETRY));
+      }
     }
-    this.lastShown = this.basis === null ? null : this.shown;
-    this.run = null;
-    if (isProven || end === 'idle') this.failure = null;
-    if (typeof end === 'string' || this.basis === null) return end;
-    this.failure = { ...end, count: (this.failure?.count ?? 0) + 1 };
-    this.failedAttempt = attempt;
-    return end;
+  }
+
+  private async attempt(attempt: LoopAttempt<IntakeRun>): Promise<AttemptEnd> {
+    const failed = (thrown: unknown): RunEnd => ({ error: toTidelineError(thrown), isRefusal: false });
+    const ended = this.inTurn(() => this.runOnce(attempt)).catch(failed);
+    for (const resolve of this.awaitingNext.splice(0)) resolve(ended);
+    const end = await ended;
+    this.lastShown = this.shown;
+    if (end === 'idle' || this.basis === null) return 'idle';
+    if (end === 'restart') return { pauseMs: 0 };
+    const text = this.heldUpText(end.error.message);
+    throw end.isRefusal ? lastingRefusal(text) : new TidelineError('not-ready', text, { cause: end.error });
+  }
+
+  private async runOnce(attempt: LoopAttempt<IntakeRun>): Promise<RunEnd> {
+    const { parts } = this;
+    if (this.basis === null) return 'idle';
+    const state = await IntakeState.read(parts, parts.source.kind);
+    if (attempt.isOutdated) return 'restart';
+    const run = new IntakeRun({ ...parts, followsOf: (name, stored) => this.followsOf(name, stored) }, state);
+    attempt.begin(run);
+    return run.ended;
   }
 }
