@@ -106,6 +106,15 @@ export class TopicCreation {
     return [...own, ...(this.parts.bindings?.problemsOf(this.own) ?? [])];
   }
 
+  /** Tests and development run without the database on purpose, so its absence is logged, and is no problem in the status. */
+  private get warnings(): string[] {
+    const names = this.own.filter(followsPostgres).map(({ name }) => name);
+    if (this.parts.bindings !== null || names.length === 0) return [];
+    return [
+      `this node has no --postgres, although these topics are declared to follow PostgreSQL: ${names.join(', ')}. A topic that has never followed the database stays an ordinary, writable topic, and gets none of its changes. To follow the database, start all nodes with --postgres URL before anything writes to these topics`,
+    ];
+  }
+
   /** The declared topics that are not external. */
   private get own(): DeclaredTopic[] {
     const { declared, options } = this.parts;
@@ -130,7 +139,7 @@ export class TopicCreation {
     );
     if (this.isClosed) return;
     this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
-    this.problemLog.update(this.problems.map(({ detail }) => detail));
+    this.problemLog.update([...this.problems.map(({ detail }) => detail), ...this.warnings]);
     this.cancelRound = scheduler.after(this.isStarting ? FIRST_ROUND_MS : ROUND_MS, () => void this.round());
   }
 
