@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { INestApplication } from '@nestjs/common';
 import { Doors } from '#apps/gateway';
+import { ViewHost } from '#apps/materializer';
 import { StandaloneModule } from '#apps/standalone';
 import { TidelineClient } from '#client';
 import {
@@ -70,7 +71,7 @@ export interface TestNode {
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>;
   /** Resolves when the streams, and the views with `publishTo`, have appended what follows from all writes so far. */
   drained(): Promise<void>;
-  /** Closes `client`, stops the node and deletes its data. */
+  /** Closes `client`, stops the node and deletes its data. With the option `postgres`, it also drops its slot and its publication, if the database answers. */
   stop(): Promise<void>;
 }
 
@@ -102,6 +103,8 @@ export const startTestNode = async ({
   const clock = new TestClock();
   let app: INestApplication | undefined;
   const stop = async (): Promise<void> => {
+    // A data directory that the caller has given stays, and a later node on it needs the slot.
+    if (given['data-dir'] === directory) await app?.get(ViewHost, { strict: false }).intake?.discard();
     await app?.close();
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   };

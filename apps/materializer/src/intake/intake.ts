@@ -82,6 +82,15 @@ export class Intake {
     this.subscription.unsubscribe();
   }
 
+  /** Drops the slot of a node whose data are about to be deleted, unless other nodes still have the cluster's data. It never rejects. */
+  async discard(): Promise<void> {
+    const { cluster, logger } = this.parts;
+    if (this.postgres === null || cluster.describe().nodes.length > 1) return;
+    await this.postgres
+      .discard()
+      .catch(({ message }: Error) => logger.warn(`this node could not drop its slot in PostgreSQL: ${message}`));
+  }
+
   /** One status for each source whose intake this node runs. */
   get statuses(): IntakeStatus[] {
     return [this.postgres, this.kafka].flatMap((each) => each?.status ?? []);

@@ -1,5 +1,13 @@
 import type { ClusterDescription } from '#command-log';
-import { RestartLoop, TidelineError, isTidelineError, pause, retryDelayMs, toTidelineError } from '#kernel';
+import {
+  RestartLoop,
+  TidelineError,
+  afterRunningTime,
+  isTidelineError,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+} from '#kernel';
 import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
@@ -9,6 +17,8 @@ import { IntakeState } from './intake-state.js';
 
 const RETRY = { minMs: 20, maxMs: 2_000 };
 const REPEATS_MAX = 4;
+/** Test runners give a hook five seconds by default, and a test node must stop within that time even if the source is silent. */
+const DISCARD_MS_MAX = 4_000;
 /** Other failures than the source's refusal are reported once this many runs in a row have had one. */
 const FAILURES_REPORTED = 4;
 /** A run that has followed the source for this many seconds has got past what made earlier ones fail. */
@@ -99,6 +109,31 @@ export class PostgresIntake {
       const end = await ended;
       if (typeof end !== 'string') throw end.error;
     });
+  }
+
+  /**
+   * Ends the runs for good, and has the source drop what it keeps for this cluster, whose data are about to be deleted. It stores nothing.
+   * @throws (rejects) if the source does not answer in time, or keeps the changes for another cluster
+   */
+  async discard(): Promise<void> {
+    const { shown, description, loop, parts } = this;
+    const isRefused = loop.failure !== null && isLasting(loop.failure.error);
+    loop.close();
+    this.follow(null);
+    if (shown === null || description === null) return;
+    const { identity, position } = shown.state.progress;
+    if (identity === null && shown.topics.length === 0) return;
+    // Two clusters that start together may both have stored the identity. The slot belongs to the one that the source has not refused.
+    if (position === 0 && isRefused) return;
+    const session = parts.source.open([], description.clusterId);
+    const cancel = afterRunningTime(parts.scheduler, DISCARD_MS_MAX, () => session.close());
+    try {
+      await session.claim(identity);
+      await session.release();
+    } finally {
+      cancel();
+      session.close();
+    }
   }
 
   /** The last run that has known its topics. */
