@@ -23,6 +23,12 @@ const findPrograms = (): string | null => {
 /** The folder of PostgreSQL's programs, or null if there is no server among them. */
 export const POSTGRES_PROGRAMS = findPrograms();
 
+const versionOf = (programs: string): string => /\d[\w.]*/.exec(outputOf(join(programs, 'postgres'), '--version'))![0];
+
+/** Returns the major version of `POSTGRES_PROGRAMS`, or Infinity if there are none. */
+export const postgresMajorVersion = (): number =>
+  POSTGRES_PROGRAMS === null ? Infinity : Number.parseInt(versionOf(POSTGRES_PROGRAMS));
+
 /** Whether a server can be started. Prints one line if it cannot, and the caller then skips its tests. */
 export const hasPostgres = (what: string): boolean => {
   if (POSTGRES_PROGRAMS === null) process.stderr.write(`skipped: ${what} needs PostgreSQL's server\n`);
@@ -76,7 +82,7 @@ export class PostgresServer {
 
   /** Such as `PostgreSQL 15.14`. */
   get version(): string {
-    return `PostgreSQL ${/\d[\w.]*/.exec(outputOf(join(this.programs, 'postgres'), '--version'))![0]}`;
+    return `PostgreSQL ${versionOf(this.programs)}`;
   }
 
   get majorVersion(): number {

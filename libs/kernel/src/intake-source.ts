@@ -48,10 +48,23 @@ export interface FollowedTopic {
   readonly isFiltered?: true;
 }
 
-/** The state of a topic's origin. */
-export interface Inspection {
+/** The state of an origin that a topic agrees with. The intake stores it, and gives it to the next session. */
+export interface KnownOrigin {
   /** Changes whenever the origin may have changed in a way that its transactions do not show. Null if the source gives no changes of it. */
   readonly fingerprint: string | null;
+  /** The source's own notes as plain data, by which it tells such changes from harmless ones. */
+  readonly baseline?: unknown;
+}
+
+/** A topic, as a session is to follow it. */
+export interface SessionTopic extends KnownOrigin {
+  readonly follows: FollowedTopic;
+}
+
+/** The state of a topic's origin. */
+export interface Inspection extends KnownOrigin {
+  /** What has changed the fingerprint in this inspection, if the source can tell. */
+  readonly change?: string | null;
   /** Why the topic cannot be followed, with the remedy; null if it can. A table with a problem has no fingerprint. */
   readonly problem: string | null;
   /** Null if the source has no estimate. */
@@ -64,8 +77,19 @@ export interface SourceChange {
   /** Only an event may have none. */
   readonly key: string | null;
   /** JSON, or null for a deletion. */
-  readonly value: string | PartialRow | null;
+  readonly value: string | PartialRow | FlawedRow | null;
   readonly type?: string | undefined;
+}
+
+/** A row that the source cannot give as JSON. */
+export interface FlawedRow {
+  /** Completes the sentence "The row …". */
+  readonly flaw: string;
+}
+
+export interface SourceRow {
+  readonly key: string;
+  readonly value: string | FlawedRow;
 }
 
 /** A row of which the source has left out the large values that have not changed. */
@@ -75,12 +99,23 @@ export interface PartialRow {
   readonly length: number;
   /** Returns the whole row, given the text that the topic has under `formerKey`. */
   complete(former: string): string;
+  /**
+   * Reads the whole row as the table has it now, for a topic that lacks the former row. Resolves with null if the row is gone. With
+   * `isLater`, the row has changed again, and the stream is going to give that change. The read has no transaction from `position` on.
+   */
+  readCurrent(): Promise<{ readonly value: string; readonly isLater: boolean; readonly position: number } | null>;
 }
 
 /** Gets whole transactions, in the order of their positions. A later stream gives the same changes of a topic in the same order. */
 export interface ChangeSink {
   begin(position: number, time: number): void;
   change(change: SourceChange): void;
+  /** The open transaction has deleted all rows of the topic's table. */
+  truncate(topic: string): void;
+  /** The stream has met something that the last inspection does not explain. Resolves when the intake has taken in a new inspection. */
+  inspect(): Promise<void>;
+  /** The source fails at a transaction that it keeps, and will never give the later ones. */
+  lose(reason: string): void;
   /** The open transaction has changed the topic's origin in a way that no change can tell. */
   miss(topic: string, reason: string): void;
   /** Ends the open transaction, if there is one. All transactions up to this position have been given. */
@@ -99,13 +134,18 @@ export interface ChangeStream {
 export interface TableSnapshot {
   readonly position: number;
   /** Resolves with the next rows, or with none at the end. */
-  next(): Promise<readonly { readonly key: string; readonly value: string }[]>;
+  next(): Promise<readonly SourceRow[]>;
   close(): void;
 }
 
 export interface SourceClaim {
-  /** Names the source and its history. Positions under different identities have nothing to do with each other. */
+  /** Names the source and its history. */
   readonly identity: string;
+  /**
+   * The position at which this history has branched off from that of the known identity, as after a promotion. With null, positions under
+   * different identities have nothing to do with each other.
+   */
+  readonly forkedAt: number | null;
   /** The position from which the source has all transactions; null if it keeps none. */
   readonly keptFrom: number | null;
   readonly end: number;
@@ -136,7 +176,9 @@ export interface SourceSession {
   claim(knownIdentity: string | null): Promise<SourceClaim>;
   /** Has the source forget what it keeps, and keep all transactions from the returned position on. */
   renew(): Promise<number>;
-  /** Has the source give the changes of each topic, where it may, and tells their state by name. It comes after `claim`. */
+  /** Has the source forget the transactions before this position, and keep the later ones. */
+  skipTo(position: number): Promise<void>;
+  /** Has the source give the changes of each topic, where it may, and tells their state by name. It comes after `claim`, one at a time. */
   inspect(): Promise<ReadonlyMap<string, Inspection>>;
   /** Streams the transactions from `from` on, for the topics as they were last inspected. `confirmed` is the first position to confirm. */
   stream(positions: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream;
@@ -156,5 +198,5 @@ export interface IntakeSource {
   /** Tells people where the source is. It has no secret. */
   readonly label: string;
   /** Returns at once. The first call of the session connects. */
-  open(topics: readonly FollowedTopic[], clusterId: string): SourceSession;
+  open(topics: readonly SessionTopic[], clusterId: string): SourceSession;
 }

@@ -2,6 +2,7 @@ import type { FollowedTopic, OutletTopic, TidelineError } from '#kernel';
 import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
 import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
+import { keyWarningsOf } from './key-checks.js';
 import { outletProblemsOf } from './outlet-checks.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf } from './table-shapes.js';
@@ -49,9 +50,10 @@ const followingFindingsOf = async (
 ): Promise<DatabaseFinding[]> => {
   const { url, slot, topics } = check;
   if (topics.length === 0) return [];
-  const ofServer = (await serverProblemsOf(connection, slot)).map(({ stopsCopies = false, ...problem }) => ({
-    ...problem,
-    stops: problem.stops || stopsCopies,
+  const ofServer = (await serverProblemsOf(connection, slot)).map(({ detail, sql, stops, stopsCopies = false }) => ({
+    detail,
+    sql,
+    stops: stops || stopsCopies,
   }));
   // Only an attempt shows whether the server has a sender left, and whether a proxy passes such a connection on.
   if (!ofServer.some(({ stops }) => stops)) {
@@ -70,6 +72,7 @@ const followingFindingsOf = async (
     ...[...ofServer, ...(await slotProblemsOf(connection, check))].map((problem) => ({ ...problem, topic: null })),
     ...shapes.flatMap(({ topic, problems }) => problems.map((each) => ({ ...each, stops: true, topic: topic.name }))),
     ...ofFields,
+    ...(await keyWarningsOf(connection, shapes)).map((warning) => ({ ...warning, sql: null, stops: false })),
   ];
 };
 

@@ -15,16 +15,21 @@ const CONFLICTS = new Set(['23503', '23505', '23P01']);
 const DUPLICATES = new Set(['23505', '42P06', '42P07', '42710']);
 
 /**
- * Whether the team has made the database read-only. `ALTER SYSTEM` reaches an open session, but `ALTER DATABASE` and `ALTER ROLE` do not.
- * So the catalog is asked what a new session would get, where a role's setting overrides that of the database.
+ * Whether the team has made the database read-only. `ALTER SYSTEM` reaches an open session, but `ALTER DATABASE` does not.
+ * So the catalog is asked what a new session would get, where a role with a setting of its own is exempt.
  */
 const IS_FROZEN = `(current_setting('transaction_read_only')::bool or (
-  select split_part(setting, '=', 2) from pg_db_role_setting, unnest(setconfig) setting
+  select setrole = 0 and split_part(setting, '=', 2)::bool from pg_db_role_setting, unnest(setconfig) setting
   where starts_with(setting, 'default_transaction_read_only=') and setrole in (0, to_regrole(quote_ident(session_user))::oid)
     and setdatabase in (0, (select oid from pg_database where datname = current_database()))
-  order by setrole desc, setdatabase desc limit 1)::bool is true)`;
+  order by setrole desc, setdatabase desc limit 1) is true)`;
 const FROZEN =
   'the database is read-only, because default_transaction_read_only is on. The outlet goes on by itself once that setting is off for its role';
+
+/** A role that only reads by default is no freeze. It was granted the outlet's table on purpose. */
+const LIFT_DEFAULT_OF_ROLE = `
+  select set_config(name, 'off', false) from pg_settings
+  where current_setting('transaction_read_only')::bool and name = 'default_transaction_read_only' and source in ('user', 'database user')`;
 
 const SERVER_STATE = `select pg_is_in_recovery() is_standby, ${IS_FROZEN} is_frozen`;
 
@@ -143,6 +148,7 @@ export class PostgresOutletWriter implements OutletWriter {
   }
 
   private async requireWritable(connection: PostgresConnection): Promise<void> {
+    await this.watched(connection.rows(LIFT_DEFAULT_OF_ROLE));
     const [{ is_standby, is_frozen }] = await this.watched(connection.rows(SERVER_STATE));
     if (is_standby !== 't' && is_frozen !== 't') return;
     const reason = new TidelineError('not-ready', is_standby === 't' ? 'the server is a standby' : FROZEN);

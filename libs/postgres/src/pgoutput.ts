@@ -16,6 +16,8 @@
  * Names end with a zero byte. Times are microseconds since 2000.
  */
 
+import { textOfBytes } from './table-rows.js';
+
 const EPOCH_MS = Date.UTC(2000, 0, 1);
 const DATA_HEAD_BYTES = 25;
 const FEEDBACK_BYTES = 34;
@@ -24,24 +26,28 @@ export interface Relation {
   readonly oid: number;
   readonly schema: string;
   readonly name: string;
-  readonly columns: readonly { readonly name: string; readonly type: number }[];
+  /** `isIdentity` says that the column is a part of the replica identity. */
+  readonly columns: readonly { readonly name: string; readonly type: number; readonly isIdentity: boolean }[];
 }
 
 /** Undefined stands for a large value that an update has not changed. */
 export type StreamedTuple = (string | null | undefined)[];
 
+/** A promise says that the listener has to ask the server first. The next message must wait for it. */
+export type Taken = void | Promise<void>;
+
 export interface PgoutputListener {
   keepalive(end: number, wantsAnswer: boolean): void;
-  begin(position: number, time: number): void;
+  begin(position: number, time: number, xid: number): void;
   commit(end: number): void;
   relation(relation: Relation): void;
   /** Returns false if the table's rows need not be decoded. */
   follows(oid: number): boolean;
   /** `former` is null for an insert, and for an update of a table with the default identity that keeps the key. */
-  row(oid: number, row: StreamedTuple | null, former: StreamedTuple | null, isInsert: boolean): void;
+  row(oid: number, row: StreamedTuple | null, former: StreamedTuple | null, isInsert: boolean): Taken;
   truncate(oid: number): void;
   /** `position` is null within a transaction. */
-  message(prefix: string, content: string, position: number | null): void;
+  message(prefix: string, content: Buffer, position: number | null): Taken;
 }
 
 export const lsnOf = (text: string): number => {
@@ -68,14 +74,14 @@ export class PgoutputDecoder {
 
   constructor(private readonly listener: PgoutputListener) {}
 
-  decode(message: Buffer): void {
+  decode(message: Buffer): Taken {
     const { listener } = this;
     [this.bytes, this.at] = [message, 0];
     if (this.letter() === 'k') return listener.keepalive(this.u64(), message.at(-1) === 1);
     this.at = DATA_HEAD_BYTES;
     const kind = this.letter();
     if (kind === 'I' || kind === 'U' || kind === 'D') return this.row(kind);
-    if (kind === 'B') return listener.begin(this.u64(), EPOCH_MS + Math.floor(this.u64() / 1000));
+    if (kind === 'B') return listener.begin(this.u64(), EPOCH_MS + Math.floor(this.u64() / 1000), this.u32());
     if (kind === 'C') return listener.commit(this.skip(9).u64());
     if (kind === 'R') return listener.relation(this.relation());
     if (kind === 'M') return this.message();
@@ -84,13 +90,13 @@ export class PgoutputDecoder {
     for (this.skip(1); count > 0; count--) listener.truncate(this.u32());
   }
 
-  private row(kind: 'I' | 'U' | 'D'): void {
+  private row(kind: 'I' | 'U' | 'D'): Taken {
     const oid = this.u32();
     if (!this.listener.follows(oid)) return;
     const isFormer = this.letter() !== 'N';
     const first = this.tuple();
     const row = !isFormer ? first : kind === 'U' ? this.skip(1).tuple() : null;
-    this.listener.row(oid, row, isFormer ? first : null, kind === 'I');
+    return this.listener.row(oid, row, isFormer ? first : null, kind === 'I');
   }
 
   private tuple(): StreamedTuple {
@@ -105,17 +111,17 @@ export class PgoutputDecoder {
   private relation(): Relation {
     const [oid, schema, name] = [this.u32(), this.name(), this.name()];
     const columns = Array.from({ length: this.skip(1).u16() }, () => {
-      const column = { name: this.skip(1).name(), type: this.u32() };
+      const column = { isIdentity: this.bytes[this.at++] === 1, name: this.name(), type: this.u32() };
       this.skip(4);
       return column;
     });
     return { oid, schema, name, columns };
   }
 
-  private message(): void {
+  private message(): Taken {
     const isTransactional = this.bytes[this.at++] === 1;
     const position = this.u64();
-    this.listener.message(this.name(), this.text(this.u32()), isTransactional ? null : position);
+    return this.listener.message(this.name(), this.bytes.subarray(this.skip(4).at), isTransactional ? null : position);
   }
 
   private skip(bytes: number): this {
@@ -140,7 +146,7 @@ export class PgoutputDecoder {
   }
 
   private text(length: number): string {
-    return this.bytes.toString('utf8', this.at, this.skip(length).at);
+    return textOfBytes(this.bytes, this.at, this.skip(length).at);
   }
 
   private name(): string {

@@ -1,21 +1,27 @@
-import { TidelineError, pause, toTidelineError, type Clock, type Scheduler } from '#kernel';
-import type { ChangeSink, ChangeStream, FollowedTopic, Inspection, IntakeSource } from '#kernel';
+import { TidelineError, pause, type Clock, type Scheduler } from '#kernel';
+import type { ChangeSink, ChangeStream, Inspection, IntakeSource, SessionTopic } from '#kernel';
 import type { SourceClaim, SourceEnd, SourceFigures, SourceSession, TableSnapshot } from '#kernel';
-import { PostgresConnection, labelOf, quotedName, quotedTable, quotedText } from './connection.js';
+import { PostgresConnection, labelOf, quotedName, quotedTable, sqlStateOf } from './connection.js';
 import { LogEnd } from './log-end.js';
-import { PgoutputDecoder, feedbackOf, lsnOf, lsnText } from './pgoutput.js';
+import { lsnOf } from './pgoutput.js';
 import { Publication } from './publication.js';
 import { ReplicationSlot } from './replication-slot.js';
-import { APPLICATION_PREFIX, serverProblemsOf } from './server-checks.js';
-import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
-import { tableShapesOf, textOfProblem, type TableShape } from './table-shapes.js';
+import { ReplicationStream } from './replication-stream.js';
+import { APPLICATION_PREFIX, serverProblemsOf, type ServerProblem } from './server-checks.js';
+import { StreamLookups, type Encoding } from './stream-lookups.js';
+import { TableInspector } from './table-inspector.js';
+import { tableShapesOf, textOfProblem } from './table-shapes.js';
 import { CopiedTable } from './table-snapshot.js';
-import { TopicChanges } from './topic-changes.js';
 
 /** PostgreSQL cuts longer names. */
 const APPLICATION_CHARS_MAX = 63;
-/** A statement that waits for a lock may make the team's statements wait behind it. The commits need no standby. */
-const CATALOG_SETTINGS = { lock_timeout: '200ms', synchronous_commit: 'local', jit: 'off' };
+/** A statement that waits for a lock may make the team's statements wait behind it. The commits need no standby. Planning a query of the catalog takes longer than running it. */
+const CATALOG_SETTINGS = {
+  lock_timeout: '200ms',
+  synchronous_commit: 'local',
+  jit: 'off',
+  plan_cache_mode: 'force_generic_plan',
+};
 /** A shutdown of the server waits for each stream's confirmation, so the stream of a node that has stopped answering must end soon. */
 const STREAM_SETTINGS = { lock_timeout: '0', wal_sender_timeout: '10s' };
 /** The server ends the copy of a node that has stopped reading, which frees the table. */
@@ -24,8 +30,12 @@ const COPY_SETTINGS = { lock_timeout: '0', idle_in_transaction_session_timeout: 
 const WATCH_EVERY_MS = 100;
 /** A wait for open transactions is reported after this many looks. */
 const LOOKS_UNREPORTED = 10;
-/** A server that shuts down asks for an answer as soon as it has the last one. */
-const ANSWER_DELAY_MS = 5;
+const STREAM_POLL_MS = 2;
+const UNDEFINED_FILE = '58P01';
+
+const SERVER = `
+  select current_setting('server_version_num') as version, getdatabaseencoding() as encoding,
+    pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) char_bytes`;
 
 const LOCKS = `
   select array_to_string(pg_blocking_pids($1), ', ') awaited,
@@ -49,7 +59,7 @@ type Identity = [
   user: string,
 ];
 
-/** A session has one connection for the catalog, one for the log's end, one for the stream, and one for each copy. */
+/** A session has one connection for the catalog, one for the log's end, one for the stream, and one while it copies a table or alters the publication. */
 class PostgresSession implements SourceSession {
   readonly ended: Promise<Error>;
   holdup: string | null = null;
@@ -62,93 +72,97 @@ class PostgresSession implements SourceSession {
   private readonly publication: Publication;
   private replication: PostgresConnection | null = null;
   private logEnd: LogEnd | null = null;
-  private inspected: { readonly shapes: readonly TableShape[]; readonly stamp: string } = { shapes: [], stamp: '' };
-  private lastInspection: Promise<unknown> = Promise.resolve();
+  private readonly inspector: TableInspector;
+  private server!: { readonly version: number; readonly encoding: Encoding };
 
   constructor(
     private readonly options: PostgresSourceOptions,
-    private readonly topics: readonly FollowedTopic[],
+    private readonly topics: readonly SessionTopic[],
     clusterId: string,
   ) {
     this.ended = new Promise((resolve) => (this.resolveEnd = resolve));
     this.application = `${APPLICATION_PREFIX}${clusterId}`.slice(0, APPLICATION_CHARS_MAX);
     this.catalog = this.needed(this.connect({ settings: CATALOG_SETTINGS }));
     this.slot = new ReplicationSlot(this.catalog, options.slot, this.application);
-    this.publication = new Publication(this.catalog, options.slot);
+    this.publication = this.publicationNamed(options.slot);
+    this.inspector = new TableInspector(this.catalog, this.publication, topics);
   }
 
   async claim(knownIdentity: string | null): Promise<SourceClaim> {
     const { catalog, slot, publication, topics } = this;
-    const problems =
-      topics.length === 0 ? [] : (await serverProblemsOf(catalog, slot.name)).filter(({ stops }) => stops);
-    if (problems.length > 0) throw new TidelineError('not-ready', problems.map(textOfProblem).join(' · '));
-    this.replication = this.needed(this.connect({ isReplication: true, settings: STREAM_SETTINGS }));
+    if (topics.length > 0) await this.checkServer();
+    const [{ version, encoding, char_bytes }] = await catalog.rows(SERVER);
+    this.server = { version: Number(version), encoding: { name: encoding!, isSingleByte: char_bytes === '1' } };
+    this.replication = this.needed(await this.connectForRows(STREAM_SETTINGS));
     const [{ systemid, dbname, timeline, xlogpos }] = await this.replication.rows('IDENTIFY_SYSTEM');
-    const [system, database, knownSlot, , , user] = JSON.parse(knownIdentity ?? '[]') as Partial<Identity>;
+    const known = JSON.parse(knownIdentity ?? '[]') as Partial<Identity>;
+    const [system, database, knownSlot, knownTimeline, knownPublication, user] = known;
+    const found = await publication.describe();
     const isKnownServer = system === systemid && database === dbname;
-    const keptFrom = await slot.claim(isKnownServer && knownSlot === slot.name);
+    const hasSameNames = database === dbname && knownSlot === slot.name && user === this.application;
+    // `pg_upgrade` gives the server a new id. It keeps the publication's comment, and from version 17 on the slot.
+    const isUpgraded = hasSameNames && !isKnownServer && found?.comment === this.application;
+    const keptFrom = await slot.claim((isKnownServer && knownSlot === slot.name) || isUpgraded);
     // The cluster whose backup this one was restored from may still need its slot.
     if (isKnownServer && knownSlot !== slot.name && user === this.application) await this.releaseFormer(knownSlot!);
-    const published = topics.length === 0 ? await publication.oid() : await publication.ensure();
+    const published =
+      topics.length === 0 ? (found?.oid ?? null) : await publication.ensure(this.application, this.server.version);
     const identity: Identity = [systemid!, dbname!, slot.name, timeline!, published, this.application];
-    return { identity: JSON.stringify(identity), keptFrom, end: lsnOf(xlogpos!) };
+    const isPromoted =
+      hasSameNames && isKnownServer && published === knownPublication && Number(timeline) > Number(knownTimeline);
+    const forkedAt = isPromoted
+      ? await this.endOfTimeline(knownTimeline!, Number(timeline))
+      : isUpgraded
+        ? keptFrom
+        : null;
+    return { identity: JSON.stringify(identity), forkedAt, keptFrom, end: lsnOf(xlogpos!) };
   }
 
   async renew(): Promise<number> {
     const connection = this.replication!;
     await this.slot.drop();
     const [{ pid }] = await connection.rows('select pg_backend_pid() pid');
+    // With FAILOVER, a standby that has `sync_replication_slots` keeps a copy of the slot.
+    const options = this.server.version >= 170_000 ? "(SNAPSHOT 'nothing', FAILOVER)" : 'NOEXPORT_SNAPSHOT';
     const created = connection.rows(
-      `CREATE_REPLICATION_SLOT ${quotedName(this.slot.name)} LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
+      `CREATE_REPLICATION_SLOT ${quotedName(this.slot.name)} LOGICAL pgoutput ${options}`,
     );
     void this.watch(connection, pid!, created, 'the new slot');
     return lsnOf((await created)[0]['consistent_point']!);
   }
 
-  inspect(): Promise<ReadonlyMap<string, Inspection>> {
-    const inspected = this.lastInspection.then(async () => {
-      // The stamp is older than the shapes, so a change between the two is found by the next question.
-      const [{ stamp }] = await this.catalog.rows(`select ${STAMP_OF_TABLES} stamp`, namesOf(this.tables));
-      const shapes = await this.publication.follow(this.topics);
-      this.inspected = { shapes, stamp: stamp! };
-      return new Map(this.topics.map((topic) => [topic.name, inspectionOf(topic, shapes)]));
-    });
-    this.lastInspection = inspected.catch(() => undefined);
-    return inspected;
+  skipTo(position: number): Promise<void> {
+    return this.slot.advance(position);
   }
 
-  stream({ from, confirmed }: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream {
-    const { options, topics, slot } = this;
-    let position = confirmed;
-    const confirm = (next: number): void => stream.send(feedbackOf((position = Math.max(position, next))));
-    const changes = new TopicChanges({ topics, shapes: this.inspected.shapes }, sink, () =>
-      options.scheduler.after(ANSWER_DELAY_MS, () => confirm(0)),
-    );
-    const decoder = new PgoutputDecoder(changes);
-    const settings = `proto_version '1', messages 'true', publication_names ${quotedText(quotedName(slot.name))}`;
-    const stream = this.replication!.copyBoth(
-      `START_REPLICATION SLOT ${quotedName(slot.name)} LOGICAL ${lsnText(from)} (${settings})`,
-      (message) => {
-        try {
-          decoder.decode(message);
-        } catch (thrown) {
-          this.close(toTidelineError(thrown));
-        }
-      },
-    );
-    this.logEnd = new LogEnd(this.needed(this.connect({ settings: CATALOG_SETTINGS })), this.tables, changes, options);
-    return { pause: stream.pause, resume: stream.resume, confirm };
+  inspect(): Promise<ReadonlyMap<string, Inspection>> {
+    return this.inspector.inspect();
+  }
+
+  stream(positions: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream {
+    const { options, inspector } = this;
+    const { slot, scheduler } = options;
+    const lookups = new StreamLookups(this.catalog, this.server.encoding, scheduler);
+    const stream = new ReplicationStream(this.replication!, { slot, scheduler, inspector, lookups, sink }, positions);
+    this.logEnd = new LogEnd(this.needed(this.connect({ settings: CATALOG_SETTINGS })), stream.changes, options);
+    inspector.untilStreamed = async () => {
+      const { position } = await this.end();
+      while (stream.changes.reached < position && stream.isFlowing && !this.isClosed)
+        await pause(scheduler, STREAM_POLL_MS);
+    };
+    return stream;
   }
 
   async end(): Promise<SourceEnd> {
-    const { position, stamp } = await this.logEnd!.ask();
-    return { position, isInspected: stamp === this.inspected.stamp };
+    const { last } = this.inspector;
+    const { position, stamp } = await this.logEnd!.ask(last.watched);
+    return { position, isInspected: stamp === last.stamp };
   }
 
   async snapshot(name: string): Promise<TableSnapshot> {
-    const shape = this.inspected.shapes.find(({ topic }) => topic.name === name)!;
+    const { shape, baseline } = this.inspector.tableOf(name)!;
     const { topic } = shape;
-    const connection = this.connect({ isReplication: true, settings: COPY_SETTINGS });
+    const connection = await this.connectForRows(COPY_SETTINGS);
     try {
       const [{ pid }] = await connection.rows('select pg_backend_pid() pid');
       void this.watch(connection, pid!, connection.ended, `the copy of table ${topic.origin}`);
@@ -160,7 +174,9 @@ class PostgresSession implements SourceSession {
       // A table that was rewritten after the snapshot looks empty in it. With this lock, it cannot be rewritten any more.
       await connection.rows(`select from ${quotedTable(topic.origin)} limit 0`);
       const [now] = await tableShapesOf(this.catalog, this.slot.name, [topic]);
-      if (now.fingerprint === null || now.fingerprint !== shape.fingerprint)
+      const files = new Map(now.table?.parts.map(({ oid, file }) => [oid, file]));
+      const isRewritten = shape.table!.parts.some(({ oid, file }) => files.get(oid) !== file);
+      if (isRewritten || (await this.inspector.compare(now, 0)).baseline?.fingerprint !== baseline!.fingerprint)
         throw new TidelineError('not-ready', 'the table has changed');
       return new CopiedTable(connection, shape, lsnOf(point!));
     } catch (thrown) {
@@ -169,8 +185,12 @@ class PostgresSession implements SourceSession {
     }
   }
 
-  figures(): Promise<SourceFigures> {
-    return this.slot.figures();
+  async figures(): Promise<SourceFigures> {
+    const ofServer = (await this.checkServer()).flatMap(({ code, ...problem }) =>
+      code === undefined ? [] : { code, detail: textOfProblem(problem) },
+    );
+    const figures = await this.slot.figures();
+    return { ...figures, warnings: [...ofServer, ...figures.warnings] };
   }
 
   async release(): Promise<void> {
@@ -184,8 +204,38 @@ class PostgresSession implements SourceSession {
     for (const connection of this.connections) connection.close(reason);
   }
 
-  private get tables(): string[] {
-    return this.topics.filter(({ kind }) => kind !== 'messages').map(({ origin }) => origin);
+  /** Returns the warnings. @throws (rejects) TidelineError if the server cannot be followed, or would take harm from that */
+  private async checkServer(): Promise<ServerProblem[]> {
+    const problems = await serverProblemsOf(this.catalog, this.slot.name);
+    const stopping = problems.filter(({ stops }) => stops);
+    if (stopping.length > 0) throw new TidelineError('not-ready', stopping.map(textOfProblem).join(' · '));
+    return problems;
+  }
+
+  /** Returns the position at which the present timeline's history leaves an earlier one, or null if it does not descend from it. */
+  private async endOfTimeline(earlier: string, present: number): Promise<number | null> {
+    const [{ content }] = await this.replication!.rows(`TIMELINE_HISTORY ${present}`).catch((error: unknown) => {
+      if (sqlStateOf(error) === UNDEFINED_FILE) return [{ content: '' }];
+      throw error;
+    });
+    const [, end] =
+      content!
+        .split('\n')
+        .map((line) => line.split('\t'))
+        .find(([timeline]) => timeline === earlier) ?? [];
+    return end === undefined ? null : lsnOf(end);
+  }
+
+  private publicationNamed(name: string): Publication {
+    const connect = (): PostgresConnection => this.connect({ settings: CATALOG_SETTINGS });
+    return new Publication({ catalog: this.catalog, clock: this.options.clock, connect }, name);
+  }
+
+  /** A database in SQL_ASCII would end the stream at any byte that is not UTF-8. So it sends its bytes as they are, and `textOfBytes` checks them. */
+  private async connectForRows(settings: Record<string, string>): Promise<PostgresConnection> {
+    const connection = this.connect({ isReplication: true, settings });
+    if (this.server.encoding.name === 'SQL_ASCII') await connection.rows("SET client_encoding = 'SQL_ASCII'");
+    return connection;
   }
 
   private connect(options: {
@@ -210,7 +260,7 @@ class PostgresSession implements SourceSession {
     const former = new ReplicationSlot(this.catalog, name, this.application);
     await former.claim(true);
     await former.drop();
-    await new Publication(this.catalog, name).drop();
+    await this.publicationNamed(name).drop();
   }
 
   /** Until `done`, reports the processes that the connection waits for, and closes it as soon as a statement of the team waits for it. */
@@ -240,14 +290,6 @@ class PostgresSession implements SourceSession {
     }
   }
 }
-
-const inspectionOf = (topic: FollowedTopic, shapes: readonly TableShape[]): Inspection => {
-  const shape = shapes.find((each) => each.topic === topic);
-  if (shape === undefined) return { fingerprint: 'messages', problem: null, rowsEstimate: null };
-  const { fingerprint, problems, table } = shape;
-  const problem = problems.length === 0 ? null : problems.map(textOfProblem).join(' · ');
-  return { fingerprint, problem, rowsEstimate: topic.kind === 'table' ? (table?.rowsEstimate ?? null) : null };
-};
 
 export const postgresSourceOf = (options: PostgresSourceOptions): IntakeSource => ({
   kind: 'postgres',

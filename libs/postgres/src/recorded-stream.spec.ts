@@ -9,6 +9,8 @@ import { beforeAll, expect, test } from '@jest/globals';
 import type { ChangeSink, FollowedTopic, PartialRow, SourceChange } from '#kernel';
 import type { PostgresConnection } from './connection.js';
 import { PgoutputDecoder } from './pgoutput.js';
+import { StreamLookups } from './stream-lookups.js';
+import { firstBaselineOf } from './table-baseline.js';
 import { tableShapesOf, type TableShape } from './table-shapes.js';
 import { TopicChanges } from './topic-changes.js';
 
@@ -81,14 +83,33 @@ beforeAll(async () => {
 
 /** Returns what the sink gets for the messages. The earlier steps are decoded first, since they have the descriptions of the tables. */
 const replay = (step: string, messages = RECORDING.steps[step]) => {
-  const got = { begun: [] as Moment[], changes: [] as SourceChange[], missed: [] as string[], reached: [] as number[] };
+  const got = {
+    begun: [] as Moment[],
+    changes: [] as SourceChange[],
+    missed: [] as string[],
+    reached: [] as number[],
+    truncated: [] as string[],
+  };
   const sink: ChangeSink = {
     begin: (position, time) => got.begun.push({ position, time }),
     change: (change) => got.changes.push(change),
     miss: (topic, reason) => got.missed.push(`${topic}: ${reason}`),
     reach: (position) => got.reached.push(position),
+    truncate: (topic) => got.truncated.push(topic),
+    inspect: () => Promise.reject(new Error('the inspection is newer than all steps')),
+    lose: (reason) => got.missed.push(reason),
   };
-  const decoder = new PgoutputDecoder(new TopicChanges({ topics: TOPICS, shapes }, sink, () => undefined));
+  const tables = shapes.map((shape) => {
+    const baseline = firstBaselineOf(shape, shape.table!);
+    return { shape, baseline, formerPlaces: baseline.places };
+  });
+  const inspector = {
+    topics: TOPICS,
+    last: { tables, position: Infinity, watched: [], stamp: null },
+    emptiedBy: new Map(),
+  };
+  const lookups = new StreamLookups(null as never, { name: 'UTF8', isSingleByte: false }, null as never);
+  const decoder = new PgoutputDecoder(new TopicChanges({ inspector, lookups, sink, answerKeepalive: () => undefined }));
   const earlier = Object.values(RECORDING.steps).slice(0, Object.keys(RECORDING.steps).indexOf(step));
   for (const hex of earlier.flat()) decoder.decode(Buffer.from(hex, 'hex'));
   for (const list of Object.values(got)) list.length = 0;
@@ -192,7 +213,8 @@ test('logical messages with the followed prefix are events, and one that is no J
 test('a truncation is reported for each followed table, and not for an outbox', () => {
   expect(replay('truncate')).toMatchObject({
     changes: [],
-    missed: ['orders: its table was truncated', 'lines: its table was truncated'],
+    missed: [],
+    truncated: ['orders', 'lines'],
   });
 });
 

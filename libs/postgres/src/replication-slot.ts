@@ -1,16 +1,16 @@
 import { TidelineError, roughByteSize, type SourceFigures } from '#kernel';
 import type { PostgresConnection } from './connection.js';
-import { lsnOf } from './pgoutput.js';
-import { APPLICATION_PREFIX, UNBOUNDED_SLOT } from './server-checks.js';
-import { textOfProblem } from './table-shapes.js';
+import { lsnOf, lsnText } from './pgoutput.js';
+import { APPLICATION_PREFIX } from './server-checks.js';
 
 /** Without a limit, a slot is reported from this size on. */
 const LARGE_BYTES = 1024 ** 3;
 const TERMINATION_MS = 5_000;
 
 const HOLDERS = `
-  select slot_name, active_pid, application_name, confirmed_flush_lsn, wal_status
-  from pg_replication_slots left join pg_stat_activity on pid = active_pid
+  select slot_name, active_pid, application_name, confirmed_flush_lsn, database, database = current_database() is_here,
+    wal_status = 'lost' or to_jsonb(s) ->> 'invalidation_reason' is not null is_lost
+  from pg_replication_slots s left join pg_stat_activity on pid = active_pid
   where slot_name = $1 or starts_with(slot_name, $1 || '_copy_') and temporary`;
 
 const FIGURES = `
@@ -18,11 +18,8 @@ const FIGURES = `
     current_setting('max_slot_wal_keep_size') keep_size
   from (values (0)) one left join pg_replication_slots on slot_name = $1`;
 
-const foreign = (slot: string, whose: string): TidelineError =>
-  new TidelineError(
-    'not-ready',
-    `the slot ${slot} ${whose}. Give this cluster its own with --postgres-slot, or drop an abandoned one with: SELECT pg_drop_replication_slot('${slot}');`,
-  );
+const foreign = (slot: string, whose: string, further = ''): TidelineError =>
+  new TidelineError('not-ready', `the slot ${slot} ${whose}. Give this cluster its own with --postgres-slot${further}`);
 
 /** The slot in which PostgreSQL keeps the changes for one cluster. Its name has only letters, digits and underscores. */
 export class ReplicationSlot {
@@ -41,13 +38,23 @@ export class ReplicationSlot {
     const { connection, name, application } = this;
     const holders = await connection.rows(HOLDERS, [name]);
     const own = holders.find(({ slot_name }) => slot_name === name);
-    if (own !== undefined && !isKnown) throw foreign(name, 'exists, and is not of this cluster');
+    if (own !== undefined && own['is_here'] !== 't')
+      throw foreign(
+        name,
+        `belongs to ${own['database'] === null ? 'a standby' : `the database ${own['database']}`} of the same server`,
+      );
     // A backend that is just ending has no name any more.
     const user = own?.['application_name'] ?? application;
     if (user !== application)
       throw foreign(
         name,
         `is in use by ${user.startsWith(APPLICATION_PREFIX) ? 'another cluster' : `process ${own!['active_pid']}`}`,
+      );
+    if (own !== undefined && !isKnown)
+      throw foreign(
+        name,
+        'exists, and is not of this cluster',
+        `. If the slot's cluster is gone, for example because its data folder was deleted, run: SELECT pg_drop_replication_slot('${name}');`,
       );
     const earlier = holders
       .filter(({ application_name }) => application_name === application)
@@ -56,8 +63,12 @@ export class ReplicationSlot {
     // An earlier run may have confirmed more in the meantime.
     const slot =
       earlier.length === 0 ? own : (await connection.rows(HOLDERS, [name])).find(({ slot_name }) => slot_name === name);
-    const confirmed = slot?.['wal_status'] === 'lost' ? null : slot?.['confirmed_flush_lsn'];
+    const confirmed = slot?.['is_lost'] === 't' ? null : slot?.['confirmed_flush_lsn'];
     return confirmed ? lsnOf(confirmed) : null;
+  }
+
+  async advance(position: number): Promise<void> {
+    await this.connection.rows('select pg_replication_slot_advance($1, $2)', [this.name, lsnText(position)]);
   }
 
   async drop(): Promise<void> {
@@ -72,14 +83,8 @@ export class ReplicationSlot {
     const retainedBytes = retained === null ? null : Math.max(0, Number(retained));
     const isLarge = (retainedBytes ?? 0) > (safe === null ? LARGE_BYTES : Math.max(Number(safe), 64 * 1024 ** 2));
     const large = `the slot ${this.name} keeps ${roughByteSize(retainedBytes ?? 0)} of PostgreSQL's log${safe === null ? '' : `, and is lost above ${limit}`}`;
-    const warnings = [
-      limit === '-1' && { code: 'slot-unbounded', detail: textOfProblem(UNBOUNDED_SLOT) },
-      isLarge && {
-        code: 'slot-large',
-        detail: `${large}: the intake is behind or copies a table, or a transaction has been open for long`,
-      },
-    ].filter((warning) => warning !== false);
-    return { end: lsnOf(end!), retainedBytes, warnings };
+    const detail = `${large}: the intake is behind or copies a table, or a transaction has been open for long`;
+    return { end: lsnOf(end!), retainedBytes, warnings: isLarge ? [{ code: 'slot-large', detail }] : [] };
   }
 
   /** `pg_terminate_backend` with a timeout looks only ten times a second, and the backends of a run that has just ended are gone sooner. */

@@ -2,6 +2,8 @@ import { quotedName, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './table-shapes.js';
 
 const VERSION_MIN = 140_000;
+/** The minor releases of May 2025, by major version. Before them, the stream could overlook a change of the catalog. */
+const FIRST_SOUND_MINOR: Readonly<Record<number, number>> = { 14: 18, 15: 13, 16: 9, 17: 5 };
 /** The slots and senders that the proposed SQL adds, for connections that have not ended yet and for backups. */
 const SPARE = 4;
 /** The `application_name` of an intake's connections begins with this. */
@@ -12,6 +14,8 @@ export interface ServerProblem extends DatabaseProblem {
   readonly stops: boolean;
   /** True if the stream may go on, but no table can be copied. */
   readonly stopsCopies?: true;
+  /** The code under which the cluster's status has this warning. Without one, only the dry run shows it. */
+  readonly code?: string;
 }
 
 const SERVER = `
@@ -20,50 +24,98 @@ const SERVER = `
     (select rolreplication or rolsuper from pg_roles where rolname = current_user)
       or exists (select from pg_roles where rolname = 'rds_replication' and pg_has_role(oid, 'member')) may_replicate,
     has_database_privilege(current_database(), 'create') may_create,
-    (select pubinsert and pubupdate and pubdelete and pubtruncate and to_jsonb(p) -> 'pubviaroot' = 'true'
-      from pg_publication p where pubname = $1) publishes_all,
+    exists (select from pg_publication where pubname = $1) has_publication, getdatabaseencoding() as encoding,
+    (select bool_and(has_function_privilege(oid, 'execute')) from pg_proc
+      where proname = 'pg_logical_emit_message' and proargtypes[2] = 'text'::regtype) may_send_messages,
+    (select min(rolname::text) from pg_roles where rolname in ('rds_replication', 'azure_pg_admin', 'cloudsqlsuperuser')) service_role,
     current_setting('max_replication_slots') max_replication_slots, current_setting('max_wal_senders') max_wal_senders,
     (select count(*) from pg_replication_slots where slot_name <> $1 and not temporary) other_slots,
     (select count(*) from pg_stat_replication where not starts_with(application_name, '${APPLICATION_PREFIX}')) other_senders`;
 
-export const creationOf = (publication: string): string =>
-  `CREATE PUBLICATION ${quotedName(publication)} WITH (publish_via_partition_root = true);`;
+/** From version 18 on, the server refuses to update a table whose replica identity has a generated column that is not published. */
+export const creationOf = (publication: string, version: number): string =>
+  `CREATE PUBLICATION ${quotedName(publication)} WITH (publish_via_partition_root = true${version >= 180_000 ? ', publish_generated_columns = stored' : ''});`;
 
-export const UNBOUNDED_SLOT: DatabaseProblem = {
-  detail: "max_slot_wal_keep_size is unlimited, so the slot fills PostgreSQL's disk while Tideline is stopped",
-  sql: "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();",
+/** Whether the stream of this version may overlook a change of a publication that is made while a transaction writes the table. */
+export const isOutdated = (version: number): boolean =>
+  version % 10_000 < (FIRST_SOUND_MINOR[Math.floor(version / 10_000)] ?? 0);
+
+/** A managed service is known by a role of its own. It refuses `ALTER SYSTEM`, and has this parameter in the place of `wal_level`. */
+const LOGICAL_PARAMETER: Readonly<Record<string, string>> = {
+  rds_replication: 'rds.logical_replication = 1',
+  cloudsqlsuperuser: 'cloudsql.logical_decoding = on',
 };
 
-/** Returns what the server, the role and the publication lack, and changes nothing. */
+/** Returns what the server and the role lack, and changes nothing. */
 export const serverProblemsOf = async (connection: PostgresConnection, slot: string): Promise<ServerProblem[]> => {
-  const [server] = await connection.rows(SERVER, [slot]);
+  const [server] = await connection.rows(SERVER, [slot], 'server');
+  const { service_role: service, encoding } = server;
+  const [version, role] = [Number(server['version']), quotedName(server['role']!)];
+  const major = Math.floor(version / 10_000);
   const stop = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: true });
-  const publication = quotedName(slot);
+  const warning = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: false });
+  const ofSetting = (detail: string, setting: string, reload = ''): ServerProblem =>
+    service === null
+      ? warning(detail, `ALTER SYSTEM SET ${setting};${reload}`)
+      : warning(`${detail}. Set ${setting} in the parameters of your database service`);
   const shortageOf = (setting: string, used: string): ServerProblem | false => {
     const needed = Number(server[used]) + 2;
     const detail = `${setting} must leave two for the intake's stream and its copies, which takes a restart of the server`;
-    const sql = `ALTER SYSTEM SET ${setting} = ${needed + SPARE};`;
-    return Number(server[setting]) < needed && { detail, sql, stops: false, stopsCopies: true };
+    return (
+      Number(server[setting]) < needed && { ...ofSetting(detail, `${setting} = ${needed + SPARE}`), stopsCopies: true }
+    );
   };
-  if (Number(server['version']) < VERSION_MIN) return [stop('PostgreSQL must be of version 14 or later')];
+  const unbounded =
+    "max_slot_wal_keep_size is unlimited, so the slot fills PostgreSQL's disk while Tideline is stopped";
+  if (version < VERSION_MIN) return [stop('PostgreSQL must be of version 14 or later')];
   return [
     server['is_standby'] === 't' && stop('the server is a standby, and the intake needs the primary'),
-    server['wal_level'] !== 'logical' &&
-      stop('wal_level must be logical, which takes a restart of the server', "ALTER SYSTEM SET wal_level = 'logical';"),
+    server['wal_level'] !== 'logical' && {
+      ...ofSetting(
+        'wal_level must be logical, which takes a restart of the server',
+        LOGICAL_PARAMETER[service ?? ''] ?? "wal_level = 'logical'",
+      ),
+      stops: true,
+    },
     server['may_replicate'] !== 't' &&
-      stop('the role may not replicate', `ALTER ROLE ${quotedName(server['role']!)} REPLICATION;`),
+      stop(
+        'the role may not replicate',
+        service === 'rds_replication' ? `GRANT rds_replication TO ${role};` : `ALTER ROLE ${role} REPLICATION;`,
+      ),
     server['standbys']!.includes('*') &&
       stop("synchronous_standby_names has *, so the database's commits would wait for the intake: name the standbys"),
-    server['publishes_all'] === null &&
+    server['has_publication'] !== 't' &&
       server['may_create'] !== 't' &&
-      stop(`there is no publication ${slot}, and the role may not create it`, creationOf(slot)),
-    server['publishes_all'] === 'f' &&
-      stop(
-        `the publication ${slot} leaves out changes`,
-        `ALTER PUBLICATION ${publication} SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = true);`,
-      ),
+      stop(`there is no publication ${slot}, and the role may not create it`, creationOf(slot, version)),
     shortageOf('max_replication_slots', 'other_slots'),
     shortageOf('max_wal_senders', 'other_senders'),
-    server['keep_size'] === '-1' && { ...UNBOUNDED_SLOT, stops: false },
+    // Azure does not let its customers change this setting, so a problem in the status would never end.
+    server['keep_size'] === '-1' &&
+      (service === 'azure_pg_admin'
+        ? warning(`${unbounded}. Set an alert on the server's storage`)
+        : {
+            ...ofSetting(unbounded, "max_slot_wal_keep_size = '10GB'", ' SELECT pg_reload_conf();'),
+            code: 'slot-unbounded',
+          }),
+    isOutdated(version) && {
+      ...warning(
+        `PostgreSQL ${major}.${version % 10_000} can stream wrong or no changes of a table after somebody has altered the publication or an enum while that table was written. Upgrade the server to version ${major}.${FIRST_SOUND_MINOR[major]} or later`,
+      ),
+      code: 'postgres-outdated',
+    },
+    server['may_send_messages'] !== 't' &&
+      warning(
+        'the role may not call pg_logical_emit_message, so a default read beside an open transaction waits for wal_writer_delay',
+        `GRANT EXECUTE ON FUNCTION pg_logical_emit_message(boolean, text, text${major >= 17 ? ', boolean' : ''}) TO ${role};`,
+      ),
+    encoding === 'SQL_ASCII'
+      ? warning(
+          'the encoding SQL_ASCII takes any byte. A row is left out and reported if a declared column is not UTF-8',
+        )
+      : encoding !== 'UTF8' &&
+        encoding !== 'LATIN1' &&
+        warning(
+          `the encoding ${encoding} may have characters that UTF-8 lacks. PostgreSQL cannot stream past one, so all tables are then copied again, and events have a gap`,
+        ),
   ].filter((problem) => problem !== false);
 };

@@ -1,8 +1,8 @@
-import { createHash } from 'node:crypto';
 import type { FollowedField, FollowedTopic } from '#kernel';
 import { toJsonOf } from './column-json.js';
 import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
-import { catalogTablesOf, type CatalogTable, type Column } from './table-catalog.js';
+import { catalogTablesOf, type CatalogTable, type Column, type UniqueIndex } from './table-catalog.js';
+import { harmOf, keyIndexOf, keyProblemOf } from './replica-identity.js';
 import type { RowField } from './table-rows.js';
 
 /** Something that is wrong in the database. `sql` mends it, if a statement can; the owner or a superuser runs that. */
@@ -19,12 +19,12 @@ export interface TableShape {
   /** These two are complete only without problems. */
   readonly fields: readonly (RowField & { readonly column: Column })[];
   readonly keys: readonly Column[];
+  /** The index that has the columns of the key. */
+  readonly keyIndex: UniqueIndex | null;
   /** A table that is not published yet is no problem if this role can publish it. */
   readonly problems: readonly DatabaseProblem[];
   /** Whether the team's updates and deletions go on while the table is published. */
   readonly mayBePublished: boolean;
-  /** Null while the table is not published, and for the rows of a table that has a problem. */
-  readonly fingerprint: string | null;
 }
 
 export const textOfProblem = ({ detail, sql }: DatabaseProblem): string =>
@@ -54,16 +54,36 @@ const publishingProblemOf = (table: CatalogTable, quoted: string): DatabaseProbl
   if (table.kind !== 'r' && table.kind !== 'p') return problem('is a view or a foreign table, which log no changes');
   if (!table.isLogged) return problem('is unlogged', `ALTER TABLE ${quoted} SET LOGGED;`);
   if (table.isPartition) return problem('is a partition: follow the table that it is a partition of');
-  if (table.mayMissPartitions)
+  // A stream of version 14 that has passed over a table's rows goes on doing so after that table has become a published partition.
+  if (table.kind === 'p' && table.serverVersion < 150_000)
     return problem(
       'is partitioned, which needs PostgreSQL 15: version 14 can omit the changes of an attached partition',
     );
-  if (table.keys === null) return problem('needs a primary key that is not deferrable');
-  if (table.logsKeys) return null;
-  return problem(
-    'and its partitions need the default or the full replica identity',
-    `ALTER TABLE ${quoted} REPLICA IDENTITY DEFAULT;`,
-  );
+  return harmOf(table);
+};
+
+/** Returns why the stream would lack changes of a published table. */
+const streamingProblemsOf = (table: CatalogTable, origin: string, publication: string): DatabaseProblem[] => {
+  const unlogged = table.parts.filter(({ isLeaf, isLogged, link }) => isLeaf && !isLogged && link !== '');
+  return [
+    table.hasHeirs && {
+      detail:
+        'has tables that inherit from it, whose rows would be missing: detach them with NO INHERIT, or make them partitions',
+      sql: null,
+    },
+    unlogged.length > 0 && {
+      detail: `has the unlogged partition ${unlogged[0].quoted}, whose changes PostgreSQL does not stream`,
+      sql: unlogged.map(({ quoted }) => `ALTER TABLE ${quoted} SET LOGGED;`).join(' '),
+    },
+    table.isFiltered && {
+      detail: `has a row filter or a column list in the publication ${publication}: add it without them, and use postgres.where instead`,
+      sql: `${removalOf(publication, quotedTable(origin))} ${additionOf(publication, origin)}`,
+    },
+    table.lacksChanges && {
+      detail: `cannot be followed, since the publication ${publication} leaves out changes`,
+      sql: `ALTER PUBLICATION ${quotedName(publication)} SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = true);`,
+    },
+  ].filter((problem) => problem !== false);
 };
 
 interface Role {
@@ -104,20 +124,24 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
     sql,
   });
   if (table === null) {
-    const problems = [named({ detail: 'does not exist', sql: null })];
-    return { topic, table, fields: [], keys: [], problems, mayBePublished: false, fingerprint: null };
+    const hint = /^"|"$/.test(topic.origin)
+      ? ': write its name without the quotes of SQL, since it keeps its case and spaces anyway'
+      : '';
+    const problems = [named({ detail: `does not exist${hint}`, sql: null })];
+    return { topic, table, fields: [], keys: [], keyIndex: null, problems, mayBePublished: false };
   }
   const problems: DatabaseProblem[] = [];
   const add = (detail: string, sql: string | null = null): void => void problems.push({ detail, sql });
   const unpublishable = publishingProblemOf(table, quotedTable(topic.origin));
-  if (unpublishable !== null) problems.push(unpublishable);
-  if (table.keys === null && table.membership !== null)
+  const keyIndex = topic.kind === 'table' ? keyIndexOf(table) : null;
+  const obstacle = unpublishable ?? (topic.kind === 'table' && keyIndex === null ? keyProblemOf(table) : null);
+  if (obstacle !== null) problems.push(obstacle);
+  if (table.membership !== null && harmOf(table) !== null)
     add(
-      `is in the publication ${publication} without a key, so PostgreSQL may refuse its updates and deletions`,
+      `is still in the publication ${publication}, so PostgreSQL may refuse its updates and deletions`,
       table.membership === 'implied' ? null : removalOf(publication, quotedTable(topic.origin)),
     );
-  if (table.hasHeirs) add('has tables that inherit from it, whose rows would be missing');
-  if (table.isFiltered) add(`has a row filter or a column list in the publication ${publication}: add it without them`);
+  problems.push(...streamingProblemsOf(table, topic.origin, publication));
   const fields = topic.fields.flatMap((field) => {
     const column = columnOf(field, table.columns);
     if (column === undefined)
@@ -126,30 +150,21 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
       );
     return column === undefined ? [] : { name: field.name, column, toJson: toJsonOf(column.base, field.isNumber) };
   });
-  const keys =
-    topic.kind === 'table' ? (table.keys ?? []).map((key) => table.columns.find(({ number }) => number === key)!) : [];
+  const keys = (keyIndex?.columns ?? []).map((key) => table.columns.find(({ number }) => number === key)!);
   const used = [...fields.map(({ column }) => column), ...keys];
-  for (const { name } of new Set(used.filter(({ isGenerated }) => isGenerated)))
+  for (const { name } of new Set(used.filter(({ isStreamed }) => !isStreamed)))
     add(`generates its column ${name}, and PostgreSQL streams no such column: compute it in a view`);
   problems.push(...readingProblemsOf(topic, table, used, role));
-  if (table.membership === null && unpublishable === null && !(role.mayPublish && table.isOwn))
+  if (table.membership === null && obstacle === null && !(role.mayPublish && table.isOwn))
     add(`is not in the publication ${publication}`, additionOf(publication, topic.origin));
-  const ofRows = [
-    table.files,
-    topic.fields,
-    used.map(({ number, name, type, labels }) => [number, name, type, labels]),
-  ];
-  const parts = [table.oid, table.membership, table.isFiltered, topic.kind === 'table' ? ofRows : null];
-  const isGiven = table.membership !== null && (topic.kind !== 'table' || problems.length === 0);
-  const fingerprint = isGiven ? createHash('sha256').update(JSON.stringify(parts)).digest('base64url') : null;
   return {
     topic,
     table,
     fields,
     keys,
+    keyIndex,
     problems: problems.map(named),
     mayBePublished: unpublishable === null,
-    fingerprint,
   };
 };
 

@@ -1,6 +1,6 @@
-import { TidelineError, type TableSnapshot } from '#kernel';
-import { quotedName, quotedTable, type CopyBoth, type PostgresConnection } from './connection.js';
-import { TableRows } from './table-rows.js';
+import { TidelineError, type SourceRow, type TableSnapshot } from '#kernel';
+import type { CopyBoth, PostgresConnection } from './connection.js';
+import { isUnreadable, selectionOf, textOfBytes } from './table-rows.js';
 import type { TableShape } from './table-shapes.js';
 
 /** The socket is paused while this much waits for the reader. */
@@ -8,12 +8,25 @@ const PAGE_BYTES = 256 * 1024;
 const NULL = '\\N';
 const ESCAPES: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 
-type Row = Awaited<ReturnType<TableSnapshot['next']>>[number];
+const TAB = 9;
+
+/** Decodes each column by itself, so that one which is unreadable does not spoil the key. */
+const columnsOf = (bytes: Buffer): string[] => {
+  const texts: string[] = [];
+  for (let start = 0; start < bytes.length;) {
+    const tab = bytes.indexOf(TAB, start);
+    const end = tab < 0 ? bytes.length - 1 : tab;
+    texts.push(textOfBytes(bytes, start, end));
+    start = end + 1;
+  }
+  return texts;
+};
 
 /** Returns the columns of a line of `COPY`'s text format. */
-const tupleOf = (line: string): (string | null)[] => {
-  const texts = line.split('\t');
-  if (!line.includes('\\')) return texts;
+const tupleOf = (bytes: Buffer): (string | null)[] => {
+  const line = textOfBytes(bytes, 0, bytes.length - 1);
+  const texts = isUnreadable(line) ? columnsOf(bytes) : line.split('\t');
+  if (!isUnreadable(line) && !line.includes('\\')) return texts;
   return texts.map((text) =>
     text === NULL ? null : text.replace(/\\(.)/gs, (_, char: string) => ESCAPES[char] ?? char),
   );
@@ -21,7 +34,7 @@ const tupleOf = (line: string): (string | null)[] => {
 
 /** The rows of a table in the snapshot of a connection's open transaction. Unlike a cursor's pages, `COPY` can be paused by bytes. */
 export class CopiedTable implements TableSnapshot {
-  private page: Row[] = [];
+  private page: SourceRow[] = [];
   private pageBytes = 0;
   private end: 'complete' | Error | null = null;
   private wake: () => void = () => undefined;
@@ -29,18 +42,13 @@ export class CopiedTable implements TableSnapshot {
 
   constructor(
     private readonly connection: PostgresConnection,
-    { topic, fields, keys }: TableShape,
+    shape: TableShape,
     readonly position: number,
   ) {
-    const columns = [...new Set([...fields.map(({ column }) => column.name), ...keys.map(({ name }) => name)])];
-    const rows = new TableRows(fields, {
-      fields: fields.map(({ column }) => columns.indexOf(column.name)),
-      keys: keys.map(({ name }) => columns.indexOf(name)),
-    });
-    const sql = `COPY (select ${columns.map(quotedName).join(', ')} from ${quotedTable(topic.origin)}) TO STDOUT`;
-    this.copy = connection.copyBoth(sql, (line) => {
-      const tuple = tupleOf(line.toString('utf8', 0, line.length - 1));
-      this.page.push({ key: rows.keyOf(tuple)!, value: rows.valueOf(tuple) });
+    const { sql, rows } = selectionOf(shape);
+    this.copy = connection.copyBoth(`COPY (${sql}) TO STDOUT`, (line) => {
+      const tuple = tupleOf(line);
+      this.page.push({ key: rows.keyOf(tuple) ?? '', value: rows.flawOf(tuple) ?? rows.valueOf(tuple) });
       if ((this.pageBytes += line.length) < PAGE_BYTES) return;
       this.copy.pause();
       this.wake();
@@ -52,7 +60,7 @@ export class CopiedTable implements TableSnapshot {
     this.copy.completed.then(() => ended('complete'), ended);
   }
 
-  async next(): Promise<readonly Row[]> {
+  async next(): Promise<readonly SourceRow[]> {
     while (this.end === null && this.pageBytes < PAGE_BYTES)
       await new Promise<void>((resolve) => (this.wake = resolve));
     if (this.end instanceof Error) throw this.end;

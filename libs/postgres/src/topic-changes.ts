@@ -1,52 +1,16 @@
-import { exactJson, exactText, scalarText, type ChangeSink, type FollowedTopic, type SourceChange } from '#kernel';
-import { OID } from './column-json.js';
+import { exactJson, exactText, scalarText, type ChangeSink, type SourceChange } from '#kernel';
 import { tableNameOf } from './connection.js';
-import type { PgoutputListener, Relation, StreamedTuple } from './pgoutput.js';
-import { TableRows } from './table-rows.js';
-import { columnOf, type TableShape } from './table-shapes.js';
+import type { PgoutputListener, Relation, StreamedTuple, Taken } from './pgoutput.js';
+import { TableTaker, outboxTakerOf, type RowTaker, type StreamedRow } from './row-takers.js';
+import type { StreamLookups } from './stream-lookups.js';
+import type { Inspected, TableInspector } from './table-inspector.js';
 
-/** Takes the rows of one relation for one topic. */
-type RowTaker = (row: StreamedTuple | null, former: StreamedTuple | null, isInsert: boolean) => void;
-
-const tableTakerOf = (
-  { topic: { name: topic }, fields, keys }: TableShape,
-  { columns }: Relation,
-  sink: ChangeSink,
-): RowTaker => {
-  const placeOf = (wanted: { readonly name: string; readonly type: number }): number =>
-    columns.findIndex(({ name, type }) => name === wanted.name && type === wanted.type);
-  const places = { fields: fields.map(({ column }) => placeOf(column)), keys: keys.map(placeOf) };
-  if ([...places.fields, ...places.keys].includes(-1)) return () => sink.miss(topic, 'its columns have changed');
-  const rows = new TableRows(fields, places);
-  return (row, former) => {
-    // A former row has every large value, and a former key those of the key. Its other columns are null, which no large value is.
-    if (row !== null && former !== null)
-      for (let i = 0; i < row.length; i++) if (row[i] === undefined) row[i] = former[i] ?? undefined;
-    const key = row && rows.keyOf(row);
-    const formerKey = former === null ? key : rows.keyOf(former);
-    if (formerKey === null || (row !== null && key === null)) return sink.miss(topic, 'its key has changed');
-    // The new row comes first, since it may be completed from the former one.
-    if (row !== null) sink.change({ topic, key, value: rows.updateOf(row, formerKey) });
-    if (formerKey !== key) sink.change({ topic, key: formerKey, value: null });
-  };
-};
-
-const outboxTakerOf = (
-  { name: topic, fields, origin }: FollowedTopic,
-  { columns }: Relation,
-  sink: ChangeSink,
-): RowTaker => {
-  const [key, type, value] = fields.map((field) => columns.indexOf(columnOf(field, columns)!));
-  return (row, _former, isInsert) => {
-    if (!isInsert) return;
-    if ([key, type, value].includes(-1))
-      return sink.miss(topic, `table ${origin} lacked a column when a row was inserted`);
-    const text = row![value] ?? 'null';
-    const isBytes = columns[value].type === OID.bytea && text !== 'null';
-    const json = isBytes ? Buffer.from(text.slice('\\x'.length), 'hex').toString() : text;
-    sink.change({ topic, key: row![key] || null, type: row![type] ?? undefined, value: json });
-  };
-};
+export interface TopicChangesParts {
+  readonly inspector: Pick<TableInspector, 'topics' | 'last' | 'emptiedBy'>;
+  readonly lookups: Pick<StreamLookups, 'untilVisible' | 'currentRow' | 'logEnd' | 'textOfMessage'>;
+  readonly sink: ChangeSink;
+  answerKeepalive(): void;
+}
 
 /** Content of another form is stored as it is, without a type, so that views list it among their skipped events. */
 const eventOf = (topic: string, content: string): SourceChange => {
@@ -60,67 +24,126 @@ const eventOf = (topic: string, content: string): SourceChange => {
   return { topic, key: null, value: content };
 };
 
-/** Turns the messages of a replication stream into the changes of topics. */
+/**
+ * Turns the messages of a replication stream into the changes of topics.
+ *
+ * A row may be newer than the last inspection, like the first row of a new partition. The stream then waits for another inspection. If that
+ * does not explain the row either, the topic has missed a migration.
+ */
 export class TopicChanges implements PgoutputListener {
   /** The stream has given all transactions before this position. */
   reached = 0;
-  private isOpen = false;
-  private readonly takers = new Map<number, RowTaker[]>();
+  private transaction: StreamedRow['transaction'] | null = null;
+  private readonly relations = new Map<number, Relation>();
+  /** The relation that was described after the last change. Before a partition's row, that is the partition. */
+  private described: Relation | null = null;
+  private readonly takers = new Map<number, { readonly basis: Inspected; readonly all: readonly RowTaker[] }>();
+  /** The tables that the open transaction has truncated, and not written since. */
+  private readonly emptied = new Set<number>();
 
-  constructor(
-    private readonly followed: { readonly topics: readonly FollowedTopic[]; readonly shapes: readonly TableShape[] },
-    private readonly sink: ChangeSink,
-    private readonly answerKeepalive: () => void,
-  ) {}
+  constructor(private readonly parts: TopicChangesParts) {}
 
   keepalive(end: number, wantsAnswer: boolean): void {
-    if (!this.isOpen) this.commit(end);
-    if (wantsAnswer) this.answerKeepalive();
+    if (this.transaction === null) this.commit(end);
+    if (wantsAnswer) this.parts.answerKeepalive();
   }
 
-  begin(position: number, time: number): void {
-    this.isOpen = true;
-    this.sink.begin(position, time);
+  begin(position: number, time: number, xid: number): void {
+    this.transaction = { position, xid };
+    this.parts.sink.begin(position, time);
   }
 
   commit(end: number): void {
-    this.isOpen = false;
+    for (const oid of this.emptied) {
+      this.parts.inspector.emptiedBy.set(oid, String(this.transaction!.xid));
+      this.emptied.delete(oid);
+    }
+    this.transaction = null;
     this.reached = Math.max(this.reached, end);
-    this.sink.reach(end);
+    this.parts.sink.reach(end);
   }
 
   relation(relation: Relation): void {
-    const takers = this.followed.shapes.flatMap((shape) => {
-      const { topic, table, fingerprint } = shape;
-      const isSame = table?.oid === relation.oid;
-      if (topic.kind === 'table') return isSame && fingerprint !== null ? tableTakerOf(shape, relation, this.sink) : [];
-      // The events of an outbox that was dropped since then still count.
-      const { schema, name } = tableNameOf(topic.origin);
-      return isSame || (schema === relation.schema && name === relation.name)
-        ? outboxTakerOf(topic, relation, this.sink)
-        : [];
-    });
-    this.takers.set(relation.oid, takers);
+    this.relations.set(relation.oid, (this.described = relation));
+    this.takers.delete(relation.oid);
   }
 
   follows(oid: number): boolean {
-    return (this.takers.get(oid)?.length ?? 0) > 0;
+    return this.described !== null || this.takersOf(oid).length > 0;
   }
 
-  row(oid: number, row: StreamedTuple | null, former: StreamedTuple | null, isInsert: boolean): void {
-    for (const take of this.takers.get(oid)!) take(row, former, isInsert);
+  row(oid: number, row: StreamedTuple | null, former: StreamedTuple | null, isInsert: boolean): Taken {
+    const { inspector, lookups, sink } = this.parts;
+    const transaction = this.transaction!;
+    const partition = this.described?.oid === oid ? null : this.described;
+    const streamed = { row, former, isInsert, partition, transaction };
+    this.described = null;
+    this.emptied.delete(oid);
+    if (partition !== null)
+      for (const { topic } of this.takersOf(partition.oid))
+        sink.miss(topic, 'its table was a partition of another one');
+    const takers = this.takersOf(oid);
+    if (takers.every((taker) => taker.doubtOf(streamed) === null)) {
+      for (const taker of takers) taker.take(streamed);
+      return;
+    }
+    if (transaction.position < inspector.last.position) return this.takeOrMiss(oid, streamed);
+    return lookups
+      .untilVisible(transaction.xid)
+      .then(() => sink.inspect())
+      .then(() => this.takeOrMiss(oid, streamed));
   }
 
   truncate(oid: number): void {
-    for (const { topic, table } of this.followed.shapes)
-      if (topic.kind === 'table' && table?.oid === oid) this.sink.miss(topic.name, 'its table was truncated');
+    const { inspector, sink } = this.parts;
+    this.described = null;
+    for (const { topic, table } of inspector.last.tables.map(({ shape }) => shape)) {
+      if (topic.kind !== 'table' || table?.oid !== oid) continue;
+      this.emptied.add(oid);
+      sink.truncate(topic.name);
+    }
   }
 
-  message(prefix: string, content: string, position: number | null): void {
-    const topics = this.followed.topics.filter(({ kind, origin }) => kind === 'messages' && origin === prefix);
-    // A message outside of a transaction counts as one. Its position is the end of its record, at which a commit may begin.
-    if (position !== null) this.begin(position - 1, 0);
-    if (content !== '') for (const { name } of topics) this.sink.change(eventOf(name, content));
-    if (position !== null) this.commit(position);
+  message(prefix: string, content: Buffer, position: number | null): Taken {
+    const { inspector, lookups, sink } = this.parts;
+    const topics = inspector.topics.filter(({ kind, origin }) => kind === 'messages' && origin === prefix);
+    const bytes = Buffer.from(topics.length === 0 ? [] : content);
+    const give = (text: string | null): void => {
+      // A message outside of a transaction counts as one. Its position is the end of its record, at which a commit may begin.
+      if (position !== null) this.begin(position - 1, 0, 0);
+      for (const { name } of text === '' ? [] : topics)
+        sink.change(text === null ? { topic: name, key: null, value: bytes.toString() } : eventOf(name, text));
+      if (position !== null) this.commit(position);
+    };
+    const text = lookups.textOfMessage(bytes);
+    return text instanceof Promise ? text.then(give) : give(text);
+  }
+
+  private takeOrMiss(oid: number, streamed: StreamedRow): void {
+    for (const taker of this.takersOf(oid)) {
+      const doubt = taker.doubtOf(streamed);
+      if (doubt === null) taker.take(streamed);
+      else this.parts.sink.miss(taker.topic, doubt);
+    }
+  }
+
+  private takersOf(oid: number): readonly RowTaker[] {
+    const { inspector, lookups, sink } = this.parts;
+    const known = this.takers.get(oid);
+    if (known?.basis === inspector.last) return known.all;
+    const relation = this.relations.get(oid)!;
+    const all = inspector.last.tables.flatMap((inspected): RowTaker | [] => {
+      const { topic, table } = inspected.shape;
+      const isSame = table?.oid === oid;
+      if (topic.kind === 'table')
+        return isSame && inspected.baseline !== null ? new TableTaker(inspected, relation, sink, lookups) : [];
+      // The events of an outbox that was dropped since then still count.
+      const { schema, name } = tableNameOf(topic.origin);
+      return isSame || (schema === relation.schema && name === relation.name)
+        ? outboxTakerOf(topic, relation, sink)
+        : [];
+    });
+    this.takers.set(oid, { basis: inspector.last, all });
+    return all;
   }
 }

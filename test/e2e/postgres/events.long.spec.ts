@@ -77,6 +77,31 @@ const OUTBOX = 'create table outbox (id serial primary key, aggregate_id text, t
     await db.untilProblem(/^intake-gap: .*tideline intake accept-gap mails/);
   });
 
+  test('reports a gap of its outbox after the publication has left out inserts for a moment', async () => {
+    await db.sql(OUTBOX);
+    await db.follow(totals);
+    const publish = (what: string) => `alter publication ${db.slot} set (publish = '${what}')`;
+    await db.sql(
+      `${publish('update')}; insert into outbox default values; ${publish('insert, update, delete, truncate')}`,
+    );
+    await db.untilProblem(/^intake-gap: .*topic mails may lack events: the publication was altered/);
+    expect(await db.problems()).toHaveLength(1);
+  });
+
+  test.each([
+    ['LATIN1', 'Möller', 'Müller'],
+    ['WIN1252', '€', 'Œuvre'],
+    ['EUC_CN', '联通', '啊'],
+  ])('keeps the letters and the order of messages in a database of %s', async (encoding, ...names) => {
+    await db.create(encoding);
+    await db.follow([totals[1]]);
+    const keys = [...names, 'plain'];
+    const contents = keys.map((key) => JSON.stringify({ key, type: 'sent', value: { to: key } }));
+    await db.sql(`select pg_logical_emit_message(true, 'audit', unnest($1::text[]))`, [contents]);
+    await db.sql(`select pg_logical_emit_message(true, 'audit', $1::bytea)`, [Buffer.from(contents[0])]);
+    expect(await recordsOf('audit')).toEqual([...keys, keys[0]].map((key) => `${key} sent {"to":"${key}"}`));
+  });
+
   test('has a large transaction once and in order, although the stream breaks within it', async () => {
     await db.sql(OUTBOX);
     const { client } = await db.follow(totals);

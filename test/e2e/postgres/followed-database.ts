@@ -1,8 +1,10 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
 import pg from 'pg';
+import { checkDatabase, textOfProblem } from '#postgres';
+import { declaredFieldOf, followedTopicOf, type DeclaredTopic } from '#views';
 import type { ClusterStatus } from '#wire';
 import { startTestNode, type TestNode, type TestNodeOptions } from '../../../apps/package/src/testing.js';
-import { startPostgres, type PostgresServer } from '../../support/postgres-server.js';
+import { startPostgres, type PostgresOptions, type PostgresServer } from '../../support/postgres-server.js';
 import { untilTrue } from '../../support/until-true.js';
 
 /** Gives each test of a suite an empty database on a real server, and a node that follows it. */
@@ -10,21 +12,34 @@ export class FollowedDatabase {
   server!: PostgresServer;
   url!: string;
   node!: TestNode;
+  /** All of the server's log, of which its process keeps only the end. */
+  private log = '';
   private own!: pg.Client;
   private readonly opened: { stop(): Promise<unknown> }[] = [];
 
-  constructor() {
+  /** With `isShared`, all tests of the suite have the same database and node. */
+  constructor({ isShared = false, ...options }: PostgresOptions & { readonly isShared?: boolean } = {}) {
     beforeAll(async () => {
-      this.server = await startPostgres({ settings: { max_slot_wal_keep_size: '1GB' } });
+      const settings = { max_slot_wal_keep_size: '1GB', log_replication_commands: 'on', ...options.settings };
+      this.server = await startPostgres({ ...options, settings });
+      this.server.process.child.stderr!.on('data', (text) => (this.log += text));
     });
-    afterAll(() => this.server.stop());
-    beforeEach(async () => {
-      this.url = await this.server.createDatabase();
-      this.own = await this.connect();
-    });
-    afterEach(async () => {
+    (isShared ? beforeAll : beforeEach)(() => this.create());
+    (isShared ? afterAll : afterEach)(async () => {
       for (const each of this.opened.splice(0).reverse()) await each.stop();
     });
+    afterAll(() => this.server.stop());
+  }
+
+  /** Goes on with a new, empty database. */
+  async create(encoding?: string): Promise<void> {
+    this.url = await this.server.createDatabase(encoding);
+    this.own = await this.connect();
+  }
+
+  /** The number of copies of tables that have begun in this database. */
+  get copies(): number {
+    return this.log.split(`command: CREATE_REPLICATION_SLOT "${this.slot}_copy_`).length - 1;
   }
 
   /** The name of the database, which is also that of the slot and of the publication. */
@@ -33,7 +48,7 @@ export class FollowedDatabase {
   }
 
   async connect(): Promise<pg.Client> {
-    const client = new pg.Client(this.url);
+    const client = new pg.Client(this.url).on('error', () => undefined);
     await client.connect();
     this.opened.push({ stop: () => client.end() });
     return client;
@@ -58,8 +73,29 @@ export class FollowedDatabase {
   async problems(): Promise<string[]> {
     const { problems } = (await (await fetch(`${this.node.url}/v1/cluster`)).json()) as ClusterStatus;
     return problems
-      .filter(({ code }) => /^(intake|outlet|slot)-/.test(code))
+      .filter(({ code }) => /^(intake|outlet|slot|postgres)-/.test(code))
       .map(({ code, detail }) => `${code}: ${detail}`);
+  }
+
+  /** Returns the findings of the dry run, each as `warning: …` or `error: …`. */
+  async dryRun(topics: readonly DeclaredTopic[], url = this.url): Promise<string[]> {
+    const { findings } = await checkDatabase({
+      url,
+      slot: this.slot,
+      topics: topics.map((each) => followedTopicOf(each)!),
+      outlets: [],
+      fieldOf: (name, field) =>
+        declaredFieldOf(
+          topics.find((each) => each.name === name)!,
+          field,
+        ),
+      isFollowing: true,
+    });
+    return findings.map((each) => `${each.stops ? 'error' : 'warning'}: ${textOfProblem(each)}`);
+  }
+
+  async untilNoProblem(): Promise<void> {
+    await untilTrue('a status without problems', async () => (await this.problems()).length === 0);
   }
 
   async untilProblem(pattern: RegExp): Promise<void> {

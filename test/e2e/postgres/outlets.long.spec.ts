@@ -241,6 +241,15 @@ test.each([
     sink.close();
   });
 
+  test('writes as a role that only reads by default, which is no freeze', async () => {
+    await db.sql(
+      `${tableOf('rows')} alter role postgres in database ${db.slot} set default_transaction_read_only = on`,
+    );
+    await db.follow([rows]);
+    await put('a', { name: 'ann' });
+    await untilNames({ a: 'ann' });
+  });
+
   test('leaves the table of another cluster alone, until its positions are removed', async () => {
     await db.sql(tableOf('rows'));
     const first = await db.follow([rows]);

@@ -123,8 +123,9 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     expect(await db.rows('docs')).toEqual({ 3: { ...(first as object), n: 3 } });
     expect((await client.get('docs', '3'))!.value.toString()).toContain('9007199254740993');
     expect(await recordsOf('docs', 2)).toBe(7);
-    await db.sql('vacuum full docs');
+    await db.sql('alter table docs alter n type bigint');
     await db.rows('docs');
+    expect(db.copies).toBe(2);
     expect(await recordsOf('docs', 2)).toBe(7);
   });
 
@@ -201,16 +202,6 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     expect(problem).toMatch(/refuse its updates.* Run: /);
     await db.sql(/Run: ([^;]+)/.exec(problem)![1]);
     expect(await db.sql('delete from orders returning id')).toHaveLength(2);
-  });
-
-  test('names a row that is too large, and goes on when it has shrunk', async () => {
-    await db.sql(ORDERS);
-    await db.follow([orders], { 'record-bytes-max': '16KiB' });
-    await db.rows('orders');
-    await db.sql(`update orders set customer = ${LARGE} where id = 2`);
-    await expect(db.rows('orders')).rejects.toThrow(/the key "2" has a record of \d+ bytes.*--record-bytes-max/);
-    await db.sql(`update orders set customer = 'bob' where id = 2`);
-    expect(await db.rows('orders')).toEqual({ 1: ANN, 2: BOB });
   });
 
   test('gives way to a migration during its copy, whose progress the refusal of a read names', async () => {

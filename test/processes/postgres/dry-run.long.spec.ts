@@ -75,7 +75,7 @@ const billsOf = (fields: string): string => {
     expect(first.stdout.split('\n').filter((line) => /^\w/.test(line))).toEqual([
       "ALTER SYSTEM SET wal_level = 'logical';",
       'ALTER ROLE "No Body" REPLICATION;',
-      'CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true);',
+      `CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true${server.majorVersion >= 18 ? ', publish_generated_columns = stored' : ''});`,
       'ALTER SYSTEM SET max_replication_slots = 6;',
       "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();",
       'GRANT USAGE ON SCHEMA "public" TO "No Body";',

@@ -5,6 +5,7 @@ import { TIDELINE, askTideline } from '../../support/command-line.js';
 import { Forwarder } from '../../support/forwarder.js';
 import {
   hasPostgres,
+  postgresMajorVersion,
   startPostgres,
   type PostgresOptions,
   type PostgresServer,
@@ -22,6 +23,7 @@ import {
   gapsOf,
   moveIn,
   movesOf,
+  problemsOf,
   projectFolder,
   untilFollowing,
 } from './bank.js';
@@ -80,6 +82,15 @@ const expectRepaired = async (server: PostgresServer, port: number): Promise<voi
   for (const topic of EVENT_TOPICS) expect((await movesOf(port, topic))['200']).toEqual([1]);
 };
 
+/** Checks that all rows and events have arrived, and that the server has not been asked for a copy since its start. */
+const expectUnbroken = async (server: PostgresServer, port: number): Promise<void> => {
+  await expectRowsOf(server, port);
+  await expectEventsOf(server, port);
+  expect(await gapsOf(port)).toEqual([]);
+  expect(server.process.output).toContain('START_REPLICATION');
+  expect(server.process.output).not.toContain('CREATE_REPLICATION_SLOT');
+};
+
 (hasPostgres('following PostgreSQL through failovers and restores') ? describe : describe.skip)('a node', () => {
   test('repairs its rows and reports a gap after its slot was dropped', async () => {
     const { server, address, port } = await startFollowing();
@@ -118,6 +129,86 @@ const expectRepaired = async (server: PostgresServer, port: number): Promise<voi
     await diverge(standby, 50);
     await expectRepaired(standby, port);
   });
+
+  test('goes on without a gap or a copy after two promotions that have kept its slot', async () => {
+    const { server, address, port } = await startFollowing({ log_replication_commands: 'on' });
+    address.disconnect();
+    for (const first of [1, 11]) {
+      await server.shutDown();
+      server.write('standby.signal', '');
+      await server.restart();
+      await server.sql('SELECT pg_promote()');
+      await moveIn(server, first, first + 20);
+    }
+    address.target = server.port;
+    await expectUnbroken(server, port);
+  });
+
+  test('keeps the later events of a promoted server that has its slot but lacks a commit, and reports the gap', async () => {
+    const { server, address, port } = await startFollowing();
+    await server.shutDown();
+    const fill = (copy: PostgresServer) => copy.run('/bin/cp', '-a', `${server.folder}/.`, copy.folder);
+    const standby = await startServer({ fill, files: { 'standby.signal': '' } });
+    await server.restart();
+    await diverge(server, 10);
+    await expectRowsOf(server, port);
+    await server.crash();
+    await standby.sql('SELECT pg_promote()');
+    await moveIn(standby, 150, 150);
+    address.target = standby.port;
+    await expectRepaired(standby, port);
+    for (const topic of EVENT_TOPICS) expect((await movesOf(port, topic))['150']).toEqual([1]);
+    expect(JSON.stringify(await problemsOf(port))).toContain('transactions that had already arrived may be undone');
+  });
+
+  if (postgresMajorVersion() >= 17) {
+    test('goes on without a gap or a copy on a standby that has synchronized its slot', async () => {
+      const { server, address, port } = await startFollowing({
+        hot_standby_feedback: 'on',
+        log_replication_commands: 'on',
+      });
+      const standby = await baseBackupOf(server, '--write-recovery-conf', '--create-slot', '--slot', 'standby');
+      // The standby keeps the slot only once that has passed the standby's own oldest position.
+      await untilTrue('the synchronized slot', async () => {
+        await server.sql('SELECT pg_log_standby_snapshot()');
+        await untilConfirmed(server);
+        await standby.sql('SELECT pg_sync_replication_slots()').catch(() => undefined);
+        return (await standby.sql('SELECT FROM pg_replication_slots WHERE synced AND NOT temporary')).length > 0;
+      });
+      await moveIn(server, 1, 20);
+      await server.shutDown();
+      await standby.sql('SELECT pg_promote()');
+      await moveIn(standby, 1, 20);
+      address.target = standby.port;
+      await expectUnbroken(standby, port);
+    });
+
+    test('knows its slot after pg_upgrade, and keeps the events in it', async () => {
+      const { server, address, port } = await startFollowing();
+      const upgraded = await startServer();
+      await Promise.all([server.shutDown(), upgraded.shutDown()]);
+      address.disconnect();
+      const ports = ['-p', String(server.port), '-P', String(upgraded.port)];
+      await upgraded.run(
+        'pg_upgrade',
+        '-N',
+        '-U',
+        'postgres',
+        '-b',
+        server.programs,
+        '-d',
+        server.folder,
+        '-D',
+        upgraded.folder,
+        ...ports,
+      );
+      await upgraded.restart();
+      await moveIn(upgraded, 1, 20);
+      address.target = upgraded.port;
+      await expectRowsOf(upgraded, port);
+      await expectEventsOf(upgraded, port);
+    });
+  }
 
   test('follows a server that is restored from a base backup', async () => {
     const { server, address, port } = await startFollowing();

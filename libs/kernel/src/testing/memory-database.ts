@@ -15,7 +15,7 @@ export interface MemoryTable {
   readonly rows: Map<string, MemoryRow>;
   /** The columns that an update leaves out of the log unless it changes them. */
   readonly largeColumns: readonly string[];
-  /** Changes with each TRUNCATE and migration. */
+  /** Changes with each migration. */
   file: number;
   /** The number of the table's entry in the publication. With null, its changes are not logged. */
   publication: number | null;
@@ -91,7 +91,8 @@ export class MemoryTransaction {
   }
 
   truncate(origin: string): void {
-    this.migrate(origin, () => undefined);
+    const { rows } = this.database.table(origin);
+    for (const key of rows.keys()) this.store(rows, key, undefined);
     this.log({ kind: 'truncate', origin });
   }
 
@@ -154,6 +155,8 @@ export class MemoryDatabase {
   warnings: readonly { readonly code: string; readonly detail: string }[] = [];
   /** Gets each position that moves the slot, before it does. */
   onConfirm: (position: number) => void = () => undefined;
+  /** The position at which the present history has left that of each earlier identity. */
+  readonly forks = new Map<string, number>();
   private timeline = 1;
 
   constructor(readonly options: MemoryDatabaseOptions) {}
@@ -211,9 +214,10 @@ export class MemoryDatabase {
     this.slot = null;
   }
 
-  /** Promotes a standby, which has no slot and lacks the commits from this position on. */
-  failOver(position = this.end): void {
-    this.restore(position);
+  /** Promotes a standby, which lacks the commits from this position on. It may have a copy of the slot. */
+  failOver(position = this.end, slot: MemorySlot | null = null): void {
+    this.restore(position, slot);
+    this.forks.set(this.identity, position);
     this.timeline++;
   }
 
@@ -222,6 +226,7 @@ export class MemoryDatabase {
     this.breakSessions('the database is shutting down');
     while (this.log.length > 0 && this.log.at(-1)!.position >= position)
       for (const undo of this.log.pop()!.undos.toReversed()) undo();
+    for (const [identity, fork] of this.forks) this.forks.set(identity, Math.min(fork, position));
     [this.end, this.slot] = [position, slot];
   }
 }

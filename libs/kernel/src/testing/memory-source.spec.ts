@@ -10,13 +10,21 @@ const setUp = () => {
   const database = new MemoryDatabase({ clock: time, scheduler: time, rng: new SeededRng(1) });
   database.createTable('rows', ['note']);
   const follow = async (from = 0) => {
-    const session = new MemorySource(database).open([ROWS]);
+    const session = new MemorySource(database).open([{ follows: ROWS, fingerprint: null }]);
     const claim = await time.until(session.claim('known'));
     await time.until(session.inspect());
     const confirmed = claim.keptFrom ?? (await time.until(session.renew()));
     const changes: SourceChange[] = [];
     const ignore = () => undefined;
-    const sink = { begin: ignore, reach: ignore, miss: ignore, change: (each: SourceChange) => changes.push(each) };
+    const sink = {
+      begin: ignore,
+      reach: ignore,
+      miss: ignore,
+      truncate: ignore,
+      lose: ignore,
+      inspect: async () => undefined,
+      change: (each: SourceChange) => changes.push(each),
+    };
     const stream = session.stream({ from, confirmed }, sink);
     await time.advance(10);
     return { session, claim, stream, changes };

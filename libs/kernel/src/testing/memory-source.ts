@@ -7,7 +7,9 @@ import {
   type FollowedTopic,
   type Inspection,
   type IntakeSource,
+  type PartialRow,
   type Scheduler,
+  type SessionTopic,
   type SourceChange,
   type SourceClaim,
   type SourceEnd,
@@ -30,7 +32,10 @@ const failure = (message: string): TidelineError => new TidelineError('not-ready
 const textOf = ({ fields }: FollowedTopic, valueOf: (column: string, field: string) => unknown): string =>
   JSON.stringify(Object.fromEntries(fields.map(({ name, column }) => [name, valueOf(column ?? name, name) ?? null])));
 
-const callsOf = (topic: FollowedTopic, logged: LoggedChange): SinkCall[] => {
+/** Reads a row as its table has it now, with the end of the log. */
+type RowReader = (origin: string, key: string) => Promise<[MemoryRow | undefined, number]>;
+
+const callsOf = (topic: FollowedTopic, logged: LoggedChange, read: RowReader): SinkCall[] => {
   const give =
     (change: Omit<SourceChange, 'topic'>): SinkCall =>
     (sink) =>
@@ -39,17 +44,21 @@ const callsOf = (topic: FollowedTopic, logged: LoggedChange): SinkCall[] => {
   if ('event' in logged)
     return logged.kind === topic.kind ? [give({ ...logged.event, value: JSON.stringify(logged.event.value) })] : [];
   if (topic.kind !== 'table') return [];
-  if (logged.kind === 'truncate') return [(sink) => sink.miss(topic.name, 'its table was truncated')];
+  if (logged.kind === 'truncate') return [(sink) => sink.truncate(topic.name)];
   if (logged.kind === 'delete') return [give({ key: logged.key, value: null })];
   const { key, formerKey, row, leftOut } = logged;
   const complete = (former: string): string => {
     const fields = JSON.parse(former) as MemoryRow;
     return textOf(topic, (column, field) => (leftOut.includes(column) ? fields[field] : row[column]));
   };
+  const readCurrent: PartialRow['readCurrent'] = async () => {
+    const [current, position] = await read(topic.origin, key);
+    return current ? { value: textOf(topic, (column) => current[column]), isLater: current !== row, position } : null;
+  };
   const isPartial = topic.fields.some(({ name, column }) => leftOut.includes(column ?? name));
   const put = give({
     key,
-    value: isPartial ? { formerKey, length: 0, complete } : textOf(topic, (column) => row[column]),
+    value: isPartial ? { formerKey, length: 0, complete, readCurrent } : textOf(topic, (column) => row[column]),
   });
   return formerKey === key ? [put] : [put, give({ key: formerKey, value: null })];
 };
@@ -141,7 +150,12 @@ class MemorySession implements SourceSession, Backend {
       const { slot, identity, end } = this.database;
       if (slot !== null && knownIdentity === null) throw failure('the slot belongs to another cluster');
       this.holder?.terminate('another session has claimed the slot');
-      return { identity, keptFrom: slot?.confirmed ?? null, end };
+      return {
+        identity,
+        forkedAt: this.database.forks.get(knownIdentity!) ?? null,
+        keptFrom: slot?.confirmed ?? null,
+        end,
+      };
     });
   }
 
@@ -153,6 +167,15 @@ class MemorySession implements SourceSession, Backend {
       const { end } = this.database;
       this.database.slot = { confirmed: end, saved: end };
       return end;
+    });
+  }
+
+  skipTo(position: number): Promise<void> {
+    return this.ask(() => {
+      const { slot } = this.database;
+      if (slot === null || this.holder !== undefined || position < slot.confirmed)
+        throw failure('the slot cannot be advanced');
+      slot.confirmed = position;
     });
   }
 
@@ -271,7 +294,9 @@ class MemorySession implements SourceSession, Backend {
   }
 
   private callsOf(topics: readonly FollowedTopic[], { position, end, time, changes }: MemoryCommit): SinkCall[] {
-    const calls = changes.flatMap((change) => topics.flatMap((topic) => callsOf(topic, change)));
+    const { database } = this;
+    const read: RowReader = (origin, key) => this.ask(() => [database.table(origin).rows.get(key), database.end]);
+    const calls = changes.flatMap((change) => topics.flatMap((topic) => callsOf(topic, change, read)));
     return changes.length === 0 ? [] : [(sink) => sink.begin(position, time), ...calls, (sink) => sink.reach(end)];
   }
 
@@ -342,8 +367,11 @@ export class MemorySource implements IntakeSource {
     readonly scheduler: Scheduler = database.options.scheduler,
   ) {}
 
-  open(topics: readonly FollowedTopic[]): SourceSession {
-    const session = new MemorySession(this, topics);
+  open(topics: readonly SessionTopic[]): SourceSession {
+    const session = new MemorySession(
+      this,
+      topics.map(({ follows }) => follows),
+    );
     this.openSessions++;
     void session.ended.then(() => this.openSessions--);
     return session;

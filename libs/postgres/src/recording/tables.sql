@@ -16,4 +16,4 @@ CREATE TABLE samples (
   document jsonb, day date, local timestamp, instant timestamptz, span interval, mood mood, amount positive, tags text[], grid int[]
 );
 
-CREATE PUBLICATION recorded FOR TABLE orders, lines, outbox, unfollowed, pages, samples;
+CREATE PUBLICATION recorded FOR TABLE orders, lines, outbox, unfollowed, pages, samples WITH (publish_via_partition_root = true);

@@ -116,7 +116,8 @@ export const NODE_FAULTS: Readonly<Record<string, Fault>> = {
   },
   'kill in a large transaction': during(writeLarge, killOne),
   'pause in a large transaction': during(writeLarge, pauseOne),
-  'kill in a copy': during(({ shop }) => shop.truncate(), killOne),
+  'kill in a copy': during(({ shop }) => shop.migrate(), killOne),
+  'kill in a truncation': during(({ shop }) => shop.truncate(), killOne),
 };
 
 /** Returns the position of one of the last commits, or the end. */
@@ -145,10 +146,15 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
     await outage(scene);
     database.isDown = false;
   },
+  promotion: ({ shop: { database } }) => {
+    database.crash();
+    database.failOver(database.end, database.slot);
+  },
   truncate: ({ shop }) => shop.truncate(),
+  'broken sessions after a truncation': during(({ shop }) => shop.truncate(), breakSessions),
   migration: ({ shop }) => shop.migrate(),
   'migration in a copy': during(
-    ({ shop }) => shop.truncate(),
+    ({ shop }) => shop.migrate(),
     ({ shop }) => shop.migrate(),
   ),
   'slow copy': async (scene) => {
@@ -164,7 +170,7 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
   'copy behind an open transaction': async (scene) => {
     const { database } = scene.shop;
     database.hasOpenTransaction = true;
-    scene.shop.truncate();
+    scene.shop.migrate();
     await outage(scene);
     database.hasOpenTransaction = false;
   },
@@ -176,6 +182,12 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
 export const LOSING_FAULTS: Readonly<Record<string, Fault>> = {
   'lost slot': ({ shop }) => shop.lose(() => shop.database.loseSlot()),
   failover: (scene) => scene.shop.lose(() => scene.shop.database.failOver(earlierPosition(scene))),
+  'failover with the slot': (scene) => {
+    const { database } = scene.shop;
+    const position = earlierPosition(scene);
+    const saved = Math.min(position, database.slot?.saved ?? 0);
+    scene.shop.lose(() => database.failOver(position, database.slot && { confirmed: saved, saved }));
+  },
   'restored database': (scene) => scene.shop.lose(() => scene.shop.database.restore(earlierPosition(scene))),
   /**
    * The slot comes back too, and the log soon passes the intake's position again. The intake can notice that only by a transaction that it has

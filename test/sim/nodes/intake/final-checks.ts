@@ -58,6 +58,13 @@ export const checkAccountsLog = async (shop: Shop, client: TidelineClient): Prom
       assert(next > 0, `accounts has ${value?.n ?? 'a deletion'} of ${key} twice, out of order or with wrong fields`);
     }
   }
+  for (const { key, value } of await logOf<Account | null>(client, 'anns', 2)) {
+    const isVersion = value?.owner === 'ann' && shop.versionsOf(key!).some((row) => isDeepStrictEqual(row, value));
+    assert(
+      value === null || isVersion,
+      `anns has ${value?.n} of ${key} with fields that it never had, or that do not match`,
+    );
+  }
 };
 
 const rowsOf = async (client: TidelineClient, view: string): Promise<Map<string, unknown>> => {
@@ -80,6 +87,7 @@ export const checkViews = async (
   ) => new Map(keys.filter((key) => itemsOf(key).length > 0).map((key) => [key, rowOf(itemsOf(key), key)]));
   const expected = {
     accounts: shop.accounts,
+    anns: new Map(accounts.filter(([, { owner }]) => owner === 'ann')),
     owners: shop.database.table('owners').rows,
     cards: new Map(accounts.map(([key, { n }]) => [key, { n }])),
     totals: grouped(

@@ -57,6 +57,13 @@ export const FRESH_READS: Readonly<Record<string, (reading: Reading) => Promise<
       );
   },
 
+  'filtered row': async ({ simulation, shop, node, sinceN }) => {
+    const key = simulation.pick(ACCOUNT_KEYS);
+    const found = await read(node, `anns/entries/${key}`);
+    const allowed = shop.versionsOf(key, sinceN).map((row) => (row?.owner === 'ann' ? row : null));
+    expectOneOf(`anns/${key} on ${node.name}`, found, allowed);
+  },
+
   'derived row': async ({ simulation, shop, node, sinceN }) => {
     const key = simulation.pick(ACCOUNT_KEYS);
     const found = await read(node, `cards/entries/${key}`);

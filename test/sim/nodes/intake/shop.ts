@@ -11,7 +11,7 @@ export const PARTITIONS = { accounts: 3, owners: 1, mails: 2, audit: 2, 'named-m
 /** A large transaction has so many statements with this much text each, which takes the writer several rounds. */
 const LARGE = { statements: 160, padding: 12 * 1024 };
 
-/** Two tables, an outbox and messages, with two derived views, a projection, a stream with windows, one with a lookup, and a view behind that. */
+/** Two tables, a part of one of them, an outbox and messages, with two derived views, a projection, a stream with windows, one with a lookup, and a view behind that. */
 export const SHOP_VIEWS = `
   import { z } from 'zod';
   import { count, events, fold, sum, table, topic } from 'tideline/views';
@@ -19,6 +19,9 @@ export const SHOP_VIEWS = `
   const sent = z.object({ n: z.number(), owner: z.string(), padding: z.string() });
   export const accounts = topic('accounts', {
     value: account, partitions: ${PARTITIONS.accounts}, by: [['owner']], postgres: { table: 'accounts' },
+  });
+  export const anns = topic('anns', {
+    value: account, partitions: 2, postgres: { table: 'accounts', where: ({ owner }) => owner === 'ann' },
   });
   export const owners = topic('owners', { value: z.object({ n: z.number() }), partitions: 1, postgres: { table: 'owners' } });
   export const mails = topic('mails', { events: { sent }, partitions: ${PARTITIONS.mails}, postgres: { outbox: 'outbox' } });

@@ -1,16 +1,21 @@
 import type { PartialRow, SourceChange } from '#kernel';
 import type { RecordInput } from '#wire';
-import { BATCH_BYTES, bytesOf } from '../intake-target.js';
-import { placeBefore, placeWithin, recordOf, type ChangePlace, type PostgresTarget } from './postgres-target.js';
+import { BATCH_BYTES, bytesOf, type BookmarkPosition } from '../intake-target.js';
+import { placeBefore, placeWithin, recordOf, type ChangePlace, type TextRecord } from './postgres-target.js';
+import type { AdmittingTopic, RowAdmission } from './row-admission.js';
 
 /** A topic that takes the stream's changes. */
-export interface FedTopic {
-  readonly target: PostgresTarget;
+export interface FedTopic extends AdmittingTopic {
   /** False once the topic waits for a copy. */
   readonly isFed: boolean;
-  /** The topic cannot have a change. */
-  miss(reason: string): void;
+  /** Null for a topic of events. */
+  readonly admission: RowAdmission | null;
+  /** Stores the left-out rows if they have changed. That comes before an append, since no later run looks at an appended change again. */
+  saveLeftOut(): Promise<void>;
 }
+
+/** The change that deletes all rows of a table. */
+export const TRUNCATION: SourceChange = { topic: '', key: null, value: null };
 
 export interface GatheredChange extends ChangePlace {
   readonly topic: FedTopic;
@@ -18,7 +23,7 @@ export interface GatheredChange extends ChangePlace {
   readonly timestamp: number;
 }
 
-/** The rows that partial rows are completed from, by topic and key. */
+/** The entries that changes depend on, by topic and key. */
 type FormerRows = Map<FedTopic, Map<string, string | null>>;
 
 interface Batch {
@@ -26,78 +31,118 @@ interface Batch {
   last: GatheredChange;
 }
 
-const isPartial = (value: SourceChange['value']): value is PartialRow => typeof value === 'object' && value !== null;
+const isPartial = (value: SourceChange['value']): value is PartialRow =>
+  typeof value === 'object' && value !== null && 'formerKey' in value;
 
 /** Appends gathered changes, without those that their partitions have already. `openPosition` is that of a transaction with more to come. */
 export const appendRound = async (changes: readonly GatheredChange[], openPosition: number | null): Promise<void> => {
+  const written = new Set<FedTopic>();
   for (let from = 0; from < changes.length;) {
+    const truncations = new Map<FedTopic, GatheredChange>();
     const batches = new Map<FedTopic, Batch[]>();
-    from = fillBatches(batches, changes, from, await formerRowsOf(changes, from));
+    for (; changes[from]?.change === TRUNCATION && !truncations.has(changes[from].topic); from++)
+      truncations.set(changes[from].topic, changes[from]);
+    if (truncations.size === 0) from = await fillBatches(batches, changes, from, await formerRowsOf(changes, from));
     const unfinished = changes[from]?.position ?? openPosition;
-    const appends = [...batches].flatMap(([{ target }, own]) =>
-      own.flatMap(({ records, last }, partition) => {
-        const to = last.position === unfinished ? placeWithin(last) : placeBefore(last.position + 1, last.timestamp);
-        return target.append(partition, records, to);
-      }),
-    );
-    await Promise.all(appends);
+    const placeAfter = (last: GatheredChange): BookmarkPosition =>
+      last.position === unfinished ? placeWithin(last) : placeBefore(last.position + 1, last.timestamp);
+    const appends = Array.from(batches, async ([topic, own]) => {
+      await topic.saveLeftOut();
+      await Promise.all(
+        own.flatMap(({ records, last }, partition) => topic.target.append(partition, records, placeAfter(last))),
+      );
+    });
+    await Promise.all([...appends, ...Array.from(truncations.values(), (each) => truncate(each, placeAfter(each)))]);
+    for (const topic of [...batches.keys(), ...truncations.keys()]) written.add(topic);
   }
+  for (const { admission } of written) admission?.appended();
 };
 
-const isAppended = (gathered: GatheredChange, key: string): boolean => {
-  const { target } = gathered.topic;
-  return target.has(target.partitionOf(Buffer.from(key)), gathered);
+/** Deletes all entries of a topic. A partition's bookmark passes the truncation with its last deletions, so a later run deletes the rest. */
+const truncate = async (gathered: GatheredChange, end: BookmarkPosition): Promise<void> => {
+  const { topic, timestamp, position, count } = gathered;
+  const { target, admission } = topic;
+  if (!topic.isFed) return;
+  const partitions = target.partitions.filter((partition) => !target.has(partition, gathered));
+  topic.leftOut.clear(partitions.length < target.partitions.length ? partitions : undefined);
+  await topic.saveLeftOut();
+  const empty = async (partition: number): Promise<void> => {
+    for (let keys = await target.entries.keysAfter(partition, null); keys.length > 0;) {
+      const deletions = keys.map((key) => ({ key, value: null, timestamp }));
+      keys = await target.entries.keysAfter(partition, keys.at(-1)!);
+      await target.append(partition, deletions, keys.length === 0 ? end : placeWithin({ position, count: count - 1 }));
+    }
+  };
+  await Promise.all(partitions.map(empty));
+  admission!.truncated();
 };
+
+const partitionOf = ({ topic: { target } }: GatheredChange, key: string | null): number =>
+  key === null || target.partitions.length === 1 ? 0 : target.partitionOf(Buffer.from(key));
+
+const isAppended = (gathered: GatheredChange, key: string | null): boolean =>
+  gathered.topic.target.has(partitionOf(gathered, key), gathered);
+
+/** A partial row is completed from its former entry. Under a filter, a row gets no deletion unless it has an entry. */
+const formerKeyOf = ({ topic, change: { key, value } }: GatheredChange): string | null =>
+  isPartial(value) ? value.formerKey : topic.filter && key;
 
 const formerRowsOf = async (changes: readonly GatheredChange[], from: number): Promise<FormerRows> => {
   const wanted = new Map<FedTopic, Set<string>>();
-  for (let i = from; i < changes.length; i++) {
+  for (let i = from; i < changes.length && changes[i].change !== TRUNCATION; i++) {
     const { topic, change } = changes[i];
-    if (isPartial(change.value) && topic.isFed && !isAppended(changes[i], change.key!))
-      wanted.set(topic, (wanted.get(topic) ?? new Set<string>()).add(change.value.formerKey));
+    const formerKey = formerKeyOf(changes[i]);
+    if (formerKey !== null && topic.isFed && !isAppended(changes[i], change.key))
+      wanted.set(topic, (wanted.get(topic) ?? new Set<string>()).add(formerKey));
   }
-  const read = [...wanted].map(async ([topic, keys]) => [topic, await topic.target.entries.some(keys)] as const);
+  const read = [...wanted].map(async ([topic, keys]) => [topic, await topic.target.someEntries(keys)] as const);
   return new Map(await Promise.all(read));
 };
 
-/** Adds changes until the batches are full, or a former row has not been read. Returns the index of the first one that is left. */
-const fillBatches = (
+/** An event that no topic takes is a gap. */
+const recordOfEvent = ({ topic, change, timestamp }: GatheredChange): RecordInput | null => {
+  const record = recordOf(change as TextRecord, timestamp);
+  const problem = topic.target.problemOf(record);
+  if (problem !== null) topic.miss(problem);
+  return problem === null ? record : null;
+};
+
+/** Adds changes until the batches are full, a former row has not been read, or a truncation comes. Returns the index of the first one that is left. */
+const fillBatches = async (
   batches: Map<FedTopic, Batch[]>,
   changes: readonly GatheredChange[],
   from: number,
   formerRows: FormerRows,
-): number => {
+): Promise<number> => {
   let bytes = 0;
   for (let i = from; i < changes.length; i++) {
     const gathered = changes[i];
     const { topic, change, timestamp } = gathered;
-    if (!topic.isFed) continue;
-    const { target } = topic;
-    const rows = formerRows.get(topic);
+    const { target, admission } = topic;
+    if (change === TRUNCATION) return i;
+    const partition = partitionOf(gathered, change.key);
+    if (!topic.isFed || target.has(partition, gathered)) continue;
+    if (!batches.has(topic)) batches.set(topic, []);
+    const [rows, formerKey] = [formerRows.get(topic), formerKeyOf(gathered)];
+    const former = formerKey === null ? null : rows!.get(formerKey);
+    if (former === undefined) return i;
     let { value } = change;
     if (isPartial(value)) {
-      if (isAppended(gathered, change.key!)) continue;
-      const former = rows!.get(value.formerKey);
-      if (former === undefined) return i;
       // After a change of its key, the former row's partition may be ahead of this one.
-      if (former === null || isAppended(gathered, value.formerKey)) {
-        topic.miss('the former row of an update is gone');
-        continue;
-      }
-      value = value.complete(former);
+      const whole = isAppended(gathered, formerKey)
+        ? topic.miss('the former row of an update is gone')
+        : former === null
+          ? await admission!.completeFromTable(change.key!, value, gathered.position)
+          : admission!.complete(value, former);
+      if (whole === undefined) continue;
+      value = whole;
     }
-    const record = recordOf({ key: change.key, value, type: change.type }, timestamp);
-    const problem = target.problemOf(record);
-    const partition = target.partitionOf(record.key);
-    if (target.has(partition, gathered)) continue;
-    if (problem !== null) {
-      topic.miss(problem);
-      continue;
-    }
+    const record = admission === null ? recordOfEvent(gathered) : admission.recordOf(change.key!, value, timestamp);
+    const lacksEntry = formerKey !== null && (former === null || formerKey !== change.key);
+    if (record === null || !topic.isFed || (record.value === null && lacksEntry)) continue;
     if (bytes > 0 && bytes + bytesOf(record) > BATCH_BYTES) return i;
     bytes += bytesOf(record);
-    rows?.set(change.key!, value);
-    if (!batches.has(topic)) batches.set(topic, []);
+    rows?.set(change.key!, record.value ? (value as string) : null);
     const batch = (batches.get(topic)![partition] ??= { records: [], last: gathered });
     batch.records.push(record);
     batch.last = gathered;

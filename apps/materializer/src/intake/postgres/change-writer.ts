@@ -6,7 +6,7 @@ import {
   type Scheduler,
   type SourceChange,
 } from '#kernel';
-import { appendRound, type FedTopic, type GatheredChange } from './change-round.js';
+import { TRUNCATION, appendRound, type FedTopic, type GatheredChange } from './change-round.js';
 import type { Commit, Progress } from './intake-state.js';
 
 /** Changes are gathered for this long, unless a reader waits or they fill a round. */
@@ -31,6 +31,8 @@ export interface WriterRun {
   topicNamed(name: string): StreamedTopic | undefined;
   /** The source has given other transactions than before, so it was restored to an earlier state. */
   diverged(): void;
+  startOver(reason: string): void;
+  inspect(): Promise<void>;
   fail(error: unknown): void;
 }
 
@@ -91,18 +93,33 @@ export class ChangeWriter implements ChangeSink {
     this.passTime(Math.min(time, this.time.clock.wallMs()));
   }
 
-  change(change: SourceChange): void {
-    const topic = this.topicOf(change.topic);
+  change(change: SourceChange, name = change.topic): void {
+    const topic = this.topicOf(name);
     if (topic === null) return;
     const count = (this.counts.get(topic) ?? 0) + 1;
     this.counts.set(topic, count);
     const timestamp = Math.max(this.timestamp, topic.timeMin);
     this.gathered.push({ topic, change, position: this.open!.position, count, timestamp });
     const { key, value } = change;
-    this.gatheredBytes += CHANGE_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
+    this.gatheredBytes +=
+      CHANGE_BYTES +
+      (key?.length ?? 0) +
+      (typeof value === 'string' || (value && 'length' in value) ? value.length : 0);
     if (this.gatheredBytes < ROUND_BYTES) return;
     this.stream.pause();
     this.schedule();
+  }
+
+  truncate(topic: string): void {
+    this.change(TRUNCATION, topic);
+  }
+
+  inspect(): Promise<void> {
+    return this.run.inspect();
+  }
+
+  lose(reason: string): void {
+    this.run.startOver(reason);
   }
 
   miss(topic: string, reason: string): void {

@@ -17,6 +17,7 @@ export interface CopyingRun {
   readonly isOver: boolean;
   /** Ends the run, so that the next one streams from the stored position. */
   restart(): void;
+  inspect(): Promise<void>;
   fail(error: unknown): void;
 }
 
@@ -65,27 +66,34 @@ export class CopyQueue {
     const { name, origin } = stored.follows;
     const { failure, failures } = stage.name === 'waiting' ? stage : { failure: null, failures: 0 };
     const beganMs = parts.clock.monotonicMs();
-    const copy = new TableCopy(target, Math.max(parts.clock.wallMs(), topic.timeMin));
+    const timestamp = Math.max(parts.clock.wallMs(), topic.timeMin);
+    const copy = new TableCopy(target, timestamp, ({ key, value }) => {
+      const record = topic.admission!.recordOf(key, value, timestamp);
+      if (topic.isStopped) throw topic.refusal!;
+      return record;
+    });
     topic.stage = { name: 'copying', copy, failure };
-    // A copy that is interrupted must be known to the next run.
-    await Promise.all([run.state.save(), this.writer.rested()]);
+    // A copy that is interrupted must be known to the next run. The cause of a miss has mostly changed the catalog too.
+    await Promise.all([run.state.save(), this.writer.rested(), run.inspect()]);
+    if (run.isOver) return false;
+    topic.leftOut.clear();
     if (failure === null) parts.say(`copying table ${origin} into topic ${name}`);
     try {
       stored.from = await copy.run(() => run.session.snapshot(name));
     } catch (thrown) {
       if (run.isOver || !target.isKnown) throw thrown;
+      if (topic.isStopped) return false;
       const nowMs = parts.clock.monotonicMs();
       const dueMs = nowMs + Math.max(nowMs - beganMs, retryDelayMs(failures, RETRY));
       const why = `the copy of table ${origin} has failed, and is tried again: ${toTidelineError(thrown).message}`;
       topic.stage = { name: 'waiting', failure: why, failures: failures + 1, dueMs };
       return false;
     }
-    stored.fingerprint = topic.inspection.fingerprint;
-    topic.stage = { name: 'copied' };
+    topic.copied();
     await run.state.save();
     const took = formatDurationMs(Math.round(parts.clock.monotonicMs() - beganMs));
     parts.say(
-      `topic ${name} has the ${copy.rowsRead} rows of table ${origin}: ${copy.recordsAppended} records in ${took}`,
+      `topic ${name} has ${copy.rowsKept < copy.rowsRead ? `${copy.rowsKept} of ` : ''}the ${copy.rowsRead} rows of table ${origin}: ${copy.recordsAppended} records in ${took}`,
     );
     return true;
   }

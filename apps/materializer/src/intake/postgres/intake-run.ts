@@ -7,7 +7,7 @@ import { CopyQueue, type CopyingRun } from './copy-queue.js';
 import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
 import { PostgresTarget, placeBefore } from './postgres-target.js';
-import { RunTopic } from './run-topic.js';
+import { RunTopic, type TopicParts } from './run-topic.js';
 
 /** The position is stored and confirmed this often. */
 const TICK_MS = 1_000;
@@ -16,10 +16,9 @@ const INSPECTION_PAUSE_MS = 100;
 /** A stream that asks for the time gets an answer after this long, even if the intake is behind. */
 const TIME_PATIENCE_MS = 100;
 
-export interface RunParts extends TargetParts {
+export interface RunParts extends TargetParts, TopicParts {
   readonly source: IntakeSource;
   readonly cluster: Pick<ClusterAdmin, 'controller'>;
-  readonly say: (line: string) => void;
   /** Returns what a bound topic follows, given what the state record has. Null leaves the topic out. */
   followsOf(name: string, stored: FollowedTopic | null): FollowedTopic | null;
 }
@@ -31,18 +30,22 @@ export type RunEnd = { readonly error: TidelineError; readonly isRefusal: boolea
 const breakOf = (progress: Progress, clusterId: string, claim: SourceClaim, reached: number): string | null => {
   if (progress.position === 0) return 'the intake was starting over';
   if (progress.clusterId !== clusterId) return 'the cluster was restored from a backup';
-  if (progress.identity !== claim.identity) return 'the source has failed over, was restored, or is another one';
+  const takenBefore = Math.max(reached, (progress.last?.position ?? 0) + 1);
+  if (progress.identity !== claim.identity && takenBefore > (claim.forkedAt ?? 0))
+    return `the source has failed over, was restored, or is another one${UNDONE}`;
   if (claim.keptFrom === null) return 'the source has stopped keeping its changes';
   if (claim.keptFrom > progress.position) return 'the source has dropped changes that had not arrived';
   return claim.end < Math.max(progress.position, reached) ? RESTORED : null;
 };
-const RESTORED = 'the source was restored to an earlier state';
+const UNDONE = ', so transactions that had already arrived may be undone';
+const RESTORED = `the source was restored to an earlier state${UNDONE}`;
 
 /**
  * One attempt to follow a source. Any error ends it, and the next run begins at step 1.
  *
  *     1  fence     Read all bookmarks, save the state, and append a skip to each partition. No earlier run can append after that.
  *     2  claim     If the source cannot go on from the stored position, save that, and only then have it keep changes anew.
+ *                  A promoted server goes on if it has the slot, and every transaction that has arrived.
  *     3  inspect   A table whose fingerprint has changed is copied, and events have a gap.
  *     4  follow    Append the stream's changes. Each second, store the position that is appended, and only then confirm it.
  *
@@ -62,8 +65,11 @@ export class IntakeRun implements WriterRun, CopyingRun {
   private byName = new Map<string, RunTopic>();
   /** The question for the source's end that has not been asked yet, and the one before it. */
   private nextEnd: Promise<void> | null = null;
-  private nextInspection: Promise<void> | null = null;
   private lastQuestion: Promise<unknown> = Promise.resolve();
+  /** The same for inspections, and the one that readers of a stopped topic wait for. */
+  private nextInspection: Promise<void> | null = null;
+  private lastInspection: Promise<unknown> = Promise.resolve();
+  private delayedInspection: Promise<void> | null = null;
 
   constructor(
     private readonly parts: RunParts,
@@ -105,12 +111,17 @@ export class IntakeRun implements WriterRun, CopyingRun {
     this.assertFollows(name);
     const { writer } = this.following!;
     // The cause of a problem may be gone.
-    if (wanted === null && this.byName.get(name)!.stage.name === 'stopped') await this.inspectSoon();
+    if (wanted === null && this.byName.get(name)!.isStopped) await this.inspectSoon();
     this.assertFed(name);
     if (wanted === null) await this.untilEnd(writer);
     else if (writer.appendedBefore <= wanted)
       await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
     this.assertFed(name);
+    if (wanted === null && this.byName.get(name)!.admission?.awaitsRows)
+      throw new TidelineError(
+        'not-ready',
+        `topic ${name} waits for a later change of a row whose large values it lacks`,
+      );
     return writer.appendedBefore;
   }
 
@@ -118,9 +129,31 @@ export class IntakeRun implements WriterRun, CopyingRun {
     this.parts.scheduler.defer(() => this.following?.copies.wake());
   }
 
+  /** Restarts the run if an origin has changed. Callers share the next inspection, and never one that is under way. */
+  inspect(): Promise<void> {
+    if (this.nextInspection !== null) return this.nextInspection;
+    const inspected = this.lastInspection.then(async () => {
+      this.nextInspection = null;
+      const inspections = await this.session.inspect();
+      for (const topic of this.topics) {
+        const now = inspections.get(topic.follows.name)!;
+        if (now.fingerprint === topic.inspection.fingerprint && now.problem === topic.inspection.problem)
+          topic.inspected(now);
+        else this.restart();
+      }
+    });
+    this.lastInspection = inspected.catch((error: unknown) => this.fail(error));
+    return (this.nextInspection = inspected);
+  }
+
   diverged(): void {
+    this.startOver(RESTORED);
+  }
+
+  startOver(reason: string): void {
     if (this.isOver) return;
-    this.state.startOver(RESTORED);
+    this.parts.say(`all tables are copied again: ${reason}`);
+    this.state.startOver(reason);
     this.end(
       this.state.save().then(
         () => 'restart',
@@ -165,13 +198,13 @@ export class IntakeRun implements WriterRun, CopyingRun {
     const answered = this.lastQuestion.then(async () => {
       this.nextEnd = null;
       const askedAt = this.parts.clock.wallMs();
-      const { position, isInspected } = await this.session.end();
-      if (!isInspected) await this.inspectAgain();
-      return { position, askedAt };
+      return { ...(await this.session.end()), askedAt };
     });
     this.lastQuestion = answered.catch((error: unknown) => this.fail(error));
-    return (this.nextEnd = answered.then(async ({ position, askedAt }) => {
+    return (this.nextEnd = answered.then(async ({ position, isInspected, askedAt }) => {
       await writer.until(position);
+      // The stream comes first, since a truncation in it explains the new files that the inspection finds.
+      if (!isInspected) await this.inspect();
       writer.passTime(askedAt);
     }));
   }
@@ -183,7 +216,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
     this.isFenced = true;
     if (this.topics.length === 0 && state.progress.identity === null) return this.end('idle');
     const session = (this.opened = parts.source.open(
-      this.topics.map(({ follows }) => follows),
+      this.topics.map(({ stored }) => ({ ...stored })),
       clusterId,
     ));
     void session.ended.then((error) => this.end({ error: toTidelineError(error), isRefusal: !this.hasFollowed }));
@@ -223,7 +256,9 @@ export class IntakeRun implements WriterRun, CopyingRun {
       return stored === null ? [] : { stored, topic: logTopicOf(clusterId, topic) };
     });
     this.topics = await Promise.all(
-      bound.map(async ({ stored, topic }) => new RunTopic(this, stored, await PostgresTarget.read(parts, topic))),
+      bound.map(
+        async ({ stored, topic }) => new RunTopic(this, parts, stored, await PostgresTarget.read(parts, topic)),
+      ),
     );
     this.byName = new Map(this.topics.map((topic) => [topic.follows.name, topic]));
     state.topics = bound.map(({ stored }) => stored);
@@ -249,13 +284,23 @@ export class IntakeRun implements WriterRun, CopyingRun {
   private async keptFrom(claim: SourceClaim, clusterId: string): Promise<number> {
     const { state, parts, topics } = this;
     const reached = Math.max(...topics.map(({ target }) => target.reached.position));
-    const reason = breakOf(state.progress, clusterId, claim, reached);
-    if (reason === null) return claim.keptFrom!;
-    if (state.progress.position > 0) parts.say(`${reason}, so all tables are copied again`);
+    const { identity, forkedAt, keptFrom } = claim;
+    // The stored position also moves without a transaction, so it may be beyond the fork although nothing is lost.
+    const progress = { ...state.progress, position: Math.min(state.progress.position, forkedAt ?? Infinity) };
+    const reason = breakOf(progress, clusterId, claim, reached);
+    if (reason === null) {
+      state.progress = { ...progress, identity };
+      return keptFrom!;
+    }
+    if (state.progress.position > 0) parts.say(`all tables are copied again: ${reason}`);
     state.startOver(reason);
-    state.progress = { ...state.progress, clusterId, identity: claim.identity };
+    state.progress = { ...state.progress, clusterId, identity };
     await state.save();
-    const position = await this.asked(this.session.renew());
+    // The events after a fork are new to the topics, and nobody could send them again.
+    const kept = forkedAt === null || keptFrom === null ? null : Math.max(forkedAt, keptFrom);
+    const position = await this.asked(
+      kept === null ? this.session.renew() : this.session.skipTo(kept).then(() => kept),
+    );
     await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, parts.clock.wallMs()))));
     state.progress = { ...state.progress, position };
     return position;
@@ -274,24 +319,15 @@ export class IntakeRun implements WriterRun, CopyingRun {
         await state.save();
       }
       writer.confirm(state.storedPosition);
-      if (++this.ticks % TICKS_PER_INSPECTION === 0) await this.inspectAgain();
+      if (++this.ticks % TICKS_PER_INSPECTION === 0) await this.inspect();
     }
   }
 
   /** Callers share the next inspection, and there are at most ten a second. */
   private inspectSoon(): Promise<void> {
-    return (this.nextInspection ??= pause(this.parts.scheduler, INSPECTION_PAUSE_MS).then(() => {
-      this.nextInspection = null;
-      return this.inspectAgain();
+    return (this.delayedInspection ??= pause(this.parts.scheduler, INSPECTION_PAUSE_MS).then(() => {
+      this.delayedInspection = null;
+      return this.inspect();
     }));
-  }
-
-  private async inspectAgain(): Promise<void> {
-    const inspections = await this.session.inspect();
-    const hasChanged = ({ follows, inspection }: RunTopic): boolean => {
-      const { fingerprint, problem } = inspections.get(follows.name)!;
-      return fingerprint !== inspection.fingerprint || problem !== inspection.problem;
-    };
-    if (this.topics.some(hasChanged)) this.restart();
   }
 }

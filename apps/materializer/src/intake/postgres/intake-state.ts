@@ -1,6 +1,7 @@
 import type { FollowedTopic } from '#kernel';
 import { FencedRecord } from '../fenced-record.js';
 import type { TargetParts } from '../intake-target.js';
+import type { LeftOut } from './left-out-rows.js';
 import { INTAKE_WRITER } from './postgres-target.js';
 
 /**
@@ -35,6 +36,11 @@ export interface TopicState {
   follows: FollowedTopic;
   /** The origin that the topic agrees with. Null for a table that needs a copy, and for events that do not arrive. */
   fingerprint: string | null;
+  /** The source's notes on that origin. They outlast a miss. */
+  baseline?: unknown;
+  /** The id of the filter by which the topic has its rows. */
+  filterId?: string | undefined;
+  leftOut?: LeftOut | undefined;
   /** The position of the last copy, which has all earlier transactions. */
   from: number;
   /** Why events may be missing, until an operator accepts that. */

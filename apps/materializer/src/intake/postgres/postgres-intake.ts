@@ -9,11 +9,13 @@ import {
   toTidelineError,
 } from '#kernel';
 import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
+import { rowFilterOf, type RowFilter } from '#view-files';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeStatus, NodeProblem } from '#wire';
 import type { TopicFollower } from '../topic-follower.js';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
 import { IntakeState } from './intake-state.js';
+import { levelOf } from './topic-bindings.js';
 
 const RETRY = { minMs: 20, maxMs: 2_000 };
 const REPEATS_MAX = 4;
@@ -24,7 +26,7 @@ const FAILURES_REPORTED = 4;
 /** A run that has followed the source for this many seconds has got past what made earlier ones fail. */
 const PROVEN_TICKS = 2;
 
-export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf'> {
+export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf' | 'filterOf'> {
   readonly declared: Pick<DeclaredTopics, 'byName'>;
 }
 
@@ -57,9 +59,13 @@ export class PostgresIntake {
   follow(description: ClusterDescription | null): void {
     const { parts } = this;
     const bound = description?.topics.filter(({ intake }) => intake === parts.source.kind);
-    const basis = bound?.map(({ name, partitions }) => [partitions[0].group, this.followsOf(name, null)]);
     const before = this.basis;
     this.description = description;
+    const basis = bound?.map(({ name, partitions }) => [
+      partitions[0].group,
+      this.followsOf(name, null),
+      this.filterOf(name),
+    ]);
     this.basis = basis === undefined ? null : JSON.stringify(basis);
     if (this.basis === before) return;
     if (this.basis === null) {
@@ -165,7 +171,16 @@ export class PostgresIntake {
     const stops = [stoppage, ...topics.map(({ problem }) => problem)].flatMap((detail) =>
       detail === null ? [] : { code: 'intake-stopped', detail },
     );
-    return [...stops, ...gaps, ...undeclared, ...(shown?.lag.warnings ?? [])].map((each) => ({ ...each, view: '' }));
+    const ofRows = topics.flatMap(({ follows: { name }, leftOut: { report }, filter }) => [
+      ...(report === null ? [] : [{ code: 'intake-left-out', detail: `topic ${name} ${report}` }]),
+      ...(filter?.idProblem === undefined
+        ? []
+        : [{ code: 'intake-filter', detail: `topic ${name}: ${filter.idProblem}` }]),
+    ]);
+    return [...stops, ...gaps, ...ofRows, ...undeclared, ...(shown?.lag.warnings ?? [])].map((each) => ({
+      ...each,
+      view: '',
+    }));
   }
 
   get status(): IntakeStatus | null {
@@ -182,7 +197,13 @@ export class PostgresIntake {
 
   private followsOf(name: string, stored: FollowedTopic | null): FollowedTopic | null {
     const declared = this.parts.declared.byName.get(name);
-    return (declared && followedTopicOf(declared)) ?? stored ?? this.introduced.get(name) ?? null;
+    const own = declared && followedTopicOf(declared);
+    return own && levelOf(own) <= (this.description?.level ?? 0) ? own : (stored ?? this.introduced.get(name) ?? null);
+  }
+
+  private filterOf(name: string): RowFilter | null {
+    const declared = this.parts.declared.byName.get(name);
+    return declared === undefined ? null : rowFilterOf(declared);
   }
 
   private isDeclared(name: string): boolean {
@@ -239,7 +260,10 @@ export class PostgresIntake {
     if (this.basis === null) return 'idle';
     const state = await IntakeState.read(parts, parts.source.kind);
     if (attempt.isOutdated) return 'restart';
-    const run = new IntakeRun({ ...parts, followsOf: (name, stored) => this.followsOf(name, stored) }, state);
+    const run = new IntakeRun(
+      { ...parts, followsOf: (name, stored) => this.followsOf(name, stored), filterOf: (name) => this.filterOf(name) },
+      state,
+    );
     attempt.begin(run);
     return run.ended;
   }

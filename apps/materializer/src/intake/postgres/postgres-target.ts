@@ -44,6 +44,8 @@ export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): R
  *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
  */
 export class PostgresTarget extends IntakeTarget {
+  readonly partitions = this.writers.map((_, partition) => partition);
+
   static async read(parts: TargetParts, topic: LogTopic): Promise<PostgresTarget> {
     const [writers] = await IntakeTarget.readWriters(parts, topic, [INTAKE_WRITER]);
     return new PostgresTarget(parts, topic, writers);
@@ -54,11 +56,11 @@ export class PostgresTarget extends IntakeTarget {
     return this.writers.every(({ bookmark }) => bookmark !== null);
   }
 
-  /** The greatest position and timestamp that a partition has reached. */
+  /** A position after every transaction of which a partition has a change, and the greatest timestamp. */
   get reached(): { readonly position: number; readonly time: number } {
     const bookmarks = this.writers.map(({ bookmark }) => bookmark!);
     return {
-      position: Math.max(...bookmarks.map(({ rank }) => Math.floor(rank / 2))),
+      position: Math.max(...bookmarks.map(({ rank }) => Math.ceil(rank / 2))),
       time: Math.max(...bookmarks.map(({ rank, time }) => (rank % 2 === 0 ? time : 0))),
     };
   }
@@ -89,8 +91,22 @@ export class PostgresTarget extends IntakeTarget {
               : type !== undefined && RESERVED_TYPE.test(type)
                 ? 'has an event whose type begins with "tideline."'
                 : null;
-    if (problem === null) return null;
-    const shown = JSON.stringify(key && Buffer.from(key).toString().slice(0, SHOWN_KEY_CHARS));
-    return `the key ${confidential([this.topic.name], shown)} ${problem}`;
+    return problem && `${this.nameOf(key)} ${problem}`;
+  }
+
+  /** Names a key in a message. */
+  nameOf(key: RecordInput['key']): string {
+    const shown = JSON.stringify(key && Buffer.from(key).toString().replaceAll('\0', '').slice(0, SHOWN_KEY_CHARS));
+    return `the key ${confidential([this.topic.name], shown)}`;
+  }
+
+  /** Like `entries.some`, but it also takes keys that no entry can have. */
+  async someEntries(keys: ReadonlySet<string>): Promise<Map<string, string | null>> {
+    const impossible = new Set(
+      [...keys].filter((key) => this.problemOf({ key: Buffer.from(key), value: null }) !== null),
+    );
+    const texts = await this.entries.some([...keys].filter((key) => !impossible.has(key)));
+    for (const key of impossible) texts.set(key, null);
+    return texts;
   }
 }

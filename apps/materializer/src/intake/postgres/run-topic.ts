@@ -1,15 +1,18 @@
-import { TidelineError, confidential, type FollowedTopic, type Inspection } from '#kernel';
+import { TidelineError, confidential, withheld, type FollowedTopic, type Inspection } from '#kernel';
+import type { RowFilter } from '#view-files';
 import { lastingRefusal } from '#views';
 import type { IntakeStatus } from '#wire';
 import type { StreamedTopic } from './change-writer.js';
 import type { IntakeState, TopicState } from './intake-state.js';
+import { LeftOutRows } from './left-out-rows.js';
 import type { PostgresTarget } from './postgres-target.js';
+import { RowAdmission } from './row-admission.js';
 import type { TableCopy } from './table-copy.js';
 
 /**
  *     starting ──► fed ──a miss──► waiting ──► copying ──► copied, until the next run feeds it
  *        ├───────────────────────────▲  ▲─────────┘ a failure, with a pause
- *        └──► stopped, until the next run
+ *        └──► stopped, until the next run. A faulty filter also leads here from fed and from copying.
  */
 export type TopicStage =
   | { readonly name: 'starting' | 'fed' | 'copied' }
@@ -22,17 +25,37 @@ const WAITING: TopicStage = { name: 'waiting', failure: null, failures: 0, dueMs
 export const copyingText = ({ name, rowsCopied, rowsEstimate }: IntakeStatus['topics'][number]): string =>
   `topic ${name} is being copied: ${rowsCopied}${rowsEstimate ? ` of about ${Math.max(rowsCopied, rowsEstimate)}` : ''} rows`;
 
+const RETRY_LEFT_OUT = 'the rows that it has left out may fit now';
+const NO_FILTER =
+  'it has postgres.where, and the node that runs the intake lacks its declaration. Give all nodes the same --views';
+
+export interface TopicParts {
+  readonly recordBytesMax: number;
+  readonly say: (line: string) => void;
+  /** Returns the topic's `postgres.where`, if this node has its declaration. */
+  filterOf(name: string): RowFilter | null;
+}
+
 /** One followed topic in one run of an intake. */
 export class RunTopic implements StreamedTopic {
   stage: TopicStage = { name: 'starting' };
   inspection: Inspection = { fingerprint: null, problem: null, rowsEstimate: null };
   timeMin = 0;
+  readonly filter: RowFilter | null;
+  readonly leftOut: LeftOutRows;
+  readonly admission: RowAdmission | null;
 
   constructor(
     private readonly run: { readonly state: IntakeState; copySoon(): void },
+    private readonly parts: TopicParts,
     readonly stored: TopicState,
     readonly target: PostgresTarget,
-  ) {}
+  ) {
+    const { name, kind, isFiltered } = stored.follows;
+    this.filter = isFiltered ? parts.filterOf(name) : null;
+    this.leftOut = new LeftOutRows(stored, [parts.recordBytesMax, this.filter?.schemaId].join());
+    this.admission = kind === 'table' ? new RowAdmission(this) : null;
+  }
 
   get follows(): FollowedTopic {
     return this.stored.follows;
@@ -47,23 +70,62 @@ export class RunTopic implements StreamedTopic {
     return this.stage.name === 'fed' || this.stored.follows.kind !== 'table';
   }
 
-  /** Compares the stored fingerprint with the origin's, at the beginning of the run. */
+  get isStopped(): boolean {
+    return this.stage.name === 'stopped';
+  }
+
+  /** Compares the stored state with the origin and the declaration, at the beginning of the run. */
   begin(inspection: Inspection): void {
-    const { stored } = this;
-    const { fingerprint, problem } = (this.inspection = inspection);
-    const isTable = stored.follows.kind === 'table';
-    if (stored.fingerprint !== fingerprint) this.run.state.miss(stored, problem ?? 'its origin was replaced');
-    if (!isTable) stored.fingerprint = fingerprint;
+    const { stored, filter } = this;
+    const { fingerprint, change } = inspection;
+    const problem = inspection.problem ?? (stored.follows.isFiltered && filter === null ? NO_FILTER : null);
+    if (stored.fingerprint !== fingerprint) this.noteMiss(problem ?? change ?? 'its origin was replaced');
+    if (stored.filterId !== filter?.id || problem === NO_FILTER) this.noteMiss(problem ?? 'its filter has changed');
+    if (this.leftOut.needsCopy) this.noteMiss(RETRY_LEFT_OUT);
+    stored.filterId = filter?.id;
+    if (stored.follows.kind !== 'table') stored.fingerprint = fingerprint;
+    this.inspected(inspection);
     this.timeMin = this.target.reached.time;
     this.stage =
       problem !== null ? { name: 'stopped', problem } : stored.fingerprint === null ? WAITING : { name: 'fed' };
   }
 
+  /** Takes an inspection that has the run's fingerprint. The next save of the position also stores its baseline. */
+  inspected(inspection: Inspection): void {
+    this.inspection = inspection;
+    if (this.stored.fingerprint !== null) this.stored.baseline = inspection.baseline;
+  }
+
+  copied(): void {
+    this.stored.fingerprint = this.inspection.fingerprint;
+    this.inspected(this.inspection);
+    this.stage = { name: 'copied' };
+  }
+
   miss(reason: string): void {
-    this.run.state.miss(this.stored, reason);
+    if (!this.isFed) return;
+    this.noteMiss(reason);
     if (this.follows.kind !== 'table') return;
     this.stage = WAITING;
     this.run.copySoon();
+  }
+
+  stop(problem: string): void {
+    this.run.state.miss(this.stored, problem);
+    this.stage = { name: 'stopped', problem };
+  }
+
+  async saveLeftOut(): Promise<void> {
+    if (!this.leftOut.takeChange()) return;
+    if (this.leftOut.needsCopy) this.miss(RETRY_LEFT_OUT);
+    await this.run.state.save();
+  }
+
+  private noteMiss(reason: string): void {
+    const { follows, fingerprint } = this.stored;
+    if (follows.kind === 'table' && fingerprint !== null)
+      this.parts.say(withheld(`topic ${follows.name} needs a new copy: ${reason}`));
+    this.run.state.miss(this.stored, reason);
   }
 
   /** Why the topic does not go on until somebody acts, or null. */

@@ -1,12 +1,18 @@
-import { TidelineError, exactJson, exactText, type TableSnapshot } from '#kernel';
+import { exactJson, exactText, type SourceRow, type TableSnapshot } from '#kernel';
 import { HashSet, hashOf } from '#views';
 import type { RecordInput } from '#wire';
 import { BATCH_BYTES, bytesOf } from '../intake-target.js';
-import { placeBefore, recordOf, type PostgresTarget } from './postgres-target.js';
+import { placeBefore, type PostgresTarget } from './postgres-target.js';
 
 /** A completed row has its JSON columns without the source's spaces. */
-const isSameRow = (one: string, other: string | null | undefined): boolean =>
-  one === other || (typeof other === 'string' && exactText(exactJson(one)) === exactText(exactJson(other)));
+const isSameRow = (one: string, other: string | null | undefined): boolean => {
+  try {
+    return one === other || (typeof other === 'string' && exactText(exactJson(one)) === exactText(exactJson(other)));
+  } catch {
+    // A JSON column can be nested too deeply to be written again.
+    return false;
+  }
+};
 
 /**
  * Makes a topic equal to a snapshot of its table, and appends only the differences. It holds one page of rows. If the topic has entries,
@@ -14,17 +20,19 @@ const isSameRow = (one: string, other: string | null | undefined): boolean =>
  */
 export class TableCopy {
   rowsRead = 0;
+  rowsKept = 0;
   recordsAppended = 0;
 
   constructor(
     private readonly target: PostgresTarget,
     private readonly timestamp: number,
+    /** Returns a row's record. The topic has an entry only for a record with a value. */
+    private readonly recordOf: (row: SourceRow) => RecordInput | null,
   ) {}
 
-  /** @throws (rejects) TidelineError `record-too-large` for a row that no topic takes, and the errors of the snapshot, the view and the log */
+  /** @throws (rejects) the errors of `recordOf`, the snapshot, the view and the log */
   async run(takeSnapshot: () => Promise<TableSnapshot>): Promise<number> {
-    const { entries, topic } = this.target;
-    const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition);
+    const { entries, partitions } = this.target;
     const firstKeys = await Promise.all(partitions.map((partition) => entries.keysAfter(partition, null, 1)));
     const keys = firstKeys.flat().length === 0 ? null : new HashSet();
     const snapshot = await takeSnapshot();
@@ -39,19 +47,17 @@ export class TableCopy {
   }
 
   private async putRows(snapshot: TableSnapshot, keys: HashSet | null): Promise<void> {
-    const { target, timestamp } = this;
-    for (let rows = await snapshot.next(); rows.length > 0; rows = await snapshot.next()) {
-      const records = rows.map((row) => recordOf(row, timestamp));
-      for (const record of records) {
-        const problem = target.problemOf(record);
-        if (problem !== null) throw new TidelineError('record-too-large', problem);
-        keys?.add(hashOf(record.key!));
-      }
-      const stored = keys && (await target.entries.all(rows.map(({ key }) => key)));
+    for (let page = await snapshot.next(); page.length > 0; page = await snapshot.next()) {
+      const all = page.map((row) => this.recordOf(row));
+      const rows = page.filter((_, i) => all[i]?.value);
+      const records = all.filter((record): record is RecordInput => Boolean(record?.value));
+      if (keys !== null) for (const { key } of records) keys.add(hashOf(key!));
+      const stored = keys && (await this.target.entries.all(rows.map(({ key }) => key)));
       await this.append(
-        stored ? records.filter((_, i) => !isSameRow(rows[i].value, stored.get(rows[i].key))) : records,
+        stored ? records.filter((_, i) => !isSameRow(rows[i].value as string, stored.get(rows[i].key))) : records,
       );
-      this.rowsRead += rows.length;
+      this.rowsRead += page.length;
+      this.rowsKept += rows.length;
     }
   }
 

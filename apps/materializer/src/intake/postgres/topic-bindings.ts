@@ -5,7 +5,7 @@ import {
   type CommandLog,
   type TopicDescription,
 } from '#command-log';
-import { VIEW_LIMIT_NAMES, toTidelineError, type FollowedTopic } from '#kernel';
+import { LEVEL_OF, VIEW_LIMIT_NAMES, toTidelineError, type FollowedTopic } from '#kernel';
 import { followedTopicOf, followsPostgres, type DeclaredTopic } from '#views';
 import { NO_BOOKMARK, type NodeProblem } from '#wire';
 import { ensureStateTopic } from '../fenced-record.js';
@@ -16,6 +16,10 @@ import { INTAKE_WRITER } from './postgres-target.js';
 /** A node's readiness waits this long for the source to give the changes of its topics, so that no event after that is missed. */
 const FOLLOW_TIMEOUT_MS = 5_000;
 const WAY_OUT = 'Take postgres out of its declaration, give it another name, or delete it and run: tideline apply FILE';
+
+/** Returns the cluster's level from which the intake takes this declaration. A node of 0.5.0 would ignore `where` and `keys`. */
+export const levelOf = ({ keys, isFiltered }: FollowedTopic): number =>
+  keys || isFiltered ? LEVEL_OF.tableOptions : 0;
 
 export interface BindingParts {
   /** The kind of the node's source. */
@@ -50,6 +54,7 @@ export class TopicBindings {
     const tell = async ({ follows, topic }: ReturnType<typeof this.existing>[number]): Promise<void> => {
       const [{ group }] = topic.partitions;
       if (topic.intake === undefined || this.followed.has(group) || cluster.describe().clusterId === '') return;
+      if (cluster.describe().level < levelOf(follows)) return;
       await intake.followTopic({ follows: JSON.stringify(follows), timeoutMs: FOLLOW_TIMEOUT_MS, isForwarded: false });
       this.followed.add(group);
     };
@@ -58,7 +63,10 @@ export class TopicBindings {
   }
 
   problemsOf(declared: readonly DeclaredTopic[]): NodeProblem[] {
-    return this.existing(declared).flatMap(({ topic: { name, partitions, intake } }) => {
+    return this.existing(declared).flatMap(({ follows, topic: { name, partitions, intake } }) => {
+      const waits = `topic ${name} has postgres.where or postgres.keys, so its declaration takes effect once all nodes run 0.6.0 or later`;
+      if (this.parts.cluster.describe().level < levelOf(follows))
+        return { code: 'intake-unbound', view: '', detail: waits };
       const obstacle = this.obstacles.get(partitions[0].group);
       const detail = `topic ${name} is declared to follow PostgreSQL, and does not: ${obstacle?.reason}`;
       return obstacle === undefined || intake !== undefined ? [] : { code: 'intake-unbound', view: '', detail };

@@ -1,0 +1,106 @@
+import { toTidelineError, type FlawedRow, type PartialRow } from '#kernel';
+import type { RowFilter } from '#view-files';
+import type { RecordInput } from '#wire';
+import type { LeftOutRows } from './left-out-rows.js';
+import { recordOf, type PostgresTarget } from './postgres-target.js';
+
+/** Beyond this many characters of awaited rows, the table is copied instead. */
+const AWAITED_CHARS_MAX = 16 * 1024 * 1024;
+
+export interface AdmittingTopic {
+  readonly target: PostgresTarget;
+  readonly filter: RowFilter | null;
+  readonly leftOut: LeftOutRows;
+  /** The topic cannot have a change, so its table is copied. */
+  miss(reason: string): void;
+  stop(problem: string): void;
+}
+
+/** The text of an awaited row may mix two versions of it, until a change from the position `exactFrom` on has been applied. */
+interface AwaitedRow {
+  readonly text: string;
+  readonly exactFrom: number;
+}
+
+/**
+ * Decides what a table's row becomes in its topic: an entry, or none because the filter refuses it or no topic could store it.
+ *
+ * An update lacks the large values that it has not changed. If the topic has no entry to take them from, they are read from the table. The
+ * row may have changed again by then, and the two versions together would be a row that never existed. So that row is *awaited*: the topic
+ * goes on without it until the later change arrives, and default reads wait.
+ */
+export class RowAdmission {
+  /** Whether the topic's log lacks an awaited row. */
+  awaitsRows = false;
+  private readonly awaited = new Map<string, AwaitedRow>();
+  private awaitedChars = 0;
+
+  constructor(private readonly topic: AdmittingTopic) {}
+
+  /** Returns the row's record, which is a deletion if the row is to have no entry. Returns null for a key that no entry can have. */
+  recordOf(key: string, value: string | FlawedRow | null, timestamp: number): RecordInput | null {
+    const { target, filter, leftOut } = this.topic;
+    const verdict = typeof value === 'string' && (filter?.test(key, value) ?? true);
+    const record = recordOf({ key, value: verdict === true ? (value as string) : null }, timestamp);
+    const flaw =
+      typeof value === 'object' && value !== null ? `the row of ${target.nameOf(record.key)} ${value.flaw}` : null;
+    const problem = verdict === true ? target.problemOf(record) : verdict === false ? flaw : verdict.problem;
+    this.endWait(key);
+    if (problem === null) leftOut.delete(key);
+    else if (typeof verdict === 'object' && verdict.stopsTopic) this.topic.stop(problem);
+    else leftOut.add(key, target.partitionOf(record.key), problem);
+    if (verdict === true && problem === null) return record;
+    const deletion = recordOf({ key, value: null }, timestamp);
+    return target.problemOf(deletion) === null ? deletion : null;
+  }
+
+  /** Completes an update from the topic's former row. */
+  complete(partial: PartialRow, former: string): string | FlawedRow {
+    try {
+      return partial.complete(former);
+    } catch (thrown) {
+      return { flaw: `cannot be written as JSON (${toTidelineError(thrown).message})` };
+    }
+  }
+
+  /** Completes an update whose former row the topic lacks. Resolves with null if the row is to have no entry, and with nothing if it is awaited. */
+  async completeFromTable(
+    key: string,
+    partial: PartialRow,
+    position: number,
+  ): Promise<string | FlawedRow | null | void> {
+    const { topic } = this;
+    if (topic.filter === null && topic.leftOut.isEmpty) return topic.miss('the former row of an update is gone');
+    const earlier = this.awaited.get(partial.formerKey);
+    const mixed = earlier && this.complete(partial, earlier.text);
+    if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
+    const current = await partial
+      .readCurrent()
+      .catch(({ message }: Error) => topic.miss(`a row cannot be read: ${message}`));
+    if (!current) return current;
+    if (!current.isLater) return current.value;
+    if (topic.filter?.test(key, current.value) === false) return null;
+    const row =
+      typeof mixed === 'string' ? { ...earlier!, text: mixed } : { text: current.value, exactFrom: current.position };
+    this.endWait(key);
+    this.awaited.set(key, row);
+    this.awaitsRows = true;
+    if ((this.awaitedChars += row.text.length) > AWAITED_CHARS_MAX)
+      topic.miss('too many updates have lacked their large values');
+  }
+
+  truncated(): void {
+    for (const key of this.awaited.keys()) this.endWait(key);
+  }
+
+  /** Notes that the topic's log has all records so far. */
+  appended(): void {
+    this.awaitsRows = this.awaited.size > 0;
+  }
+
+  private endWait(key: string): void {
+    if (!this.awaitsRows) return;
+    this.awaitedChars -= this.awaited.get(key)?.text.length ?? 0;
+    this.awaited.delete(key);
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * PostgreSQL streams rows, but no migrations. A *baseline* is what the catalog said of a table when its topic was last known to agree with
+ * it. Each inspection compares the catalog with the baseline. If the stream tells everything that has happened to the rows since then, the
+ * fingerprint stays. Otherwise it changes, so that a table is copied again, and an outbox has a gap.
+ *
+ * The intake stores the baseline as JSON in its state. Release 0.5.0 keeps that member as it is, and reads only the fingerprint.
+ */
+import { createHash } from 'node:crypto';
+import type { CatalogTable, Column, TablePart } from './table-catalog.js';
+import { usedColumnsOf } from './table-rows.js';
+import type { DatabaseProblem, TableShape } from './table-shapes.js';
+
+/** The things that must not change at all, each with the reason that people are given. */
+const CHANGES = {
+  table: 'its table was replaced',
+  publication: 'the publication was altered, or lacked its table for a while',
+  logging: 'a partition of its table was unlogged',
+  columns: 'its fields or their columns have changed',
+  key: 'its key has changed',
+} as const;
+
+export interface Baseline {
+  readonly fingerprint: string;
+  readonly digests: Readonly<Record<keyof typeof CHANGES, string>>;
+  /** The digest of the versions of the used columns. A new default changes it, and so does `ALTER COLUMN … TYPE … USING`. */
+  readonly columnVersions: string;
+  /** The `streamPlaceOf` each used column. */
+  readonly places: readonly number[];
+  readonly labelVersions: readonly string[];
+  /** The parts by their oids. A part was empty at the position `since`, so the stream can have no earlier row of it. */
+  readonly parts: Readonly<Record<number, readonly [link: string, file: number, since: number]>>;
+  readonly key: { readonly origin: string; readonly names: string; readonly numbers: string };
+}
+
+/** What is known beside the catalog's description of a table. */
+export interface Evidence {
+  /** The end of the log. After a restore, a stored `since` may be beyond it. */
+  readonly position: number;
+  /** The `since` of each new partition whose rows are all in the stream, by its oid. */
+  readonly newParts: ReadonlyMap<number, number>;
+  /** The id of the last streamed transaction that has truncated the table and left it empty. */
+  readonly emptiedBy: string | undefined;
+}
+
+const hashOf = (value: unknown): string => createHash('sha256').update(JSON.stringify(value)).digest('base64url');
+const digestOf = (value: unknown): string => hashOf(value).slice(0, 16);
+
+/** Returns the number of columns before this one in a streamed row. Generated ones do not count, since not all streams have them. */
+export const streamPlaceOf = ({ columns }: CatalogTable, column: Column): number =>
+  columns.filter(({ number, isGenerated }) => number < column.number && !isGenerated).length;
+
+/** The first fingerprint is the one that 0.5.0 computes, so that an upgrade neither copies a table nor reports a gap. */
+const firstFingerprintOf = (shape: TableShape, table: CatalogTable): string => {
+  const { kind, fields, keys } = shape.topic;
+  const columns = usedColumnsOf(shape).map(({ number, name, type, labels }) => [number, name, type, labels]);
+  const ofRows = [table.files, fields, columns, ...(keys === undefined ? [] : [keys])];
+  return hashOf([table.oid, table.membership, table.isFiltered, kind === 'table' ? ofRows : null]);
+};
+
+/** Returns the baseline of a topic that has none. Only the inserts of an outbox count, so its columns and files do not matter here. */
+export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baseline => {
+  const { topic, keys, keyIndex } = shape;
+  const isTable = topic.kind === 'table';
+  const used = isTable ? usedColumnsOf(shape) : [];
+  return {
+    fingerprint: firstFingerprintOf(shape, table),
+    digests: {
+      table: digestOf(table.oid),
+      publication: digestOf([table.membership, table.publicationVersion]),
+      logging: digestOf(table.parts.filter(({ isLogged }) => !isLogged).map(({ oid }) => oid)),
+      columns: digestOf(
+        isTable && [topic.fields, used.map(({ number, name, type, structure }) => [number, name, type, structure])],
+      ),
+      key: digestOf([keyIndex?.id, topic.keys]),
+    },
+    columnVersions: digestOf(used.map(({ version }) => version)),
+    places: used.map((column) => streamPlaceOf(table, column)),
+    labelVersions: [...new Set(used.flatMap(({ labelVersions }) => labelVersions))],
+    parts: Object.fromEntries(isTable ? table.parts.map(({ oid, link, file }) => [oid, [link, file, 0] as const]) : []),
+    key: {
+      origin: topic.origin,
+      names: keys.map(({ name }) => name).join(', '),
+      numbers: keys.map(({ number }) => number).join(),
+    },
+  };
+};
+
+/** Returns why rows may have changed without a trace in the stream, or null. */
+const changeOf = (before: Baseline, now: Baseline, table: CatalogTable, evidence: Evidence): string | null => {
+  const changed = (Object.keys(CHANGES) as (keyof typeof CHANGES)[]).find(
+    (each) => before.digests[each] !== now.digests[each],
+  );
+  if (changed !== undefined) return CHANGES[changed];
+  const labels = new Set(now.labelVersions);
+  if (!before.labelVersions.every((each) => labels.has(each))) return 'a label of an enum was renamed';
+  if (Object.entries(before.parts).some(([oid, [link]]) => now.parts[Number(oid)]?.[0] !== link))
+    return 'a partition was dropped or detached';
+  const changeOfPart = ({ oid, quoted, file, version }: TablePart): string | null => {
+    if (!(oid in before.parts))
+      return evidence.newParts.has(oid) ? null : `the partition ${quoted} may have been attached with rows`;
+    if (before.parts[oid][1] === file || version === evidence.emptiedBy) return null;
+    // The stream has no truncation of a single partition. A table that the publication does not name may have been unlogged for a while.
+    if (table.kind === 'p' || table.membership === 'implied') return `${quoted} was truncated or rewritten`;
+    return before.columnVersions === now.columnVersions ? null : 'a declared column was rewritten';
+  };
+  return (
+    table.parts
+      .filter(({ oid }) => oid in now.parts)
+      .map(changeOfPart)
+      .find((change) => change !== null) ?? null
+  );
+};
+
+/** Returns the baseline that follows `before`, and the change that has given it a new fingerprint. `now` is the table's `firstBaselineOf`. */
+export const nextBaselineOf = (
+  { before, now }: Readonly<Record<'before' | 'now', Baseline>>,
+  table: CatalogTable,
+  evidence: Evidence,
+): { readonly baseline: Baseline; readonly change: string | null } => {
+  const change = changeOf(before, now, table, evidence);
+  if (change !== null) return { baseline: { ...now, fingerprint: hashOf(before.fingerprint) }, change };
+  const sinceOf = (oid: number): number =>
+    Math.min(before.parts[oid]?.[2] ?? evidence.newParts.get(oid), evidence.position);
+  const parts = Object.entries(now.parts).map(([oid, [link, file]]) => [
+    oid,
+    [link, file, sinceOf(Number(oid))] as const,
+  ]);
+  return {
+    baseline: { ...now, fingerprint: before.fingerprint, parts: Object.fromEntries(parts) as Baseline['parts'] },
+    change,
+  };
+};
+
+/** A table that loses its key, perhaps only during a migration, must not silently give its entries the keys of some other unique index. */
+export const rekeyingProblemOf = (
+  { topic, keyIndex }: TableShape,
+  { before, now }: Readonly<Record<'before' | 'now', Baseline>>,
+): DatabaseProblem | null => {
+  const [was, is] = [before.key, now.key];
+  if (keyIndex?.isPrimary !== false || was.origin !== is.origin || was.names === is.names || was.numbers === is.numbers)
+    return null;
+  const detail = `table ${topic.origin} had the key (${was.names}), and its entries would now get the key (${is.names}). Restore the former key and its replica identity, add a primary key, or declare a topic of another name`;
+  return { detail, sql: null };
+};
