@@ -9,6 +9,9 @@ import { PageReader, blocksOf } from './page-steps.js';
 const SHOP = `CREATE TABLE orders (id serial PRIMARY KEY, customer varchar NOT NULL, cents int NOT NULL, address varchar NOT NULL DEFAULT '');
   INSERT INTO orders VALUES (DEFAULT, 'ann', 500, 'not declared')`;
 
+const REFUNDS = `INSERT INTO payments VALUES (1, '2026-03-01Z', 'eu-west'), (2, '2026-03-01Z', 'us-east');
+  INSERT INTO refunds SELECT id, id, at, 5 FROM payments`;
+
 /** Declares the test that follows docs/postgres.md as it is printed. */
 export const testPostgresPage = (installations: Installations): void =>
   (hasPostgres('docs/postgres.md') ? test : test.skip)(
@@ -26,6 +29,7 @@ export const testPostgresPage = (installations: Installations): void =>
         reader.save(blocksOf('docs/tutorial.md').find(({ file }) => file === 'src/main.ts')!);
         for (const block of blocksOf('docs/postgres.md')) {
           if (block.file !== undefined) reader.save(block);
+          else if (block.language === 'sql') await server.sql(block.code, undefined, url);
           else if (block.language === 'console') await reader.type(block);
           else if (block.code.includes('tideline start')) await reader.startNode(block.code);
           else if (block.code === 'npm start\n') await reader.startApp(block.code);
@@ -46,6 +50,13 @@ export const testPostgresPage = (installations: Installations): void =>
         expect(await reader.run('curl -s localhost:7400/v1/views/orders/entries/2')).toBe(
           '{"customer":"ann","cents":400}',
         );
+        await reader.stop();
+        await server.sql(REFUNDS, undefined, url);
+        await reader.startNode('npx tideline start --views src/refunds.ts --postgres "$DATABASE_URL"\n');
+        const { entries } = JSON.parse(
+          await reader.run('curl -s localhost:7400/v1/views/european-refunds/entries?values=true'),
+        );
+        expect(entries).toMatchObject([{ key: '1', value: { cents: 5, region: 'eu-west' } }]);
       } finally {
         await reader.stop();
         await server.stop();

@@ -25,11 +25,11 @@ export const QUERIES = {
   even: 'select id as key, n, state, note from orders where n % 2 = 0',
   payments: `select id || to_char(at, '/YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as key, n, state, note from payments`,
   totals: 'select state as key, state, count(*) as rows, sum(n) as n from payments group by 1',
-  paid: "select id as key, o.n + p.n as n from orders o join payments p using (id) where at = '2026-01-01'",
+  paid: "select id as key, o.n + p.n as n from orders o join payments p using (id) where p.at = '2026-01-01'",
 };
 
 const COLUMNS =
-  'id int, early int, n int not null, spare int not null default 3, state state not null, note text not null, at timestamptz not null';
+  'id int, early int, n int not null default 1, spare int not null default 3, state state not null, note text not null, at timestamptz not null';
 const dayOf = (day: number): string => `'2026-01-0${day + 1}'`;
 const boundsOf = (day: number): string => `for values from (${dayOf(day)}) to (${dayOf(day + 1)})`;
 

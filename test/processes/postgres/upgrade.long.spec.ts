@@ -1,10 +1,22 @@
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
+import { TIDELINE } from '../../support/command-line.js';
 import { hasPostgres, startPostgres } from '../../support/postgres-server.js';
 import { separateMachines } from '../../support/separate-machines.js';
+import { startNodeProcess } from '../../support/test-process.js';
+import { argsOf } from '../backup/shop.js';
 import { ready, upgrade } from '../rolling-upgrade.js';
-import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, gapsOf, moveIn, untilFollowing } from './bank.js';
+import {
+  BANK_SQL,
+  bankViewsFile,
+  expectEventsOf,
+  expectRowsOf,
+  gapsOf,
+  moveIn,
+  projectFolder,
+  untilFollowing,
+} from './bank.js';
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
 if (RELEASE === undefined) process.stderr.write('skipped: the upgrade to an intake needs TIDELINE_TEST_RELEASE_040\n');
@@ -32,5 +44,38 @@ if (RELEASE === undefined) process.stderr.write('skipped: the upgrade to an inta
     for (const { basePort } of nodes) await expectRowsOf(server, basePort);
     await expectEventsOf(server, port);
     expect(await gapsOf(port)).toEqual([]);
+  },
+);
+
+const FOLLOWING_RELEASE = process.env['TIDELINE_TEST_RELEASE_050'];
+if (FOLLOWING_RELEASE === undefined)
+  process.stderr.write('skipped: the upgrade of an intake needs TIDELINE_TEST_RELEASE_050\n');
+
+(FOLLOWING_RELEASE !== undefined && hasPostgres('the upgrade of an intake') ? test : test.skip)(
+  'a node goes on where 0.5.0 has stopped following, without a copy or a gap',
+  async () => {
+    const server = await startPostgres({ settings: { log_replication_commands: 'on' } });
+    cleanups.push(() => server.stop());
+    const partitions =
+      server.majorVersion >= 15 ? 'PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF bills DEFAULT' : '';
+    await server.sql(
+      `${BANK_SQL}; CREATE TYPE state AS ENUM ('open'); CREATE TABLE bills (id int PRIMARY KEY, states state[]) ${partitions}`,
+    );
+    const views = bankViewsFile(
+      "export const bills = topic('bills', { value: z.object({ states: z.any() }), postgres: { table: 'bills' } });",
+    );
+    const args = ['start', ...argsOf({ views, postgres: server.url, 'data-dir': join(projectFolder(), 'data') })];
+    for (const program of [join(FOLLOWING_RELEASE!, 'apps/cli/bin/tideline.cjs'), TIDELINE]) {
+      const node = await startNodeProcess([program, ...args]);
+      cleanups.push(() => node.stop());
+      await untilFollowing(node.basePort);
+      await moveIn(server, 1, 50);
+      await expectRowsOf(server, node.basePort);
+      await expectEventsOf(server, node.basePort);
+      expect(await gapsOf(node.basePort)).toEqual([]);
+      await node.stop();
+      await moveIn(server, 1, 50);
+    }
+    expect(server.process.output.match(/command: CREATE_REPLICATION_SLOT "tideline_copy_/g)).toHaveLength(2);
   },
 );

@@ -1,0 +1,111 @@
+import { expect, test } from '@jest/globals';
+import { LEVEL_OF, THIS_PROGRAM } from '#kernel';
+import { untilTrue } from '../../../support/until-true.js';
+import { call } from '../rest-calls.js';
+import { onSeededNodes } from '../seeded-cluster.js';
+import { Scene } from './scene.js';
+import { POSTGRES } from './shop.js';
+
+const viewsOf = (where: string, least = 0) => `
+  import { z } from 'zod';
+  import { topic } from 'tideline/views';
+  const LEAST = ${least};
+  export const notes = topic('notes', { value: z.object({ text: z.string() }), partitions: 2, postgres: { table: 'notes', where: ${where} } });`;
+const BY_LENGTH = '({ text }) => text.length >= LEAST';
+
+/** One node follows a table of notes. */
+class Notes extends Scene {
+  put(texts: Record<string, string | null>): void {
+    this.shop.database.commit((each) =>
+      Object.entries(texts).forEach(([key, text]) => each.put('notes', key, { text })),
+    );
+  }
+
+  async restart(views: string, ...args: string[]): Promise<void> {
+    await this.cluster.stop('SIGKILL');
+    await this.cluster.start({ nodes: 1, args: [POSTGRES, ...args], views });
+  }
+
+  async keys(): Promise<string[]> {
+    const { entries } = await call<{ entries: { key: string }[] }>(this.running[0], '/v1/views/notes/entries');
+    return entries.map(({ key }) => key).sort();
+  }
+}
+
+const onNotes = (story: (notes: Notes) => Promise<void>) =>
+  onSeededNodes((cluster) => {
+    const notes = new Notes(cluster);
+    notes.shop.database.createTable('notes');
+    notes.put({ a: 'x', b: 'xx', c: 'xxx' });
+    return story(notes);
+  });
+
+test(
+  'a changed constant of a filter copies the table again, and a restart alone does not',
+  onNotes(async (notes) => {
+    const { database } = notes.shop;
+    await notes.restart(viewsOf(BY_LENGTH, 3));
+    expect(await notes.keys()).toEqual(['c']);
+    // A copy would wait for this transaction.
+    database.hasOpenTransaction = true;
+    await notes.restart(viewsOf(BY_LENGTH, 3));
+    notes.put({ c: 'x', d: 'xxxx' });
+    expect(await notes.keys()).toEqual(['d']);
+    database.hasOpenTransaction = false;
+    await notes.restart(viewsOf(BY_LENGTH, 2));
+    expect(await notes.keys()).toEqual(['b', 'd']);
+    await notes.restart(viewsOf('undefined'));
+    expect(await notes.keys()).toEqual(['a', 'b', 'c', 'd']);
+  }),
+);
+
+test(
+  'a filter that throws leaves out that row, and one that reads the clock stops its topic until it is mended',
+  onNotes(async (notes) => {
+    await notes.restart(viewsOf("({ text }) => text === 'now' ? Date.now() > 0 : text[1].length > 0"));
+    expect(await notes.keys()).toEqual(['b', 'c']);
+    await notes.untilProblem('intake-left-out', /notes leaves out 1 row .*TypeError.*"a"/);
+    notes.put({ d: 'now' });
+    await expect(notes.keys()).rejects.toThrow(/clock/);
+    notes.shop.database.breakSessions();
+    await notes.untilProblem('intake-stopped', /topic notes.*clock/);
+    await expect(notes.keys()).rejects.toThrow(/clock/);
+    await notes.restart(viewsOf(BY_LENGTH));
+    expect(await notes.keys()).toEqual(['a', 'b', 'c', 'd']);
+    await notes.untilNoProblem('intake-left-out');
+  }),
+);
+
+test(
+  'left-out rows are still reported after a kill, also beyond the listed ones, and arrive under a higher limit',
+  onNotes(async (notes) => {
+    const rowsOf = (length: number, text: string) =>
+      Object.fromEntries(Array.from({ length }, (_, n) => [`n${n}`, text]));
+    const [views, limit] = [viewsOf('undefined'), '--record-bytes-max=16KiB'];
+    await notes.restart(views, limit);
+    await notes.keys();
+    notes.put(rowsOf(102, 'x'.repeat(17_000)));
+    expect(await notes.keys()).toEqual(['a', 'b', 'c']);
+    await notes.restart(views, limit);
+    await notes.untilProblem('intake-left-out', /at least 100 rows/);
+    notes.shop.database.commit((each) => Object.keys(rowsOf(100, '')).forEach((key) => each.delete('notes', key)));
+    await notes.untilProblem('intake-left-out', /leaves out 2 rows/);
+    await notes.restart(views);
+    expect(await notes.keys()).toEqual(['a', 'b', 'c', 'n100', 'n101']);
+    await notes.untilNoProblem('intake-left-out');
+  }),
+);
+
+test('a filter takes effect only at its level, and the status says so until then', async () => {
+  const { level } = THIS_PROGRAM;
+  await onNotes(async (notes) => {
+    Object.assign(THIS_PROGRAM, { level: LEVEL_OF.tableOptions - 1 });
+    await notes.restart(viewsOf(BY_LENGTH, 3));
+    await notes.untilProblem('intake-unbound', /once all nodes run 0.6.0/);
+    expect(notes.shop.database.slot).toBeNull();
+    Object.assign(THIS_PROGRAM, { level });
+    await notes.restart(viewsOf(BY_LENGTH, 3));
+    await untilTrue('the slot', async () => notes.shop.database.slot !== null);
+    expect(await notes.keys()).toEqual(['c']);
+  })().finally(() => Object.assign(THIS_PROGRAM, { level }));
+});
