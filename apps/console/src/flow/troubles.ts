@@ -94,6 +94,7 @@ export const troublesOfSource = (
   }
   for (const { code, detail } of ofCluster) {
     if (code === 'slot-large') troubles.push(bad('retains much', detail));
+    if (code === 'intake-left-out') troubles.push(bad('leaves out rows', detail));
     if (code === 'slot-unbounded') troubles.push(busy('slot has no limit', detail));
   }
   return worstFirst(troubles);
