@@ -8,34 +8,25 @@ import { asWrite, formatOf, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
 const POSTGRES_NOTES = `
-A topic of a PostgreSQL table is mended by a new copy, which skips the values
-in between. A copy gives way to a statement that needs its lock.
+PostgreSQL streams rows, but no migrations. If a migration may have changed rows
+or hidden changes, the node copies that table again, and its log says why. The
+topic then skips the values in between. After a lost slot, a restore, or a
+failover without the slot, it copies all tables, and events have a gap.
 
-- After a crash or restart, or a new column that is not declared, all go on.
-- A table is copied after TRUNCATE, a changed field, column type or enum, a
-  rewrite, or a change of its partitions. Events go on. A renamed enum label
-  and a dropped column show within three seconds.
-- A dropped and recreated table is copied. If it is an outbox, it has a gap.
-- After a lost slot, a failover or a restore on either side, all tables are
-  copied. Events go on behind a gap.
+A missing key, column or right stops only that topic, and tideline cluster
+status has the remedy. A row that no topic can store is left out and reported.
+A topic that has had other writers is never bound to a table.
 
-A missing key, column or right, a generated column, row-level security, or a row
-above --record-bytes-max stops that topic until it is mended. A topic that has
-had other writers is never bound to a table.
-
-A table without a primary key is not published, and a running node withdraws one
-within three seconds. Where the role may not change the publication, the status
-has the SQL for its owner. It has slot-unbounded until max_slot_wal_keep_size is
-set, and slot-large while the slot keeps much.
-
-The URL of --postgres names one host. Its TLS parameters, the PG variables and
-.pgpass mean what they mean to psql. A parameter that cannot be honoured is
-refused by name.`;
+The URL of --postgres names one host. Its parameters, the PG variables and
+.pgpass mean what they mean to psql. The node keeps its own application_name,
+and ignores tuning that Node cannot apply, such as tcp_user_timeout. It refuses
+a parameter by name if ignoring it would be unsafe, such as require_auth.`;
 
 const GAP_NOTES = `
-Events cannot be copied again. So after a lost slot, a failover or a restore, a
-topic of an outbox or of messages may lack some, and the status has intake-gap.
-Send those events again if you need them. A topic that follows Kafka stops at a
+The events of an outbox or of messages exist only in PostgreSQL's log. So after
+a lost slot, a restore or a failover that has lost commits, their topic may lack
+some, or have some that were undone. The status then has intake-gap.
+Send missing events again if you need them. A topic that follows Kafka stops at a
 gap, and then goes on with the next record that Kafka has.
 It needs the right admin on the topic.`;
 

@@ -4,7 +4,7 @@ import { isOrdinaryFunction } from './upgrade.js';
 /**
  * The option `postgres` of a topic of values. A table's name keeps its case, and is in the schema `public` unless it is `schema.table`.
  *
- * - `table`: each row is an entry, with the declared fields alone. Its key is the text of the primary key; several columns are joined with
+ * - `table`: each row is an entry, with the declared fields alone. Its key is the text of the primary key, or else of a unique index; several columns are joined with
  *   `/`, in which `%` and `/` are escaped as `%25` and `%2F`. The topic is compacted unless it declares a retention.
  * - `into`: the table, which has `key text primary key` and a column for each field, is kept equal to the topic's entries. Other rows are
  *   deleted. A field that is absent has its default, or is null, and a number in a column of times counts milliseconds since 1970.
@@ -14,7 +14,7 @@ import { isOrdinaryFunction } from './upgrade.js';
  *
  * | column | JSON |
  * |---|---|
- * | `bigint`, `numeric` | text, or a number if the field is declared as one and is below 2^53 |
+ * | `bigint`, `numeric` | text, or a number if the field is declared as one. A value from 2^53 on stays text, and so does one of up to six decimal places that a number would change. Longer fractions are rounded |
  * | `timestamptz`, `timestamp` (taken as UTC) | `"2026-03-01T07:10:11.000000Z"` |
  * | other numbers, `boolean`, `json`, `jsonb`, arrays | themselves; `NaN` and `Infinity` are text |
  * | `bytea` | Base64 |
