@@ -102,8 +102,11 @@ export interface PartialRow {
   /**
    * Reads the whole row as the table has it now, for a topic that lacks the former row. Resolves with null if the row is gone. With
    * `isLater`, the row has changed again, and the stream is going to give that change. The read has no transaction from `position` on.
+   * Calls that are made together share one query.
    */
-  readCurrent(): Promise<{ readonly value: string; readonly isLater: boolean; readonly position: number } | null>;
+  readCurrent(): Promise<
+    { readonly value: string; readonly isLater: boolean; readonly position: number } | FlawedRow | null
+  >;
 }
 
 /** Gets whole transactions, in the order of their positions. A later stream gives the same changes of a topic in the same order. */

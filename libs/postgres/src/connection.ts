@@ -75,6 +75,9 @@ export const labelOf = (url: string): string => {
   return `${host.includes(':') ? `[${host}]` : host}:${port}/${dbname}`;
 };
 
+/** PostgreSQL's code for a statement that has reached its `lock_timeout`. */
+export const LOCK_NOT_AVAILABLE = '55P03';
+
 /** Returns PostgreSQL's code of an error of this library, such as `42501`, or null if the server has sent none. */
 export const sqlStateOf = (error: unknown): string | null =>
   error instanceof TidelineError ? ((error.details['sqlState'] as string | undefined) ?? null) : null;

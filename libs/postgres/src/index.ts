@@ -1,3 +1,5 @@
+export { OID, toJsonOf } from './column-json.js';
+export { warningsOfField } from './field-checks.js';
 export { PostgresConnection, labelOf } from './connection.js';
 export { outletProblemsOf } from './outlet-checks.js';
 export { postgresSinkOf } from './outlet-sink.js';

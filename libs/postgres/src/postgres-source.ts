@@ -102,7 +102,11 @@ class PostgresSession implements SourceSession {
     const hasSameNames = database === dbname && knownSlot === slot.name && user === this.application;
     // `pg_upgrade` gives the server a new id. It keeps the publication's comment, and from version 17 on the slot.
     const isUpgraded = hasSameNames && !isKnownServer && found?.comment === this.application;
-    const keptFrom = await slot.claim((isKnownServer && knownSlot === slot.name) || isUpgraded);
+    const upgradeAdvice = `. If the server has been through pg_upgrade, keep the slot by running: ${publication.commentOf(this.application)}`;
+    const keptFrom = await slot.claim(
+      (isKnownServer && knownSlot === slot.name) || isUpgraded,
+      hasSameNames ? upgradeAdvice : undefined,
+    );
     // The cluster whose backup this one was restored from may still need its slot.
     if (isKnownServer && knownSlot !== slot.name && user === this.application) await this.releaseFormer(knownSlot!);
     const published =
@@ -174,9 +178,9 @@ class PostgresSession implements SourceSession {
       // A table that was rewritten after the snapshot looks empty in it. With this lock, it cannot be rewritten any more.
       await connection.rows(`select from ${quotedTable(topic.origin)} limit 0`);
       const [now] = await tableShapesOf(this.catalog, this.slot.name, [topic]);
-      const files = new Map(now.table?.parts.map(({ oid, file }) => [oid, file]));
-      const isRewritten = shape.table!.parts.some(({ oid, file }) => files.get(oid) !== file);
-      if (isRewritten || (await this.inspector.compare(now, 0)).baseline?.fingerprint !== baseline!.fingerprint)
+      const { baseline: current } = await this.inspector.compare(now, 0);
+      // The baseline must also have every partition whose rows are copied.
+      if (now.table?.files !== shape.table!.files || current?.fingerprint !== baseline!.fingerprint)
         throw new TidelineError('not-ready', 'the table has changed');
       return new CopiedTable(connection, shape, lsnOf(point!));
     } catch (thrown) {

@@ -1,11 +1,17 @@
 import { TidelineError, type Clock, type FollowedTopic } from '#kernel';
-import { quotedName, quotedTable, quotedText, sqlStateOf, type PostgresConnection } from './connection.js';
+import {
+  LOCK_NOT_AVAILABLE,
+  quotedName,
+  quotedTable,
+  quotedText,
+  sqlStateOf,
+  type PostgresConnection,
+} from './connection.js';
 import { APPLICATION_PREFIX, creationOf, isOutdated } from './server-checks.js';
 import { additionOf, removalOf, tableShapesOf, type TableShape } from './table-shapes.js';
 
 /** Statements that have failed are repeated at most this often. */
 const RETRY_MS = 1_000;
-const LOCK_NOT_AVAILABLE = '55P03';
 
 const DESCRIPTION = `
   select oid, pg_has_role(pubowner, 'usage') is_own, obj_description(oid, 'pg_publication') as comment from pg_publication where pubname = $1`;
@@ -70,8 +76,13 @@ export class Publication {
     }
     const { oid, isOwn, comment } = found;
     if (isOwn && comment !== application && (comment?.startsWith(APPLICATION_PREFIX) ?? true))
-      await catalog.rows(`COMMENT ON PUBLICATION ${quotedName(this.name)} IS ${quotedText(application)}`);
+      await catalog.rows(this.commentOf(application));
     return oid;
+  }
+
+  /** Returns the statement that names a cluster as the publication's user. */
+  commentOf(application: string): string {
+    return `COMMENT ON PUBLICATION ${quotedName(this.name)} IS ${quotedText(application)};`;
   }
 
   /**

@@ -99,10 +99,7 @@ const replay = (step: string, messages = RECORDING.steps[step]) => {
     inspect: () => Promise.reject(new Error('the inspection is newer than all steps')),
     lose: (reason) => got.missed.push(reason),
   };
-  const tables = shapes.map((shape) => {
-    const baseline = firstBaselineOf(shape, shape.table!);
-    return { shape, baseline, formerPlaces: baseline.places };
-  });
+  const tables = shapes.map((shape) => ({ shape, baseline: firstBaselineOf(shape, shape.table!) }));
   const inspector = {
     topics: TOPICS,
     last: { tables, position: Infinity, watched: [], stamp: null },

@@ -34,7 +34,7 @@ export class ReplicationSlot {
    * Ends the connections of this cluster's earlier runs, which may be those of a paused node. Returns the position from which the slot has
    * all transactions, or null if it is missing or lost. @throws (rejects) TidelineError if it exists without being known, or is in use
    */
-  async claim(isKnown: boolean): Promise<number | null> {
+  async claim(isKnown: boolean, adviceIfUnknown = ''): Promise<number | null> {
     const { connection, name, application } = this;
     const holders = await connection.rows(HOLDERS, [name]);
     const own = holders.find(({ slot_name }) => slot_name === name);
@@ -54,7 +54,7 @@ export class ReplicationSlot {
       throw foreign(
         name,
         'exists, and is not of this cluster',
-        `. If the slot's cluster is gone, for example because its data folder was deleted, run: SELECT pg_drop_replication_slot('${name}');`,
+        `${adviceIfUnknown || '.'} If the slot's cluster is gone, for example because its data folder was deleted, run: SELECT pg_drop_replication_slot('${name}');`,
       );
     const earlier = holders
       .filter(({ application_name }) => application_name === application)

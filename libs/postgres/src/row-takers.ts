@@ -1,9 +1,9 @@
 import { parse as parseArray } from 'postgres-array';
-import { exactJson, type ChangeSink, type FollowedTopic, type PartialRow } from '#kernel';
+import { exactJson, type ChangeSink, type FlawedRow, type FollowedTopic, type PartialRow } from '#kernel';
 import { OID } from './column-json.js';
 import type { Relation, StreamedTuple } from './pgoutput.js';
 import type { InspectedTable } from './table-inspector.js';
-import { TableRows, isUnreadable, selectionOf, usedColumnsOf, whyUnreadable, type Tuple } from './table-rows.js';
+import { TableRows, isUnreadable, usedColumnsOf, whyUnreadable, type Tuple } from './table-rows.js';
 import { columnOf, type TableShape } from './table-shapes.js';
 
 /** An insert, an update or a deletion, as the stream gives it. */
@@ -24,22 +24,29 @@ export interface RowTaker {
   take(streamed: StreamedRow): void;
 }
 
+export interface CurrentRow {
+  readonly value: string;
+  /** The texts of the `usedColumnsOf` its table. */
+  readonly used: Tuple;
+  /** The end of the log after the row was read. */
+  readonly position: number;
+}
+
 export interface RowReader {
-  /** Returns the used columns of the row with this key, at a time when the transaction `xid` has committed; null if there is no such row. */
-  currentRow(shape: TableShape, key: Tuple, xid: number): Promise<Tuple | null>;
-  logEnd(): Promise<number>;
+  /** Reads the row with this key, once queries see the transaction `xid`. Resolves with null if there is no such row. */
+  currentRow(shape: TableShape, key: Tuple, xid: number): Promise<CurrentRow | FlawedRow | null>;
 }
 
 const logsKeys = ({ keys }: TableShape, { columns }: Relation): boolean =>
   keys.every((key) => columns.some(({ name, isIdentity }) => isIdentity && name === key.name));
 
 /** The stream names its columns, but does not number them. So only its place shows that another column has had the name for a while. */
-const hasColumns = ({ shape, baseline, formerPlaces }: InspectedTable, { columns }: Relation): boolean => {
+const hasColumns = (shape: TableShape, { columns }: Relation, allowed: readonly (readonly number[])[]): boolean => {
   const generated = new Set(shape.table!.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name));
   return usedColumnsOf(shape).every((used, i) => {
     const index = columns.findIndex(({ name, type }) => name === used.name && type === used.type);
     const place = columns.slice(0, index).filter(({ name }) => !generated.has(name)).length;
-    const known = [baseline!.places[i], formerPlaces[i]];
+    const known = allowed.map((places) => places[i]);
     return index >= 0 && place >= Math.min(...known) && place <= Math.max(...known);
   });
 };
@@ -47,7 +54,9 @@ const hasColumns = ({ shape, baseline, formerPlaces }: InspectedTable, { columns
 export class TableTaker implements RowTaker {
   readonly topic: string;
   private readonly rows: TableRows;
-  private readonly doubt: string | null;
+  private readonly hasKeys: boolean;
+  /** The relation's columns are those of the topic in the transactions before this position. */
+  private readonly hasColumnsUntil: number;
   private readonly enums: readonly {
     readonly place: number;
     readonly isArray: boolean;
@@ -66,12 +75,10 @@ export class TableTaker implements RowTaker {
       shape,
       relation.columns.map(({ name }) => name),
     );
-    const hasKeys = shape.table!.kind === 'p' || logsKeys(shape, relation);
-    this.doubt = !hasColumns(table, relation)
-      ? 'its columns have changed'
-      : hasKeys
-        ? null
-        : 'its replica identity has changed';
+    const { places, former = { places: [], until: 0 } } = table.baseline!;
+    const formerUntil = hasColumns(shape, relation, [places, ...former.places]) ? former.until : 0;
+    this.hasColumnsUntil = hasColumns(shape, relation, [places]) ? Infinity : formerUntil;
+    this.hasKeys = shape.table!.kind === 'p' || logsKeys(shape, relation);
     this.enums = usedColumnsOf(shape).flatMap(({ labels, base }, i) =>
       labels === '' || base.element?.element
         ? []
@@ -85,7 +92,8 @@ export class TableTaker implements RowTaker {
 
   /** A partition or a label can come and go between two inspections, and then only the stream shows that it has existed. */
   doubtOf({ row, partition, transaction }: StreamedRow): string | null {
-    if (this.doubt !== null) return this.doubt;
+    if (transaction.position >= this.hasColumnsUntil) return 'its columns have changed';
+    if (!this.hasKeys) return 'its replica identity has changed';
     if (partition !== null) {
       const since = this.table.baseline!.parts[partition.oid]?.[2] ?? Infinity;
       if (transaction.position < since) return `the partition ${partition.name} was dropped, detached or emptied`;
@@ -133,12 +141,9 @@ export class TableTaker implements RowTaker {
           rows.places.keys.map((place) => row[place]),
           xid,
         );
-        if (current === null) return null;
-        const selected = selectionOf(shape).rows;
-        const isLater = rows.places.used.some(
-          (place, i) => row[place] !== undefined && row[place] !== current[selected.places.used[i]],
-        );
-        return { value: selected.valueOf(current), isLater, position: isLater ? await this.reader.logEnd() : Infinity };
+        if (current === null || 'flaw' in current) return current;
+        const isLater = rows.places.used.some((place, i) => row[place] !== undefined && row[place] !== current.used[i]);
+        return { value: current.value, isLater, position: current.position };
       },
     };
   }

@@ -26,9 +26,11 @@ export interface Baseline {
   readonly columnVersions: string;
   /** The `streamPlaceOf` each used column. */
   readonly places: readonly number[];
+  /** The places that they had before other columns were dropped. Rows from before the position `until` may still have those. */
+  readonly former?: { readonly places: readonly (readonly number[])[]; readonly until: number } | undefined;
   readonly labelVersions: readonly string[];
   /** The parts by their oids. A part was empty at the position `since`, so the stream can have no earlier row of it. */
-  readonly parts: Readonly<Record<number, readonly [link: string, file: number, since: number]>>;
+  readonly parts: Readonly<Record<number, readonly [link: string, file: number, since: number, toast: number]>>;
   readonly key: { readonly origin: string; readonly names: string; readonly numbers: string };
 }
 
@@ -46,7 +48,7 @@ const hashOf = (value: unknown): string => createHash('sha256').update(JSON.stri
 const digestOf = (value: unknown): string => hashOf(value).slice(0, 16);
 
 /** Returns the number of columns before this one in a streamed row. Generated ones do not count, since not all streams have them. */
-export const streamPlaceOf = ({ columns }: CatalogTable, column: Column): number =>
+const streamPlaceOf = ({ columns }: CatalogTable, column: Column): number =>
   columns.filter(({ number, isGenerated }) => number < column.number && !isGenerated).length;
 
 /** The first fingerprint is the one that 0.5.0 computes, so that an upgrade neither copies a table nor reports a gap. */
@@ -57,7 +59,7 @@ const firstFingerprintOf = (shape: TableShape, table: CatalogTable): string => {
   return hashOf([table.oid, table.membership, table.isFiltered, kind === 'table' ? ofRows : null]);
 };
 
-/** Returns the baseline of a topic that has none. Only the inserts of an outbox count, so its columns and files do not matter here. */
+/** Returns the baseline of a topic that has none. Only the inserts of an outbox count, so its columns do not matter here. */
 export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baseline => {
   const { topic, keys, keyIndex } = shape;
   const isTable = topic.kind === 'table';
@@ -76,7 +78,7 @@ export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baselin
     columnVersions: digestOf(used.map(({ version }) => version)),
     places: used.map((column) => streamPlaceOf(table, column)),
     labelVersions: [...new Set(used.flatMap(({ labelVersions }) => labelVersions))],
-    parts: Object.fromEntries(isTable ? table.parts.map(({ oid, link, file }) => [oid, [link, file, 0] as const]) : []),
+    parts: Object.fromEntries(table.parts.map(({ oid, link, file, toast }) => [oid, [link, file, 0, toast] as const])),
     key: {
       origin: topic.origin,
       names: keys.map(({ name }) => name).join(', '),
@@ -85,48 +87,72 @@ export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baselin
   };
 };
 
-/** Returns why rows may have changed without a trace in the stream, or null. */
-const changeOf = (before: Baseline, now: Baseline, table: CatalogTable, evidence: Evidence): string | null => {
-  const changed = (Object.keys(CHANGES) as (keyof typeof CHANGES)[]).find(
-    (each) => before.digests[each] !== now.digests[each],
-  );
-  if (changed !== undefined) return CHANGES[changed];
+type Comparison = Readonly<Record<'before' | 'now', Baseline>>;
+
+/** Whether a new file can mean that rows have come or gone unseen. Only a table that the publication names cannot be made unlogged. */
+export const hasDoubtfulFiles = ({ kind, membership }: CatalogTable): boolean =>
+  kind === 'p' || membership === 'implied';
+
+/** Returns why a table's rows may have changed without a trace in the stream, or null. */
+const changeOfRows = ({ before, now }: Comparison, table: CatalogTable, evidence: Evidence): string | null => {
   const labels = new Set(now.labelVersions);
   if (!before.labelVersions.every((each) => labels.has(each))) return 'a label of an enum was renamed';
   if (Object.entries(before.parts).some(([oid, [link]]) => now.parts[Number(oid)]?.[0] !== link))
     return 'a partition was dropped or detached';
-  const changeOfPart = ({ oid, quoted, file, version }: TablePart): string | null => {
+  const changeOfPart = ({ oid, quoted, file, version, toast }: TablePart): string | null => {
     if (!(oid in before.parts))
       return evidence.newParts.has(oid) ? null : `the partition ${quoted} may have been attached with rows`;
-    if (before.parts[oid][1] === file || version === evidence.emptiedBy) return null;
-    // The stream has no truncation of a single partition. A table that the publication does not name may have been unlogged for a while.
-    if (table.kind === 'p' || table.membership === 'implied') return `${quoted} was truncated or rewritten`;
+    const [, formerFile, , formerToast] = before.parts[oid];
+    if (formerFile === file || (version === evidence.emptiedBy && toast === formerToast)) return null;
+    // The stream has no truncation of a single partition.
+    const wasNeverUnlogged = toast !== 0 && toast === formerToast;
+    if (table.kind === 'p' || (hasDoubtfulFiles(table) && !wasNeverUnlogged))
+      return `${quoted} was truncated or rewritten`;
     return before.columnVersions === now.columnVersions ? null : 'a declared column was rewritten';
   };
-  return (
-    table.parts
-      .filter(({ oid }) => oid in now.parts)
-      .map(changeOfPart)
-      .find((change) => change !== null) ?? null
-  );
+  return table.parts.map(changeOfPart).find((change) => change !== null) ?? null;
 };
+
+/** Returns why the stream may lack inserts of an outbox, or null. To truncate or drop a partition is routine there. */
+const changeOfInserts = ({ before }: Comparison, table: CatalogTable, { emptiedBy }: Evidence): string | null => {
+  const doubtful = table.parts.find(({ oid, link, file, version, toast }) => {
+    if (!(oid in before.parts)) return false;
+    const [formerLink, formerFile, , formerToast] = before.parts[oid];
+    const isRewritten = file !== formerFile && (toast === 0 ? version !== emptiedBy : toast !== formerToast);
+    return link !== formerLink || (isRewritten && hasDoubtfulFiles(table));
+  });
+  return doubtful === undefined
+    ? null
+    : `${doubtful.quoted} was rewritten or attached again, so it may have been unlogged or detached for a while`;
+};
+
+/** The inspection that finds new places may have begun before their migration, so only the next one tells `until`. */
+const formerOf = ({ before, now }: Comparison, position: number): Baseline['former'] =>
+  before.places.join() === now.places.join()
+    ? before.former && { ...before.former, until: Math.min(before.former.until, position) }
+    : { places: [before.places, ...(before.former?.places ?? [])], until: Number.MAX_SAFE_INTEGER };
 
 /** Returns the baseline that follows `before`, and the change that has given it a new fingerprint. `now` is the table's `firstBaselineOf`. */
 export const nextBaselineOf = (
-  { before, now }: Readonly<Record<'before' | 'now', Baseline>>,
-  table: CatalogTable,
+  { topic, table }: TableShape,
+  comparison: Comparison,
   evidence: Evidence,
 ): { readonly baseline: Baseline; readonly change: string | null } => {
-  const change = changeOf(before, now, table, evidence);
+  const { before, now } = comparison;
+  const changed = (Object.keys(CHANGES) as (keyof typeof CHANGES)[]).find(
+    (each) => before.digests[each] !== now.digests[each],
+  );
+  const change = changed
+    ? CHANGES[changed]
+    : (topic.kind === 'table' ? changeOfRows : changeOfInserts)(comparison, table!, evidence);
   if (change !== null) return { baseline: { ...now, fingerprint: hashOf(before.fingerprint) }, change };
   const sinceOf = (oid: number): number =>
-    Math.min(before.parts[oid]?.[2] ?? evidence.newParts.get(oid), evidence.position);
-  const parts = Object.entries(now.parts).map(([oid, [link, file]]) => [
-    oid,
-    [link, file, sinceOf(Number(oid))] as const,
-  ]);
+    Math.min(before.parts[oid]?.[2] ?? evidence.newParts.get(oid) ?? 0, evidence.position);
+  const parts = Object.fromEntries(
+    table!.parts.map(({ oid, link, file, toast }) => [oid, [link, file, sinceOf(oid), toast] as const]),
+  );
   return {
-    baseline: { ...now, fingerprint: before.fingerprint, parts: Object.fromEntries(parts) as Baseline['parts'] },
+    baseline: { ...now, fingerprint: before.fingerprint, parts, former: formerOf(comparison, evidence.position) },
     change,
   };
 };
@@ -134,11 +160,11 @@ export const nextBaselineOf = (
 /** A table that loses its key, perhaps only during a migration, must not silently give its entries the keys of some other unique index. */
 export const rekeyingProblemOf = (
   { topic, keyIndex }: TableShape,
-  { before, now }: Readonly<Record<'before' | 'now', Baseline>>,
+  { before, now }: Comparison,
 ): DatabaseProblem | null => {
   const [was, is] = [before.key, now.key];
   if (keyIndex?.isPrimary !== false || was.origin !== is.origin || was.names === is.names || was.numbers === is.numbers)
     return null;
-  const detail = `table ${topic.origin} had the key (${was.names}), and its entries would now get the key (${is.names}). Restore the former key and its replica identity, add a primary key, or declare a topic of another name`;
+  const detail = `table ${topic.origin} had the key (${was.names}), and its entries would now get the key (${is.names}). Give it a primary key, name a unique index of the former columns with REPLICA IDENTITY USING INDEX, or declare a topic of another name`;
   return { detail, sql: null };
 };

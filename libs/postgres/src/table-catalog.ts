@@ -31,6 +31,8 @@ export interface TablePart {
   readonly isLogged: boolean;
   /** Changes when the part is truncated or rewritten. */
   readonly file: number;
+  /** The table of its large values, or 0. A rewrite by `ALTER TABLE` replaces that table, whereas `TRUNCATE` and `VACUUM FULL` keep it. */
+  readonly toast: number;
   readonly version: string;
   /** The version of its link to its parent; empty for the table itself. */
   readonly link: string;
@@ -131,7 +133,7 @@ const TABLES = `
   cross join lateral (
     select json_agg(json_build_object('oid', p.oid::int8, 'quoted', concat(p.relnamespace::regnamespace, '.', quote_ident(p.relname)),
         'isLeaf', p.relkind <> 'p', 'isLogged', p.relpersistence = 'p', 'file', p.relfilenode::int8, 'version', p.xmin::text, 'link', link,
-        'identity', case when p.relreplident = 'f' then '"full"' else (
+        'toast', p.reltoastrelid::int8, 'identity', case when p.relreplident = 'f' then '"full"' else (
           select json_agg(attname) from pg_index join pg_attribute on attrelid = indrelid and attnum = any(${KEY_COLUMNS})
           where indrelid = p.oid and indimmediate and case p.relreplident when 'd' then indisprimary when 'i' then indisreplident end) end
       ) order by p.oid) described,

@@ -4,7 +4,13 @@ import { STAMP, watchedOf } from './catalog-stamp.js';
 import type { PostgresConnection } from './connection.js';
 import { lsnOf } from './pgoutput.js';
 import type { Publication } from './publication.js';
-import { firstBaselineOf, nextBaselineOf, rekeyingProblemOf, type Baseline } from './table-baseline.js';
+import {
+  firstBaselineOf,
+  hasDoubtfulFiles,
+  nextBaselineOf,
+  rekeyingProblemOf,
+  type Baseline,
+} from './table-baseline.js';
 import type { TablePart } from './table-catalog.js';
 import { textOfProblem, type TableShape } from './table-shapes.js';
 
@@ -12,12 +18,14 @@ const NOW = `select pg_current_wal_insert_lsn() as position, ${STAMP} stamp`;
 
 /**
  * The tables that were created as partitions, and have never been detached, truncated or rewritten. Attaching and detaching write the
- * catalog's row of every column. So such a table has a column whose row is from the same command as those of its system columns.
+ * catalog's row of every column. So such a table has a column whose row is still from its creation: from the command that made the system
+ * columns, or from the one that stored the column's default before the link to the parent existed.
  */
 const BORN_AS_PARTITIONS = `
-  select oid from pg_class c where oid = any($1) and relfilenode in (0, oid) and exists (
-    select from pg_attribute own join pg_attribute sys using (attrelid)
-    where attrelid = c.oid and own.attinhcount > 0 and sys.attname = 'ctid' and own.xmin = sys.xmin and own.cmin = sys.cmin)`;
+  select c.oid from pg_class c join pg_inherits link on inhrelid = c.oid where c.oid = any($1) and relfilenode in (0, c.oid) and exists (
+    select from pg_attribute own join pg_attribute sys using (attrelid) left join pg_attrdef d on (adrelid, adnum) = (attrelid, own.attnum)
+    where attrelid = c.oid and own.attinhcount > 0 and sys.attname = 'ctid' and own.xmin = sys.xmin and own.xmin = link.xmin
+      and (own.cmin = sys.cmin or own.cmin = d.cmin and own.cmin::text::int8 < link.cmin::text::int8))`;
 
 const EMPTY = 'select oid from unnest($1::oid[]) oid where pg_relation_size(oid) = 0';
 
@@ -27,8 +35,6 @@ export interface InspectedTable {
   readonly shape: TableShape;
   /** Null if the table is not published, or if its rows cannot be followed. */
   readonly baseline: Baseline | null;
-  /** The `places` of the session's first baseline. The stream may still have rows from then. */
-  readonly formerPlaces: readonly number[];
 }
 
 /** The result of one look at the catalog. */
@@ -91,7 +97,7 @@ export class TableInspector {
   /** Compares a shape, which was read after this position, with its topic's baseline. It changes nothing. */
   async compare(shape: TableShape, position: number): Promise<InspectedTable & { readonly change: string | null }> {
     const { topic, table, problems } = shape;
-    const unfollowed = { shape, baseline: null, formerPlaces: [], change: null };
+    const unfollowed = { shape, baseline: null, change: null };
     if (table === null || table.membership === null || (topic.kind === 'table' && problems.length > 0))
       return unfollowed;
     const [last, stored] = [this.tableOf(topic.name), this.stored.find(({ follows }) => follows === topic)!];
@@ -101,25 +107,18 @@ export class TableInspector {
     if (problem) return { ...unfollowed, shape: { ...shape, problems: [problem] } };
     // A stored baseline with another fingerprint is outdated: the topic awaits a copy, or a node of 0.5.0 has made one.
     if (!before || (!last?.baseline && before.fingerprint !== stored.fingerprint))
-      return { shape, baseline: now, formerPlaces: now.places, change: null };
+      return { shape, baseline: now, change: null };
     // A new file may come from a truncation that the stream is about to give.
     const isUnexplained = ({ oid, file, version }: TablePart): boolean =>
       file !== (before.parts[oid]?.[1] ?? file) && version !== this.emptiedBy.get(table.oid);
-    if ((table.kind === 'p' || table.membership === 'implied') && table.parts.some(isUnexplained))
-      await this.untilStreamed?.();
-    const added = table.parts.filter(({ oid }) => oid in now.parts && !(oid in before.parts));
+    if (hasDoubtfulFiles(table) && table.parts.some(isUnexplained)) await this.untilStreamed?.();
+    const added = table.parts.filter(({ oid }) => topic.kind === 'table' && !(oid in before.parts));
     const evidence = {
       position,
       newParts: await this.streamedAmong(added, position),
       emptiedBy: this.emptiedBy.get(table.oid),
     };
-    const { baseline, change } = nextBaselineOf({ before, now }, table, evidence);
-    return {
-      shape,
-      baseline,
-      change,
-      formerPlaces: change === null ? (last?.formerPlaces ?? before.places) : now.places,
-    };
+    return { shape, ...nextBaselineOf(shape, { before, now }, evidence) };
   }
 
   /** Returns `Evidence.newParts`. All rows of a partition are in the stream if it is still empty, or has never been a table of its own. */

@@ -6,7 +6,7 @@ import { keyFormsOf, type KeyForm } from './key-forms.js';
 import type { TableShape } from './table-shapes.js';
 
 /** No record is this large. PostgreSQL's values can be larger than any text of JavaScript. */
-const VALUE_BYTES_MAX = 64 * 1024 * 1024;
+export const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Returns a value's text. That of an unreadable value begins with a zero, which no text of PostgreSQL has. */
 export const textOfBytes = (bytes: Buffer, start: number, end: number): string => {

@@ -155,7 +155,7 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
   for (const { name } of new Set(used.filter(({ isStreamed }) => !isStreamed)))
     add(`generates its column ${name}, and PostgreSQL streams no such column: compute it in a view`);
   problems.push(...readingProblemsOf(topic, table, used, role));
-  if (table.membership === null && obstacle === null && !(role.mayPublish && table.isOwn))
+  if (table.membership === null && obstacle?.sql !== null && !(role.mayPublish && table.isOwn))
     add(`is not in the publication ${publication}`, additionOf(publication, topic.origin));
   return {
     topic,

@@ -7,7 +7,7 @@ import type { Inspected, TableInspector } from './table-inspector.js';
 
 export interface TopicChangesParts {
   readonly inspector: Pick<TableInspector, 'topics' | 'last' | 'emptiedBy'>;
-  readonly lookups: Pick<StreamLookups, 'untilVisible' | 'currentRow' | 'logEnd' | 'textOfMessage'>;
+  readonly lookups: Pick<StreamLookups, 'untilVisible' | 'currentRow' | 'textOfMessage'>;
   readonly sink: ChangeSink;
   answerKeepalive(): void;
 }
@@ -89,7 +89,7 @@ export class TopicChanges implements PgoutputListener {
     }
     if (transaction.position < inspector.last.position) return this.takeOrMiss(oid, streamed);
     return lookups
-      .untilVisible(transaction.xid)
+      .untilVisible([transaction.xid])
       .then(() => sink.inspect())
       .then(() => this.takeOrMiss(oid, streamed));
   }
@@ -98,9 +98,9 @@ export class TopicChanges implements PgoutputListener {
     const { inspector, sink } = this.parts;
     this.described = null;
     for (const { topic, table } of inspector.last.tables.map(({ shape }) => shape)) {
-      if (topic.kind !== 'table' || table?.oid !== oid) continue;
+      if (table?.oid !== oid) continue;
       this.emptied.add(oid);
-      sink.truncate(topic.name);
+      if (topic.kind === 'table') sink.truncate(topic.name);
     }
   }
 

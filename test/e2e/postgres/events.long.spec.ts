@@ -88,6 +88,18 @@ const OUTBOX = 'create table outbox (id serial primary key, aggregate_id text, t
     expect(await db.problems()).toHaveLength(1);
   });
 
+  test('reports a gap of an outbox that was unlogged for a moment, and none for its routine cleaning', async () => {
+    await db.sql(`${OUTBOX}; create publication ${db.slot} for all tables with (publish_via_partition_root = true)`);
+    const { url } = await db.follow(totals);
+    for (const sql of ['truncate outbox', 'vacuum full outbox']) await db.sql(sql);
+    await db.rows('mails-total');
+    expect(await (await fetch(`${url}/v1/topics/mails/intake/accept-gap`, { method: 'POST' })).json()).toEqual({
+      topics: [],
+    });
+    await db.sql('alter table outbox set unlogged; insert into outbox default values; alter table outbox set logged');
+    await db.untilProblem(/^intake-gap: .*topic mails .* may have been unlogged/);
+  });
+
   test.each([
     ['LATIN1', 'Möller', 'Müller'],
     ['WIN1252', '€', 'Œuvre'],

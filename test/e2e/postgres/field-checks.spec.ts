@@ -1,8 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
+import { OID, toJsonOf, warningsOfField } from '#postgres';
 import { declaredFieldOf, followedTopicOf, topic } from '#views';
-import { OID, toJsonOf } from '../../../libs/postgres/src/column-json.js';
-import { warningsOfField } from '../../../libs/postgres/src/field-checks.js';
 
 const TIME = 'timestamp with time zone';
 const TEXT_OID = 25;

@@ -13,7 +13,7 @@ export class FollowedDatabase {
   url!: string;
   node!: TestNode;
   /** All of the server's log, of which its process keeps only the end. */
-  private log = '';
+  log = '';
   private own!: pg.Client;
   private readonly opened: { stop(): Promise<unknown> }[] = [];
 
@@ -68,6 +68,14 @@ export class FollowedDatabase {
   async rows(view: string): Promise<Record<string, unknown>> {
     const { entries } = await this.node.client.view(view).find({ limit: 1000 });
     return Object.fromEntries(entries.map(({ key, value }) => [key, value]));
+  }
+
+  /** Returns why the node refuses a default read, or else its answer. Our client would repeat that read until its timeout. */
+  async refusal(view: string): Promise<string> {
+    const answer = (await (await fetch(`${this.node.url}/v1/views/${view}/entries?timeoutMs=30000`)).json()) as {
+      detail?: string;
+    };
+    return answer.detail ?? JSON.stringify(answer);
   }
 
   async problems(): Promise<string[]> {

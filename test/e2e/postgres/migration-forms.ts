@@ -185,6 +185,7 @@ export const OF_PLAIN: readonly Form[] = [
   [["alter type mood add value 'sad'", "update t set mood = 'sad', moods = '{sad}'"], 'follows'],
   ["alter type mood add value 'sad' before 'glad'", 'follows'],
   ["alter type mood rename value 'calm' to 'quiet'", 'copies'],
+  ["alter type size add value 'm'", 'copies'],
   ["alter type size rename value 's' to 'small'", 'copies'],
   [
     `alter type mood rename value 'calm' to 'quiet'; ${WRITE}; alter type mood rename value 'quiet' to 'calm'`,
@@ -244,6 +245,12 @@ export const OF_PARTITIONED: readonly Form[] = [
     'alter table t detach partition low; delete from low where id = 2; alter table t attach partition low for values from (0) to (99)',
     'copies',
   ],
+  [`alter table t alter id set default 0; create table next partition of t ${NEXT}; ${FILL}`, 'follows'],
+  [
+    `create table next (like t including all); ${FILL}; alter table t attach partition next ${NEXT}; alter table next alter id set default 0`,
+    'copies',
+  ],
+  ['alter table t alter early type bigint', 'copies'],
   ['drop table deep', 'copies'],
   ['truncate deep', 'copies'],
   [`truncate t; ${ROWS}; truncate deep`, 'copies'],
@@ -266,7 +273,7 @@ export const OF_PARTITIONED: readonly Form[] = [
 export const OF_SCHEMA_SETUP = `${PLAIN}; reset role; alter publication PUB add tables in schema shop`;
 
 export const OF_SCHEMA: readonly Form[] = [
-  [WRITE, 'follows'],
+  [`${WRITE}; truncate t; ${ROWS}`, 'follows'],
   [`alter table t set unlogged; ${WRITE}; alter table t set logged`, 'copies'],
   ['alter table t set schema public; delete from public.t; alter table public.t set schema shop', 'copies'],
   [

@@ -45,7 +45,7 @@ const SCENES = [
         const { copies } = db;
         await migrate(sql);
         if (typeof outcome !== 'string') {
-          const refusal = await db.rows('t').then(JSON.stringify, ({ message }: Error) => message);
+          const refusal = await db.refusal('t');
           expect(refusal).toMatch(outcome.stops);
           // The application's updates go on, whatever has become of the table.
           for (const { name } of await db.sql(

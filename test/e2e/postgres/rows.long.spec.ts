@@ -83,7 +83,7 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
         `create table links (a int not null, b int not null, c int unique); create unique index "A B" on links (a, b); insert into links values (1, 2), (1, 3)`,
       );
       await db.follow([topic('links', { value: z.object({}), postgres: { table: 'links' } })]);
-      const [, sql] = /Run: (.*;)/.exec(await db.rows('links').then(String, String))!;
+      const [, sql] = /Run: (.*;)/.exec(await db.refusal('links'))!;
       expect(sql).toBe('ALTER TABLE public.links REPLICA IDENTITY USING INDEX "A B";');
       await db.sql(`update links set a = 2; ${remedy.startsWith('alter') ? remedy : sql}`);
       expect(await db.rows('links')).toEqual({ '2/2': {}, '2/3': {} });
@@ -144,6 +144,8 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     await db.sql(insert('streamed'));
     expect(await db.rows('notes')).toEqual({ copied1: { name: 'Müller' }, streamed1: { name: 'Müller' } });
     await db.untilProblem(/leaves out 4 rows.* "copied2" has bytes that are not UTF-8 in the column name/);
+    await db.sql(`update notes set name = name || ${LARGE} where id = 'copied2'; update notes set unused = unused`);
+    expect(Object.keys(await db.rows('notes'))).toEqual(['copied1', 'streamed1']);
     await db.sql("delete from notes where unused = ''");
     await db.untilNoProblem();
     expect(db.copies).toBe(1);
@@ -170,16 +172,44 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     for (const sql of [
       'select',
       'update docs set n = 0; delete from docs where id = 4',
-      'update docs set n = 1 where id = 2',
+      // A migration holds its lock while the node needs the body.
+      'begin; update docs set n = 1 where id = 2; commit; alter table docs add more int; select pg_sleep(0.5)',
       // The table no longer has the body that the first update has left out.
       `update docs set n = 1 where id = 3; update docs set n = 2, body = 'new' || ${LARGE} where id = 3`,
       'update docs set id = 5, n = 0 where id = 2',
     ]) {
       await db.sql(sql);
-      const [{ j }] = await db.sql(`select json_object_agg(id, to_jsonb(docs) - 'id') j from docs where n > 0`);
+      const [{ j }] = await db.sql(
+        `select json_object_agg(id, to_jsonb(docs) - 'id' - 'more') j from docs where n > 0`,
+      );
       expect(await db.rows('docs')).toEqual(j ?? {});
     }
     expect([await logOf('docs'), db.copies]).toEqual([['+1', '-1', '+2', '+3', '-2'], 1]);
+  });
+
+  test('with a filter reads the large values of many updates in few queries', async () => {
+    await db.sql(`create table docs (id int primary key, n int, body text); insert into docs select id, 0, id || ${LARGE} from generate_series(1, 100) id;
+      alter database ${db.slot} set log_statement = 'all'`);
+    await db.follow([
+      topic('docs', {
+        value: value.extend({ body: z.string() }),
+        postgres: { table: 'docs', where: ({ n }) => n > 0 },
+      }),
+    ]);
+    await db.rows('docs');
+    await db.sql(`${'update docs set n = n - 1 where id = 1;'.repeat(500)} update docs set n = id % 2`);
+    expect(await db.rows('docs')).toEqual(
+      (await db.sql(`select json_object_agg(id, to_jsonb(docs) - 'id') j from docs where n > 0`))[0]['j'],
+    );
+    expect(db.log.match(/LOG: .*octet_length/g)!.length).toBeLessThan(10);
+  });
+
+  test("is not copied for a dropped column when another table's copy makes the stream repeat its earlier rows", async () => {
+    await db.sql('create table a (early int, n int primary key); create table b (n int primary key)');
+    await db.follow(['a', 'b'].map((name) => topic(name, { value, postgres: { table: name } })));
+    await Promise.all([db.rows('a'), db.rows('b')]);
+    await db.sql('insert into a values (0, 1); alter table a drop early; alter table b alter n type bigint');
+    expect([await db.rows('b'), await db.rows('a'), db.copies]).toEqual([{}, { 1: { n: 1 } }, 3]);
   });
 
   test('is truncated without a copy, also with partitions and beside an open transaction', async () => {

@@ -39,13 +39,13 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
     expect(await db.dryRun([orders])).toEqual(isRefused ? [refusal] : []);
     await db.follow([orders]);
     await db.sql('update orders set n = 2');
-    expect(await db.rows('orders').catch(String)).toEqual(isRefused ? refusal : { 1: { n: 2 } });
+    expect(await (isRefused ? db.refusal('orders') : db.rows('orders'))).toEqual(isRefused ? refusal : { 1: { n: 2 } });
   });
 
   test('streams a stored generated column from version 18 on, and a new expression copies the table', async () => {
     await db.sql('create table orders (id int primary key, n int generated always as (2 * id) stored)');
     await db.follow([orders]);
-    if (db.server.majorVersion < 18) return expect(db.rows('orders')).rejects.toThrow(/generates its column n/);
+    if (db.server.majorVersion < 18) return expect(await db.refusal('orders')).toMatch(/generates its column n/);
     await db.rows('orders');
     await db.sql('insert into orders values (1)');
     expect(await db.rows('orders')).toEqual({ 1: { n: 2 } });
@@ -93,7 +93,7 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
     await db.server.run('pg_dump', '-Fc', '-f', 'dump', db.url);
     const restoring = await db.connect();
     await restoring.query(`set application_name = pg_restore; update orders set n = 2; drop publication ${db.slot}`);
-    await expect(db.rows('orders')).rejects.toThrow(/pg_restore is connected/);
+    expect(await db.refusal('orders')).toMatch(/pg_restore is connected/);
     await db.server.run('pg_restore', '--clean', '--if-exists', '--exit-on-error', '-d', db.url, 'dump');
     await restoring.query('reset application_name');
     expect(await db.rows('orders')).toEqual({ 1: { n: 1 } });
@@ -118,7 +118,7 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
     await db.sql(ORDERS);
     await db.server.sql(`select pg_create_logical_replication_slot($1, 'pgoutput')`, [db.slot]);
     await db.follow([orders]);
-    await expect(db.rows('orders')).rejects.toThrow(/belongs to the database postgres .*--postgres-slot$/);
+    expect(await db.refusal('orders')).toMatch(/belongs to the database postgres .*--postgres-slot$/);
   });
 });
 
@@ -136,7 +136,7 @@ if (programs === undefined)
     const writer = await db.connect();
     await writer.query('begin; insert into hidden.orders values (2, 2)');
     await db.sql('alter schema hidden rename to public');
-    await expect(db.rows('orders')).rejects.toThrow(/is not published yet: an open transaction/);
+    expect(await db.refusal('orders')).toMatch(/is not published yet: an open transaction/);
     await db.sql('insert into orders values (3, 3)');
     await writer.query('commit');
     await untilRows(db);

@@ -175,7 +175,7 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     await db.sql(`${ORDERS}; create table loose (id int, n int); insert into loose values (1, 1)`);
     const loose = topic('loose', { value: z.object({ n: z.int(), extra: z.int() }), postgres: { table: 'loose' } });
     const { client, url } = await db.follow([orders, loose]);
-    await expect(db.rows('loose')).rejects.toThrow(/topic loose: table loose needs a primary key.*has no column extra/);
+    expect(await db.refusal('loose')).toMatch(/topic loose: table loose needs a primary key.*has no column extra/);
     expect(await client.get('loose', '1', { consistency: 'stale' })).toBeNull();
     expect(await db.rows('orders')).toEqual({ 1: ANN, 2: BOB });
     expect((await fetch(`${url}/readyz`)).status).toBe(200);
@@ -245,7 +245,7 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
     await db.sql(ORDERS);
     await db.sql(`select pg_create_logical_replication_slot($1, 'pgoutput')`, [db.slot]);
     await db.follow([orders]);
-    await expect(db.rows('orders')).rejects.toThrow(/is not of this cluster.*--postgres-slot/);
+    expect(await db.refusal('orders')).toMatch(/is not of this cluster.*--postgres-slot/);
     await db.sql('select pg_drop_replication_slot($1)', [db.slot]);
     expect(await db.rows('orders')).toEqual({ 1: ANN, 2: BOB });
   });

@@ -96,6 +96,20 @@ test(
   }),
 );
 
+test(
+  'the gap of an event that is too large outlasts a kill right after the next event has arrived',
+  onNotes(async (notes) => {
+    const views = `${viewsOf('undefined')} export const audit = topic('audit', { events: { sent: z.string() }, postgres: { messages: 'audit' } });`;
+    await notes.restart(views, '--record-bytes-max=16KiB');
+    await notes.keys();
+    for (const value of ['x'.repeat(17_000), 'x'])
+      notes.shop.database.commit((each) => each.emitMessage('audit', { key: 'k', type: 'sent', value }));
+    expect(await call(notes.running[0], '/v1/views/audit/entries/k')).toBe('x');
+    await notes.restart(views);
+    await notes.untilProblem('intake-gap', /audit may lack events.*--record-bytes-max/);
+  }),
+);
+
 test('a filter takes effect only at its level, and the status says so until then', async () => {
   const { level } = THIS_PROGRAM;
   await onNotes(async (notes) => {

@@ -10,8 +10,8 @@ export interface FedTopic extends AdmittingTopic {
   readonly isFed: boolean;
   /** Null for a topic of events. */
   readonly admission: RowAdmission | null;
-  /** Stores the left-out rows if they have changed. That comes before an append, since no later run looks at an appended change again. */
-  saveLeftOut(): Promise<void>;
+  /** Stores a new gap, and changes of the left-out rows. That comes before an append, since no later run looks at an appended change again. */
+  saveLosses(): Promise<void>;
 }
 
 /** The change that deletes all rows of a table. */
@@ -47,7 +47,9 @@ export const appendRound = async (changes: readonly GatheredChange[], openPositi
     const placeAfter = (last: GatheredChange): BookmarkPosition =>
       last.position === unfinished ? placeWithin(last) : placeBefore(last.position + 1, last.timestamp);
     const appends = Array.from(batches, async ([topic, own]) => {
-      await topic.saveLeftOut();
+      await topic.saveLosses();
+      // A bookmark must not pass a change that the topic has missed.
+      if (!topic.isFed) return;
       await Promise.all(
         own.flatMap(({ records, last }, partition) => topic.target.append(partition, records, placeAfter(last))),
       );
@@ -65,7 +67,7 @@ const truncate = async (gathered: GatheredChange, end: BookmarkPosition): Promis
   if (!topic.isFed) return;
   const partitions = target.partitions.filter((partition) => !target.has(partition, gathered));
   topic.leftOut.clear(partitions.length < target.partitions.length ? partitions : undefined);
-  await topic.saveLeftOut();
+  await topic.saveLosses();
   const empty = async (partition: number): Promise<void> => {
     for (let keys = await target.entries.keysAfter(partition, null); keys.length > 0;) {
       const deletions = keys.map((key) => ({ key, value: null, timestamp }));
@@ -98,6 +100,18 @@ const formerRowsOf = async (changes: readonly GatheredChange[], from: number): P
   const read = [...wanted].map(async ([topic, keys]) => [topic, await topic.target.someEntries(keys)] as const);
   return new Map(await Promise.all(read));
 };
+
+/** Yields the partial rows from this change on that have its topic, and no former entry so far. */
+function* withoutFormerRows(
+  changes: readonly GatheredChange[],
+  from: number,
+  rows: ReadonlyMap<string, string | null>,
+): Generator<PartialRow> {
+  for (let i = from; i < changes.length; i++) {
+    const { value } = changes[i].change;
+    if (changes[i].topic === changes[from].topic && isPartial(value) && rows.get(value.formerKey) === null) yield value;
+  }
+}
 
 /** An event that no topic takes is a gap. */
 const recordOfEvent = ({ topic, change, timestamp }: GatheredChange): RecordInput | null => {
@@ -132,7 +146,12 @@ const fillBatches = async (
       const whole = isAppended(gathered, formerKey)
         ? topic.miss('the former row of an update is gone')
         : former === null
-          ? await admission!.completeFromTable(change.key!, value, gathered.position)
+          ? await admission!.completeFromTable(
+              change.key!,
+              value,
+              gathered.position,
+              withoutFormerRows(changes, i, rows!),
+            )
           : admission!.complete(value, former);
       if (whole === undefined) continue;
       value = whole;

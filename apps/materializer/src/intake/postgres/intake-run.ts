@@ -13,6 +13,8 @@ import { RunTopic, type TopicParts } from './run-topic.js';
 const TICK_MS = 1_000;
 const TICKS_PER_INSPECTION = 3;
 const INSPECTION_PAUSE_MS = 100;
+/** An awaited row has arrived when a reader has waited for this many more ends of the source. */
+const FURTHER_ENDS_MAX = 2;
 /** A stream that asks for the time gets an answer after this long, even if the intake is behind. */
 const TIME_PATIENCE_MS = 100;
 
@@ -113,15 +115,10 @@ export class IntakeRun implements WriterRun, CopyingRun {
     // The cause of a problem may be gone.
     if (wanted === null && this.byName.get(name)!.isStopped) await this.inspectSoon();
     this.assertFed(name);
-    if (wanted === null) await this.untilEnd(writer);
+    if (wanted === null) await this.untilWhole(this.byName.get(name)!, writer);
     else if (writer.appendedBefore <= wanted)
       await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
     this.assertFed(name);
-    if (wanted === null && this.byName.get(name)!.admission?.awaitsRows)
-      throw new TidelineError(
-        'not-ready',
-        `topic ${name} waits for a later change of a row whose large values it lacks`,
-      );
     return writer.appendedBefore;
   }
 
@@ -190,6 +187,20 @@ export class IntakeRun implements WriterRun, CopyingRun {
     this.assertFollows(name);
     const { refusal } = this.byName.get(name)!;
     if (refusal !== null) throw refusal;
+  }
+
+  /** Waits for the source's end, and then for the later changes of the rows that the topic awaits at that point. */
+  private async untilWhole({ admission, follows }: RunTopic, writer: ChangeWriter): Promise<void> {
+    await this.untilEnd(writer);
+    const { position } = writer.appended;
+    for (let ends = 0; (admission?.awaitsSince ?? Infinity) < position; ends++) {
+      if (ends === FURTHER_ENDS_MAX)
+        throw new TidelineError(
+          'not-ready',
+          `topic ${follows.name} waits for a later change of a row whose large values it lacks`,
+        );
+      await this.untilEnd(writer);
+    }
   }
 
   /** Callers share the next question, and never one that is under way, whose answer may be older than their call. */
@@ -294,15 +305,16 @@ export class IntakeRun implements WriterRun, CopyingRun {
     }
     if (state.progress.position > 0) parts.say(`all tables are copied again: ${reason}`);
     state.startOver(reason);
-    state.progress = { ...state.progress, clusterId, identity };
-    await state.save();
     // The events after a fork are new to the topics, and nobody could send them again.
     const kept = forkedAt === null || keptFrom === null ? null : Math.max(forkedAt, keptFrom);
+    // A new slot must be known as ours before it exists. With a kept one, a later run needs the former identity to find the fork again.
+    state.progress = { ...state.progress, clusterId, ...(kept === null && { identity }) };
+    await state.save();
     const position = await this.asked(
       kept === null ? this.session.renew() : this.session.skipTo(kept).then(() => kept),
     );
     await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, parts.clock.wallMs()))));
-    state.progress = { ...state.progress, position };
+    state.progress = { ...state.progress, identity, position };
     return position;
   }
 

@@ -49,6 +49,21 @@ export interface TopicState {
 
 export const NO_PROGRESS: Progress = { clusterId: '', identity: null, position: 0, last: null, sequences: {} };
 
+/** A node of 0.5.0 would not report left-out rows. So the stored fingerprint of their topic begins with this, which makes that node copy it. */
+const INCOMPLETE = '!';
+
+const textOf = (topics: readonly TopicState[]): string =>
+  JSON.stringify(
+    topics.map((each) =>
+      each.leftOut && each.fingerprint ? { ...each, fingerprint: INCOMPLETE + each.fingerprint } : each,
+    ),
+  );
+
+const topicOf = (stored: TopicState): TopicState =>
+  stored.fingerprint?.startsWith(INCOMPLETE)
+    ? { ...stored, fingerprint: stored.fingerprint.slice(1) }
+    : { ...stored, leftOut: undefined };
+
 export class IntakeState {
   /** The position in the last record that was appended. Only this one may be confirmed to the source. */
   storedPosition: number;
@@ -61,13 +76,18 @@ export class IntakeState {
     public topics: TopicState[],
   ) {
     this.storedPosition = progress.position;
-    this.storedTopics = JSON.stringify(topics);
+    this.storedTopics = textOf(topics);
   }
 
   static async read(parts: TargetParts, kind: string): Promise<IntakeState> {
     const record = await FencedRecord.read(parts, INTAKE_WRITER, [`${kind}/progress`, `${kind}/topics`]);
     const [progress, topics] = record.values;
-    return new IntakeState(record, kind, (progress ?? NO_PROGRESS) as Progress, (topics ?? []) as TopicState[]);
+    return new IntakeState(
+      record,
+      kind,
+      (progress ?? NO_PROGRESS) as Progress,
+      ((topics ?? []) as TopicState[]).map(topicOf),
+    );
   }
 
   /** Notes that a topic has missed changes: a table is then copied, and events have a gap. */
@@ -90,7 +110,7 @@ export class IntakeState {
     let position = 0;
     await this.record.save(() => {
       const { progress, kind, storedTopics: before } = this;
-      const topics = (this.storedTopics = JSON.stringify(this.topics));
+      const topics = (this.storedTopics = textOf(this.topics));
       position = progress.position;
       return {
         [`${kind}/progress`]: JSON.stringify(progress),

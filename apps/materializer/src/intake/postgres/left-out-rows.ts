@@ -47,7 +47,7 @@ export class LeftOutRows {
   add(key: string, partition: number, reason: string): void {
     const leftOut = (this.stored.leftOut ??= { basis: this.basis, rows: {}, hasMore: false });
     const id = idOf(key);
-    const isListed = id in leftOut.rows || (!leftOut.hasMore && Object.keys(leftOut.rows).length < LISTED_MAX);
+    const isListed = id in leftOut.rows || Object.keys(leftOut.rows).length < LISTED_MAX;
     this.hasChanged ||= isListed || !leftOut.hasMore;
     if (isListed) leftOut.rows[id] = [partition, reason];
     else leftOut.hasMore = true;

@@ -186,7 +186,9 @@ export class PostgresIntake {
   get status(): IntakeStatus | null {
     const { shown, loop, parts } = this;
     if (shown === null || shown.topics.length === 0) return null;
-    const state = this.stoppage !== null ? 'stopped' : loop.run?.isFollowing ? 'following' : 'starting';
+    // While a copy waits for an open transaction, the other topics go on.
+    const isCopyHeld = loop.run?.isFollowing && loop.run.holdup !== null && loop.run.holdup === loop.run.session.holdup;
+    const state = this.stoppage !== null && !isCopyHeld ? 'stopped' : loop.run?.isFollowing ? 'following' : 'starting';
     const { kind: source, label } = parts.source;
     return { source, label, state, ...shown.lag.figures, topics: shown.topics.map(({ status }) => status) };
   }

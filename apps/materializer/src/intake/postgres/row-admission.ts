@@ -6,6 +6,8 @@ import { recordOf, type PostgresTarget } from './postgres-target.js';
 
 /** Beyond this many characters of awaited rows, the table is copied instead. */
 const AWAITED_CHARS_MAX = 16 * 1024 * 1024;
+/** One query reads at most this many rows of the table. */
+const READ_AHEAD_ROWS = 32;
 
 export interface AdmittingTopic {
   readonly target: PostgresTarget;
@@ -20,6 +22,8 @@ export interface AdmittingTopic {
 interface AwaitedRow {
   readonly text: string;
   readonly exactFrom: number;
+  /** The position of the first change that the topic lacks. */
+  readonly since: number;
 }
 
 /**
@@ -30,10 +34,11 @@ interface AwaitedRow {
  * goes on without it until the later change arrives, and default reads wait.
  */
 export class RowAdmission {
-  /** Whether the topic's log lacks an awaited row. */
-  awaitsRows = false;
+  /** The position of the oldest change that the topic's log lacks because its row is awaited. */
+  awaitsSince = Infinity;
   private readonly awaited = new Map<string, AwaitedRow>();
   private awaitedChars = 0;
+  private readonly readAhead = new Map<PartialRow, Promise<Awaited<ReturnType<PartialRow['readCurrent']>> | void>>();
 
   constructor(private readonly topic: AdmittingTopic) {}
 
@@ -63,28 +68,32 @@ export class RowAdmission {
     }
   }
 
-  /** Completes an update whose former row the topic lacks. Resolves with null if the row is to have no entry, and with nothing if it is awaited. */
+  /**
+   * Completes an update whose former row the topic lacks. Resolves with null if the row is to have no entry, and with nothing if it is
+   * awaited. `upcoming` begins with this update, and has the next ones of its kind, whose rows are read by the same query.
+   */
   async completeFromTable(
     key: string,
     partial: PartialRow,
     position: number,
+    upcoming: Iterable<PartialRow>,
   ): Promise<string | FlawedRow | null | void> {
     const { topic } = this;
     if (topic.filter === null && topic.leftOut.isEmpty) return topic.miss('the former row of an update is gone');
     const earlier = this.awaited.get(partial.formerKey);
     const mixed = earlier && this.complete(partial, earlier.text);
     if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
-    const current = await partial
-      .readCurrent()
-      .catch(({ message }: Error) => topic.miss(`a row cannot be read: ${message}`));
-    if (!current) return current;
+    if (!this.readAhead.has(partial)) this.read(upcoming);
+    const current = await this.readAhead.get(partial);
+    if (!current || 'flaw' in current) return current;
     if (!current.isLater) return current.value;
     if (topic.filter?.test(key, current.value) === false) return null;
     const row =
-      typeof mixed === 'string' ? { ...earlier!, text: mixed } : { text: current.value, exactFrom: current.position };
+      typeof mixed === 'string'
+        ? { ...earlier!, text: mixed }
+        : { text: current.value, exactFrom: current.position, since: position };
     this.endWait(key);
     this.awaited.set(key, row);
-    this.awaitsRows = true;
     if ((this.awaitedChars += row.text.length) > AWAITED_CHARS_MAX)
       topic.miss('too many updates have lacked their large values');
   }
@@ -95,11 +104,22 @@ export class RowAdmission {
 
   /** Notes that the topic's log has all records so far. */
   appended(): void {
-    this.awaitsRows = this.awaited.size > 0;
+    this.readAhead.clear();
+    this.awaitsSince = [...this.awaited.values()].reduce((oldest, { since }) => Math.min(oldest, since), Infinity);
+  }
+
+  private read(partials: Iterable<PartialRow>): void {
+    const keys = new Set<string>();
+    const missed = ({ message }: Error): void => this.topic.miss(`a row cannot be read: ${message}`);
+    this.readAhead.clear();
+    for (const partial of partials) {
+      if (keys.add(partial.formerKey).size > READ_AHEAD_ROWS) return;
+      this.readAhead.set(partial, partial.readCurrent().catch(missed));
+    }
   }
 
   private endWait(key: string): void {
-    if (!this.awaitsRows) return;
+    if (this.awaited.size === 0) return;
     this.awaitedChars -= this.awaited.get(key)?.text.length ?? 0;
     this.awaited.delete(key);
   }

@@ -44,9 +44,10 @@ export class RunTopic implements StreamedTopic {
   readonly filter: RowFilter | null;
   readonly leftOut: LeftOutRows;
   readonly admission: RowAdmission | null;
+  private savedGap: string | null = null;
 
   constructor(
-    private readonly run: { readonly state: IntakeState; copySoon(): void },
+    private readonly run: { readonly state: IntakeState; readonly isOver: boolean; copySoon(): void },
     private readonly parts: TopicParts,
     readonly stored: TopicState,
     readonly target: PostgresTarget,
@@ -104,7 +105,8 @@ export class RunTopic implements StreamedTopic {
 
   miss(reason: string): void {
     if (!this.isFed) return;
-    this.noteMiss(reason);
+    // The end of a run makes its last lookups fail. The next run gets that change again, since this topic appends no later one.
+    if (!this.run.isOver || this.admission === null) this.noteMiss(reason);
     if (this.follows.kind !== 'table') return;
     this.stage = WAITING;
     this.run.copySoon();
@@ -115,8 +117,9 @@ export class RunTopic implements StreamedTopic {
     this.stage = { name: 'stopped', problem };
   }
 
-  async saveLeftOut(): Promise<void> {
-    if (!this.leftOut.takeChange()) return;
+  async saveLosses(): Promise<void> {
+    if (!this.leftOut.takeChange() && this.savedGap === this.stored.gap) return;
+    this.savedGap = this.stored.gap;
     if (this.leftOut.needsCopy) this.miss(RETRY_LEFT_OUT);
     await this.run.state.save();
   }
