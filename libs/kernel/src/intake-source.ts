@@ -179,8 +179,6 @@ export interface SourceSession {
   claim(knownIdentity: string | null): Promise<SourceClaim>;
   /** Has the source forget what it keeps, and keep all transactions from the returned position on. */
   renew(): Promise<number>;
-  /** Has the source forget the transactions before this position, and keep the later ones. */
-  skipTo(position: number): Promise<void>;
   /** Has the source give the changes of each topic, where it may, and tells their state by name. It comes after `claim`, one at a time. */
   inspect(): Promise<ReadonlyMap<string, Inspection>>;
   /** Streams the transactions from `from` on, for the topics as they were last inspected. `confirmed` is the first position to confirm. */

@@ -135,10 +135,6 @@ class PostgresSession implements SourceSession {
     return lsnOf((await created)[0]['consistent_point']!);
   }
 
-  skipTo(position: number): Promise<void> {
-    return this.slot.advance(position);
-  }
-
   inspect(): Promise<ReadonlyMap<string, Inspection>> {
     return this.inspector.inspect();
   }

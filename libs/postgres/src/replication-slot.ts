@@ -1,6 +1,6 @@
 import { TidelineError, roughByteSize, type SourceFigures } from '#kernel';
 import type { PostgresConnection } from './connection.js';
-import { lsnOf, lsnText } from './pgoutput.js';
+import { lsnOf } from './pgoutput.js';
 import { APPLICATION_PREFIX } from './server-checks.js';
 
 /** Without a limit, a slot is reported from this size on. */
@@ -65,10 +65,6 @@ export class ReplicationSlot {
       earlier.length === 0 ? own : (await connection.rows(HOLDERS, [name])).find(({ slot_name }) => slot_name === name);
     const confirmed = slot?.['is_lost'] === 't' ? null : slot?.['confirmed_flush_lsn'];
     return confirmed ? lsnOf(confirmed) : null;
-  }
-
-  async advance(position: number): Promise<void> {
-    await this.connection.rows('select pg_replication_slot_advance($1, $2)', [this.name, lsnText(position)]);
   }
 
   async drop(): Promise<void> {

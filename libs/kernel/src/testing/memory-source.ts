@@ -170,15 +170,6 @@ class MemorySession implements SourceSession, Backend {
     });
   }
 
-  skipTo(position: number): Promise<void> {
-    return this.ask(() => {
-      const { slot } = this.database;
-      if (slot === null || this.holder !== undefined || position < slot.confirmed)
-        throw failure('the slot cannot be advanced');
-      slot.confirmed = position;
-    });
-  }
-
   inspect(): Promise<ReadonlyMap<string, Inspection>> {
     return this.ask(() => {
       for (const { kind, origin } of this.topics) {

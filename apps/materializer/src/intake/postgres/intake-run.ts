@@ -301,7 +301,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
     const reason = breakOf(progress, clusterId, claim, reached);
     if (reason === null) {
       state.progress = { ...progress, identity };
-      return keptFrom!;
+      return Math.max(keptFrom!, Math.min(progress.skippedTo ?? 0, progress.position));
     }
     if (state.progress.position > 0) parts.say(`all tables are copied again: ${reason}`);
     state.startOver(reason);
@@ -310,11 +310,9 @@ export class IntakeRun implements WriterRun, CopyingRun {
     // A new slot must be known as ours before it exists. With a kept one, a later run needs the former identity to find the fork again.
     state.progress = { ...state.progress, clusterId, ...(kept === null && { identity }) };
     await state.save();
-    const position = await this.asked(
-      kept === null ? this.session.renew() : this.session.skipTo(kept).then(() => kept),
-    );
+    const position = kept ?? (await this.asked(this.session.renew()));
     await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, parts.clock.wallMs()))));
-    state.progress = { ...state.progress, identity, position };
+    state.progress = { ...state.progress, identity, position, skippedTo: kept ?? undefined };
     return position;
   }
 

@@ -24,6 +24,8 @@ export interface Progress {
   readonly identity: string | null;
   /** All transactions before it are appended. It is 0 until the source keeps them. */
   readonly position: number;
+  /** Where the intake has gone on after a failover with losses. No stream may begin earlier, even if a crash sets the slot back. */
+  readonly skippedTo?: number | undefined;
   /** The last transaction before `position`. */
   readonly last: Commit | null;
   /** The `sequences` of each topic's target, by the topic's `group`. */

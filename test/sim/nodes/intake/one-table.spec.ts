@@ -110,6 +110,23 @@ test(
   }),
 );
 
+test(
+  'a crash that sets back the slot of a promoted server makes the intake keep that slot',
+  onNotes(async (notes) => {
+    const { database } = notes.shop;
+    await notes.restart(viewsOf('undefined'));
+    await notes.keys();
+    const slot = { ...database.slot! };
+    for (const key of ['kept', 'lost']) notes.put({ [key]: 'x' });
+    await notes.keys();
+    database.failOver(database.log.at(-1)!.position, { ...slot });
+    expect(await notes.keys()).toEqual(['a', 'b', 'c', 'kept']);
+    database.restore(database.end, slot);
+    expect(await notes.keys()).toEqual(['a', 'b', 'c', 'kept']);
+    expect(database.slot).toBe(slot);
+  }),
+);
+
 test('a filter takes effect only at its level, and the status says so until then', async () => {
   const { level } = THIS_PROGRAM;
   await onNotes(async (notes) => {
