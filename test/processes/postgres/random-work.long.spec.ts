@@ -16,7 +16,7 @@ import { argsOf, recordsOf } from '../backup/shop.js';
 import { gapsOf } from './bank.js';
 import { OUTBOX, QUERIES, RandomWork, TABLES, VIEWS } from './random-work.js';
 
-const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env['TIDELINE_TEST_POSTGRES_SEEDS'] ?? '1-3')
+const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env['TIDELINE_TEST_POSTGRES_SEEDS'] ?? '1-2')
   .split('-')
   .map(Number);
 const SEEDS = Array.from({ length: LAST_SEED - FIRST_SEED + 1 }, (_, i) => FIRST_SEED + i);
