@@ -22,13 +22,14 @@ export interface BatchRules {
   readonly bytesMax: number;
   /** If it is given, there is one batch with at most this many records. */
   readonly recordsMax?: number | undefined;
+  readonly batchesMax?: number;
   readonly isAppendTime: boolean;
   stamp(count: number): BatchProperties;
 }
 
 /** Converts pages to a producer's batches, with the records that Kafka's consumers get from our own port. */
 export const outletBatches = (pages: readonly OutletPage[], rules: BatchRules): OutletBatch[] => {
-  const { bytesMax, recordsMax = Infinity, isAppendTime } = rules;
+  const { bytesMax, recordsMax = Infinity, batchesMax = Infinity, isAppendTime } = rules;
   const made: OutletBatch[] = [];
   const size = pages.reduce((sum, { batches }) => sum + batches.length, BATCH_HEAD_BYTES);
   const writer = new BatchWriter(size + (size >> 2), { isProducer: true });
@@ -37,7 +38,7 @@ export const outletBatches = (pages: readonly OutletPage[], rules: BatchRules): 
   const finish = (): void => {
     const { count } = writer;
     if (count > 0) made.push({ bytes: writer.finish(rules.stamp(count)), count, next: asOffset(next) });
-    isDone = recordsMax < Infinity;
+    isDone = recordsMax < Infinity || made.length >= batchesMax;
   };
   for (const { batches: bytes, from } of pages) {
     const source = { bytes, words: wordsOf(bytes) };

@@ -33,6 +33,8 @@ export interface RunOwner {
   readonly sink: TopicSink;
   stored: StoredState | null;
   suspect: Suspect | null;
+  /** The most batches of a partition in the next transaction. Each takes a request, so a long transaction may never commit on a bad network. */
+  batchesMax: number;
   /** Called after a commit of records, and when none is waiting. */
   succeeded(): void;
 }
@@ -75,7 +77,11 @@ export class OutletRun {
       if (this.backlogs.some(({ failure }) => failure?.error.code === 'offset-out-of-range')) await this.stopAtHoles();
       const batches = this.nextBatches(writer, target);
       if (batches.size > 0) {
+        const { batchesMax } = owner;
+        // This lower limit stays if the transaction fails.
+        owner.batchesMax = Math.ceil(Math.max(1, ...Array.from(batches.values(), ({ length }) => length)) / 2);
         if (!(await this.send(writer, target, batches))) return;
+        owner.batchesMax = 2 * batchesMax;
         owner.succeeded();
         await pause(scheduler, Math.max(0, Math.ceil(beganMs + COMMIT_EVERY_MS - this.nowMs)));
       } else {
@@ -202,6 +208,7 @@ export class OutletRun {
     const rules = {
       bytesMax: Math.min(batchBytesMax, BATCH_BYTES_MAX),
       recordsMax: suspect?.recordsMax,
+      batchesMax: owner.batchesMax,
       isAppendTime: usesAppendTime(owner.services.topics.known(topic.name) ?? topic),
     };
     const batches = new Map<number, OutletBatch[]>();

@@ -28,6 +28,7 @@ export class TopicSender implements RunOwner {
   readonly sink: TopicSink;
   stored: StoredState | null = null;
   suspect: Suspect | null = null;
+  batchesMax = Infinity;
   private readonly cluster: ClusterAdmin;
   private readonly groups: readonly GroupId[];
   private readonly loop: RestartLoop<OutletRun>;

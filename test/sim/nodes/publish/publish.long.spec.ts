@@ -286,3 +286,13 @@ story('a compacted topic that deletes its expired records keeps the unpublished 
   out.kafka.failure = null;
   await out.untilArrived('a=1', 'a=2', 'a=3');
 });
+
+story('a backlog of many batches arrives although every twentieth request loses its connection', async (out) => {
+  out.kafka.create('out', 1, { 'max.message.bytes': '200' });
+  await begin(out);
+  let requests = 0;
+  out.kafka.losesAnswer = () => ++requests % 20 === 0;
+  const texts = Array.from({ length: 600 }, (_, n) => `b=${n}`);
+  await out.write(...texts);
+  await out.untilArrived('a=1', ...texts);
+});
