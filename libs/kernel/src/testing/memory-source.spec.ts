@@ -61,5 +61,10 @@ test('a migration shows in the end and fails a snapshot, and a failover can take
 
   database.failOver(end);
   expect([...database.table('rows').rows]).toEqual([['a', { n: 1 }]]);
-  expect((await follow()).claim).toEqual({ identity: expect.not.stringMatching(claim.identity), keptFrom: null, end });
+  expect((await follow()).claim).toEqual({
+    identity: expect.not.stringMatching(claim.identity),
+    forkedAt: null,
+    keptFrom: null,
+    end,
+  });
 });
