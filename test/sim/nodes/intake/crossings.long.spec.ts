@@ -376,18 +376,18 @@ test(
 );
 
 test(
-  'a row that is too large stops its table alone, which goes on once the row is smaller',
+  'a row that is too large is left out and reported, and arrives once it is smaller',
   onScene(async (scene) => {
     scene.shop.database.createTable('notes');
     await scene.start({ nodes: 1, views: NOTES });
     putNote(scene, 'huge', 'x'.repeat(17 * 1024 * 1024));
-    await scene.untilProblem('intake-stopped', /notes.*huge/);
-    expect((await readNote(scene, 'huge')).status).toBe(503);
+    await scene.untilProblem('intake-left-out', /notes.*huge/);
+    expect((await readNote(scene, 'huge')).status).toBe(404);
     await scene.work(10);
     expect(await scene.compare()).toEqual([]);
     putNote(scene, 'huge', 'small');
     await untilNote(scene, 'huge', 'small');
-    await scene.untilNoProblem('intake-stopped');
+    await scene.untilNoProblem('intake-left-out');
   }),
 );
 
