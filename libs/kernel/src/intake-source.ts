@@ -63,7 +63,7 @@ export interface SessionTopic extends KnownOrigin {
 
 /** The state of a topic's origin. */
 export interface Inspection extends KnownOrigin {
-  /** What has changed the fingerprint in this inspection, if the source can tell. */
+  /** The source gives this reason if the inspection has changed the fingerprint, and it knows why. */
   readonly change?: string | null;
   /** Why the topic cannot be followed, with the remedy; null if it can. A table with a problem has no fingerprint. */
   readonly problem: string | null;

@@ -13,7 +13,7 @@ export interface LoopAttempt<Run> {
   begin(run: Run): void;
 }
 
-/** What follows an attempt that has not failed: the next attempt after a pause, or none until a restart. */
+/** After an attempt that has not failed, the loop pauses and tries again, or stays idle until a restart. */
 export type AttemptEnd = { readonly pauseMs: number } | 'idle';
 
 /** The error and the number of the last attempt that has failed, with how many have failed in a row, and since when. */

@@ -1,7 +1,7 @@
 import type { BaseType } from './column-json.js';
 import type { PostgresConnection } from './connection.js';
 
-/** What the catalog says of a column's type, and of the types within it. */
+/** This describes a column's type with the types within it, since a change of any of them can change a value's text. */
 export interface ColumnType {
   readonly base: BaseType;
   /** The name of the type without its domains, such as `citext`. */

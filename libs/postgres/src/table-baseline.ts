@@ -34,7 +34,7 @@ export interface Baseline {
   readonly key: { readonly origin: string; readonly names: string; readonly numbers: string };
 }
 
-/** What is known beside the catalog's description of a table. */
+/** These facts can show that a difference from the baseline is harmless. */
 export interface Evidence {
   /** The end of the log. After a restore, a stored `since` may be beyond it. */
   readonly position: number;

@@ -58,7 +58,7 @@ export interface CatalogTable {
   readonly hasHeirs: boolean;
   /** Such as 150018 for 15.18. */
   readonly serverVersion: number;
-  /** What the database's `lower()` makes of `IÉ`, or of `I ` if its encoding is not UTF-8. Values of `citext` are compared by it. */
+  /** The database's result of `lower('IÉ')` shows which letters `citext` takes as equal. Outside of UTF-8, a space replaces the `É`. */
   readonly lowered: string;
   readonly hidesRows: boolean;
   readonly isOwn: boolean;

@@ -23,7 +23,7 @@ export interface TargetParts extends EntriesParts {
   readonly recordBytesMax: number;
 }
 
-/** What a bookmark says of the source. Each source gives `rank` and `time` its own meaning. */
+/** A bookmark stores how far its partition has followed the source. Each source gives `rank` and `time` its own meaning. */
 export type BookmarkPosition = Omit<Bookmark, 'sequence'>;
 
 export const bytesOf = ({ key, value, type }: RecordInput): number =>

@@ -20,7 +20,7 @@ export interface TopicIntakeParts extends TopicRunParts {
   readonly cluster: Pick<ClusterAdmin, 'describe' | 'controller' | 'refresh'>;
 }
 
-/** What keeps a run from beginning: a gap until it is accepted, or the reason why the topic cannot move to Kafka. */
+/** No run begins while the topic has a gap that nobody has accepted, or while it cannot move to Kafka. */
 interface Obstacle {
   readonly name: 'gap' | 'unbound';
   readonly reason: string;

@@ -68,7 +68,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
   /** The question for the source's end that has not been asked yet, and the one before it. */
   private nextEnd: Promise<void> | null = null;
   private lastQuestion: Promise<unknown> = Promise.resolve();
-  /** The same for inspections, and the one that readers of a stopped topic wait for. */
+  /** Inspections run one at a time, and callers share the next one. Readers of a stopped topic share one that is delayed. */
   private nextInspection: Promise<void> | null = null;
   private lastInspection: Promise<unknown> = Promise.resolve();
   private delayedInspection: Promise<void> | null = null;
