@@ -141,6 +141,8 @@ export const LEVEL_OF = {
   joinedRounds: 7,
   /** 0.6.0: followed tables with `where` or `keys`. */
   tableOptions: 8,
+  /** 0.6.0: streams count only healthy time: the records of outages, and time notes with settings such as `delayMs`. */
+  healthyTime: 8,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

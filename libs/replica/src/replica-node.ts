@@ -16,6 +16,7 @@ import { decodeCheckpoint } from './log-state/checkpoint-v1.js';
 import { storageFull } from './group/group-errors.js';
 import type { Announcements } from './group/announcements.js';
 import { GroupTicks } from './group/group-ticks.js';
+import { ProcessStalls } from './group/outages.js';
 import { ReaderTurns } from './group/reader-turns.js';
 import { LearnerWindow } from './group/learner-window.js';
 import { MoveRates } from './group/move-rates.js';
@@ -150,6 +151,7 @@ export class ReplicaNode {
   level = FIRST_PROGRAM.level;
   readonly memory: GroupMemory;
   readonly wallClocks: WallClocks;
+  readonly stalls: ProcessStalls;
   readonly fullDisks: FullDisks;
   /** Rate limits for filling learners, per receiving node. */
   readonly moveRates: MoveRates;
@@ -182,6 +184,7 @@ export class ReplicaNode {
     this.limits = { ...REPLICA_LIMITS, ...options.limits };
     this.memory = new GroupMemory(this.limits, this.groups);
     this.wallClocks = new WallClocks(nodeId, clock);
+    this.stalls = new ProcessStalls(clock);
     this.fullDisks = new FullDisks(nodeId, disk, this.limits);
     this.moveRates = new MoveRates(clock);
     this.learnerWindow = new LearnerWindow(this.groups, this.limits);
@@ -325,6 +328,7 @@ export class ReplicaNode {
   }
 
   tick(): void {
+    this.stalls.tick();
     this.groupTicks.tick();
     for (const { repair } of this.repairs.values()) repair.tick();
   }

@@ -105,6 +105,7 @@ export * from './split-batches.js';
 export * from './retention-batches.js';
 export * from './start-record.js';
 export * from './stream-batches.js';
+export * from './outage-records.js';
 export * from './time-batches.js';
 export * from './transaction-batches.js';
 export * from './transaction-table.js';

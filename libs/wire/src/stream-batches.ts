@@ -66,6 +66,8 @@ const WRITER_MIN = 2 ** 50;
 export const streamWriterOf = (...parts: readonly (string | number)[]): number =>
   WRITER_MIN + keyDigest(Buffer.from(parts.join('/'))).readUIntLE(0, 6);
 
+export const isStreamWriter = (writer: number): boolean => writer >= WRITER_MIN;
+
 const INTAKE_WRITER_MIN = 2 ** 51 - 2 ** 32;
 
 /** Returns the writer of one partition of Kafka. It counts as a stream, but its bookmark's time is the send time of the batch's first record. */

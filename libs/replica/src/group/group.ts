@@ -42,6 +42,7 @@ import { statusOf, type GroupStatus } from './group-status.js';
 import { HeldMessages } from './held-messages.js';
 import { Members, type MembersCallback, type MembersChange } from './members.js';
 import { PeerRepair } from './peer-repair.js';
+import { Outages } from './outages.js';
 import { PersistQueue } from './persist-queue.js';
 import type { BarrierCallback } from './read-barriers.js';
 import { Reads } from './reads.js';
@@ -101,6 +102,7 @@ export class Group extends GroupListeners {
   readonly appends = new Appends(this);
   readonly reads = new Reads(this);
   private readonly members = new Members(this);
+  private readonly outages = new Outages(this);
 
   private commit: Offset;
   /** Log time of the batch at the commit offset, or an earlier one's. */
@@ -310,6 +312,7 @@ export class Group extends GroupListeners {
     if (this.isLeader) {
       this.logClock.now(this.configuration.voters);
       this.members.handOverWhenFull();
+      this.outages.leaderTick();
     }
     this.repair.tick();
     this.checkpoints.tick();
@@ -331,6 +334,7 @@ export class Group extends GroupListeners {
       return;
     this.updateCoreClock();
     this.core.step({ type: 'message', message });
+    this.outages.received(message);
     this.wake();
   }
 
@@ -344,6 +348,7 @@ export class Group extends GroupListeners {
   peerLost(node: NodeId): void {
     if (this.failure !== null) return;
     this.updateCoreClock();
+    this.outages.peerLost(node);
     const { voters, outgoing, learners } = this.configuration;
     // The leader may be one that this copy's log does not name yet.
     for (const peer of new Set([...voters, ...outgoing, ...learners, this.core.leader])) {
@@ -440,6 +445,8 @@ export class Group extends GroupListeners {
 
   /** Proposes batches and stamps them with their offsets, term and log time. */
   propose(batches: readonly Buffer[], logTime: LogTime): ProposeResult {
+    const stall = this.outages.takeStall();
+    if (stall !== null) this.propose([this.controlBatch(ControlKind.TimeRecord, stall)], logTime);
     const proposed = this.core.proposeTogether(
       batches.map((bytes) => ({ recordCount: batchRecordCount(bytes), bytes })),
     );
@@ -522,7 +529,7 @@ export class Group extends GroupListeners {
     if (kind === 'noop' || offsets > 1) logClock.begin(this.uncommitted.logTime);
     const bytes =
       kind === 'noop'
-        ? this.controlBatch(ControlKind.Noop)
+        ? this.controlBatch(ControlKind.Noop, this.outages.beginTerm())
         : this.controlBatch(ControlKind.Configuration, encodeConfiguration(configuration!), offsets);
     const logTime = logClock.now(this.configuration.voters);
     logClock.advance(logTime);

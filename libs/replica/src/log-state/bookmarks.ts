@@ -1,5 +1,5 @@
 import type { ByteReader, ByteWriter } from '#kernel';
-import { NO_BOOKMARK, batchBookmark, batchWriter, type Bookmark } from '#wire';
+import { NO_BOOKMARK, batchBookmark, batchWriter, isStreamWriter, type Bookmark } from '#wire';
 
 /** Beyond this number, the bookmark that has not moved for longest is dropped. Only writers that are gone can add up to it. */
 const BOOKMARKS_MAX = 100_000;
@@ -14,6 +14,11 @@ export class Bookmarks {
 
   get size(): number {
     return this.byWriter.size;
+  }
+
+  /** Whether a stream reads or writes the log. */
+  get hasStreams(): boolean {
+    return [...this.byWriter.keys()].some(isStreamWriter);
   }
 
   of(writer: number): Bookmark {
