@@ -22,7 +22,7 @@ class LateWorld extends World {
   /** Appends an event of now, and one of a minute ago with the same key. */
   async appendLate(partition: number, key: string): Promise<void> {
     for (const agoMs of [0, MINUTE_MS]) {
-      const batch = encodeBatch([event(key, '{}')], { createTime: this.time.wallMs() - agoMs });
+      const batch = encodeBatch([{ ...event(key, '{}'), timestamp: this.time.wallMs() - agoMs }], { createTime: 0 });
       await this.time.until(this.log.append({ topic: 'events', partition }, batch));
     }
     await this.time.advance(1000);

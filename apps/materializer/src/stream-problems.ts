@@ -1,9 +1,11 @@
 import type { Clock } from '#kernel';
 import type { ProjectionDescription, TopicWriters } from '#views';
 import type { NodeProblem } from '#wire';
+import { namesTransaction } from './partition/holdups.js';
 
-/** An input's restart, or the end of a history, holds a stream back for less than this. */
-const WAIT_SECONDS_MAX = 60;
+/** An input's restart, or the end of a history, holds a stream back for less than a minute. Most transactions end much sooner. */
+const USUAL_WAIT = { seconds: 60, text: 'a minute' };
+const TRANSACTION_WAIT = { seconds: 10, text: 'ten seconds' };
 /** A problem that comes and goes has at most one log line in this time. */
 const LINE_EVERY_MS = 10 * 60_000;
 
@@ -35,11 +37,18 @@ const upstreamOf = (input: string, topic: string, writers: TopicWriters): string
 };
 
 const waitProblems = ({ view, topic, stream }: ProjectionDescription, writers: TopicWriters): NodeProblem[] => {
-  if (stream?.waitsFor === undefined || stream.waitsFor.seconds < WAIT_SECONDS_MAX) return [];
-  const { stream: input, partition, reason } = stream.waitsFor;
+  if (stream?.waitsFor === undefined) return [];
+  const { stream: input, partition, reason, seconds } = stream.waitsFor;
+  const usual = namesTransaction(reason) ? TRANSACTION_WAIT : USUAL_WAIT;
+  if (seconds < usual.seconds) return [];
+  const remedy = namesTransaction(reason)
+    ? "the transaction's producer commits or aborts it"
+    : input === topic
+      ? 'that topic does: tideline intake list'
+      : `that stream does: tideline view describe ${input}`;
   const detail =
-    `view ${view} has waited for more than a minute for ${input}, partition ${partition}${reason && ` (${reason})`}. ` +
-    `Nothing is lost, and it goes on when that stream does: tideline view describe ${input}`;
+    `view ${view} has waited for more than ${usual.text} for ${input}, partition ${partition}${reason && ` (${reason})`}. ` +
+    `Nothing is lost, and it goes on when ${remedy}`;
   return [{ code: 'view-waiting', view, detail, causes: upstreamOf(input!, topic, writers) }];
 };
 

@@ -421,6 +421,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   changeProjections(definitions: readonly ViewDefinition[], planned = new PlannedViews(definitions)): void {
     this.projected.change([...planned.projections, ...planned.hidden]);
     this.derived.change(planned);
+    planned.writers.graph.declared = this.parts.declared;
     this.streams.writers = planned.writers;
   }
 

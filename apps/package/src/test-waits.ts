@@ -9,6 +9,8 @@ import type { MapView } from '#maps';
 import { HealthRegistry } from '#platform';
 
 const POLL_MS = 5;
+/** A test that loads old events waits only this long for the partitions that have got none. */
+const QUIET_MS = 1_000;
 const START_MS_MAX = 60_000;
 const WAIT_MS_MAX = 30_000;
 
@@ -37,6 +39,7 @@ export class TestWaits {
     this.health = app.get(HealthRegistry, anywhere);
     this.services = app.get(GatewayServices, anywhere);
     this.host = app.get(ViewHost, anywhere);
+    this.host.streams.arrivals.quietMs = QUIET_MS;
     this.creation = app.get(TopicCreation, anywhere);
     this.log = app.get<LogPorts>(COMMAND_LOG, anywhere).log;
   }
@@ -84,10 +87,12 @@ export class TestWaits {
       partitions.flatMap((hosted) => hosted ?? []),
     );
     for (const { stream, view, partition, haltedError } of all) {
-      const isDue = (): boolean => (view.nextExpiry() ?? Infinity) <= timeMs || stream!.waiting.earliest <= timeMs;
-      if (!stream?.clock || haltedError !== null || !isDue()) continue;
+      if (!stream?.clock || haltedError !== null) continue;
+      const wanted = timeMs - this.host.streams.writers.graph.delayMsUpTo(stream.definition.topic);
+      const isDue = (): boolean => stream.nextDue <= wanted;
+      if (!isDue()) continue;
       const { name } = stream.definition;
-      const request = { view: name, partition, partitions: view.partitions, wanted: timeMs, isForRead: false };
+      const request = { view: name, partition, partitions: view.partitions, wanted, isForRead: false };
       const { reason, awaitsProducers } = await this.host.streams.time(request);
       if (isDue() && !awaitsProducers) return `stream ${name} has timers that are due. ${reason}`;
     }

@@ -1,12 +1,15 @@
 /**
  * The control batches by which streams keep their time. They continue the forms of stream-batches.ts, and need LEVEL_OF.streamTime.
  *
- *     3  time note   in a source   the stream's name. The bookmark's time is the stream time that is reached at least, and its rank is
- *                                  4 if the stream has begun with the rule of 0.4.0, plus the number of its mode
+ *     3  time note   in a source   the stream's name · varint settings, if it changes them. The bookmark's time is a time that the producers
+ *                                  have reached. Its rank is the number of the mode, plus 4 if the stream has begun with the rule of 0.4.0,
+ *                                  plus 8 × the settings with which it has begun
  *     4  mark        in a target   varint least delay · varint greatest delay. The bookmark's time is `before`. It takes two offsets, so that
  *                                  a stream which halts within it has an offset of its own
  *     5  send times  in a target   u64 time and u64 rank of the bookmark of the writer's next batch · varint count · for each record of that
  *                                  batch, the difference from the send time before it, as a zigzag varint. The writer's position stays
+ *
+ * Settings need LEVEL_OF.healthyTime. They are one number: 1, plus 2, 4, 8 and 16 for the FLAGS, plus 32 × `delayMs`.
  */
 import { ByteReader, ByteWriter } from '#kernel';
 import { NO_BOOKMARK, batchBookmark, type Bookmark } from './bookmark.js';
@@ -14,8 +17,8 @@ import { batchControlPayload, batchRecordCount } from './record-batch-v1.js';
 import { StreamForm, encodeStreamBatch, streamFormAt, streamPayloadOf, streamWriterOf } from './stream-batches.js';
 
 /**
- * - `history`: the time is the greatest timestamp so far.
- * - `live`: the time is the log time.
+ * - `history`: the producers have reached the greatest timestamp so far.
+ * - `live`: they have reached the log time.
  * - `marks`: streams write the topic, and marks tell the time.
  */
 const MODES = ['history', 'live', 'marks'] as const;
@@ -23,11 +26,45 @@ export type TimeMode = (typeof MODES)[number];
 const AFTER_FIRST_RULE = 4;
 const MARK_OFFSETS = 2;
 
+/** The facts of the declarations on which a stream's time depends. They are in the log, so that hosts with other declarations agree. */
+export interface TimeSettings {
+  /** The `delayMs` of the source, or 0. It is 0 too if Kafka's intake applies it. */
+  readonly delayMs: number;
+  /** Whether all first topics before the stream declare `delayMs`. */
+  readonly isExact: boolean;
+  /** Whether a user's function in an earlier stream may have chosen the timestamps, so that they say nothing about lateness. */
+  readonly isRestamped: boolean;
+  /** Whether the source follows PostgreSQL. */
+  readonly followsCommits: boolean;
+  /** Whether the stream has a state, or leads to one. */
+  readonly reachesState: boolean;
+}
+
+const FLAGS = ['isExact', 'isRestamped', 'followsCommits', 'reachesState'] as const;
+const PER_DELAY_MS = 2 << FLAGS.length;
+const PER_SETTINGS = 8;
+
+/** Returns 0 for no settings. */
+export const packedSettings = (settings: TimeSettings | undefined): number =>
+  settings === undefined
+    ? 0
+    : FLAGS.reduce((sum, flag, i) => sum + (settings[flag] ? 2 << i : 0), 1 + PER_DELAY_MS * settings.delayMs);
+
+const settingsOf = (packed: number): TimeSettings | undefined => {
+  if (packed === 0) return undefined;
+  const [isExact, isRestamped, followsCommits, reachesState] = FLAGS.map((_, i) => (packed & (2 << i)) !== 0);
+  return { delayMs: Math.floor(packed / PER_DELAY_MS), isExact, isRestamped, followsCommits, reachesState };
+};
+
 export interface TimeNote {
   readonly mode: TimeMode;
   readonly time: number;
   /** Whether the stream goes by log time, as in 0.4.0, up to its first note in this partition. */
   readonly followsFirstRule: boolean;
+  /** The settings for the log before the stream's first note. They are absent if the stream has begun before 0.6.0. */
+  readonly firstSettings?: TimeSettings | undefined;
+  /** The settings from this note on. They are absent if it changes none. */
+  readonly settings?: TimeSettings | undefined;
 }
 
 /** The least and the greatest time that earlier streams let pass between a record's timestamp and its sending. */
@@ -50,24 +87,32 @@ export const MARK_WRITER = streamWriterOf('marks');
 export const timeWriterOf = (stream: string): number => streamWriterOf(stream, 'time');
 
 export const encodeTimeNote = (stream: string, note: TimeNote, sequence: number): Buffer => {
-  const rank = MODES.indexOf(note.mode) + (note.followsFirstRule ? AFTER_FIRST_RULE : 0);
-  const payload = streamPayloadOf(StreamForm.TimeNote, stream).finish();
-  return encodeStreamBatch(payload, timeWriterOf(stream), { sequence, time: note.time, rank });
+  const beginning = (note.followsFirstRule ? AFTER_FIRST_RULE : 0) + PER_SETTINGS * packedSettings(note.firstSettings);
+  const rank = MODES.indexOf(note.mode) + beginning;
+  const payload = streamPayloadOf(StreamForm.TimeNote, stream);
+  if (note.settings !== undefined) payload.varint(packedSettings(note.settings));
+  return encodeStreamBatch(payload.finish(), timeWriterOf(stream), { sequence, time: note.time, rank });
 };
 
 /** Returns the note that the bookmark of `timeWriterOf` stands for, or null if there is none. */
 export const timeNoteOf = ({ sequence, time, rank }: Bookmark): TimeNote | null =>
   sequence === NO_BOOKMARK.sequence
     ? null
-    : { mode: MODES[rank % AFTER_FIRST_RULE], time, followsFirstRule: rank >= AFTER_FIRST_RULE };
+    : {
+        mode: MODES[rank % AFTER_FIRST_RULE],
+        time,
+        followsFirstRule: rank % PER_SETTINGS >= AFTER_FIRST_RULE,
+        firstSettings: settingsOf(Math.floor(rank / PER_SETTINGS)),
+      };
 
 const readerOf = (batch: Buffer): ByteReader => new ByteReader(batchControlPayload(batch), 1);
 
 /** Returns null unless the batch is a time note of this stream. */
-export const timeNoteIn = (batch: Buffer, stream: string): TimeNote | null =>
-  streamFormAt(batch) === StreamForm.TimeNote && readerOf(batch).string() === stream
-    ? timeNoteOf(batchBookmark(batch))
-    : null;
+export const timeNoteIn = (batch: Buffer, stream: string): TimeNote | null => {
+  const reader = streamFormAt(batch) === StreamForm.TimeNote ? readerOf(batch) : null;
+  if (reader?.string() !== stream) return null;
+  return { ...timeNoteOf(batchBookmark(batch))!, settings: settingsOf(reader.remaining > 0 ? reader.varint() : 0) };
+};
 
 export const encodeMark = ({ before, delays }: Mark, sequence: number): Buffer => {
   const payload = new ByteWriter(32).u8(StreamForm.Mark).varint(delays.minMs).varint(delays.maxMs).finish();

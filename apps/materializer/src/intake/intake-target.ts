@@ -2,7 +2,7 @@ import type { BookmarkedLog, LogTopic, Target } from '#command-log';
 import { TidelineError, partitionOf, pause } from '#kernel';
 import type { Clock, Scheduler } from '#kernel';
 import type { FullHosts } from '#views';
-import type { Bookmark, RecordInput } from '#wire';
+import { encodeSendTimes, type Bookmark, type RecordInput } from '#wire';
 import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import { TopicEntries, type EntriesParts } from './topic-entries.js';
 
@@ -98,9 +98,13 @@ export class IntakeTarget {
   async append(partition: number, records: readonly RecordInput[], to?: BookmarkPosition): Promise<void> {
     const writer = this.writers[partition];
     if (this.topic.intake !== undefined && records.some(({ value }) => value)) await this.untilRoom(partition);
-    if (!(await writer.append(records, to ?? writer.bookmark!)))
-      throw new TidelineError('condition-failed', 'another run of the intake has begun');
-    this.sequences[partition] = writer.bookmark!.sequence;
+    this.noteMove(partition, await writer.append(records, to ?? writer.bookmark!));
+  }
+
+  /** Appends the send times of the batch that will move the bookmark to `to`. It fails like `append`. */
+  async announce(partition: number, times: readonly number[], to: BookmarkPosition): Promise<void> {
+    const writer = this.writers[partition];
+    this.noteMove(partition, await writer.appendBatch((from, number) => encodeSendTimes(times, number, { from, to })));
   }
 
   /** Appends a skip to each partition. */
@@ -110,6 +114,11 @@ export class IntakeTarget {
 
   close(): void {
     this.isClosed = true;
+  }
+
+  private noteMove(partition: number, isAppended: boolean): void {
+    if (!isAppended) throw new TidelineError('condition-failed', 'another run of the intake has begun');
+    this.sequences[partition] = this.writers[partition].bookmark!.sequence;
   }
 
   private async untilRoom(partition: number): Promise<void> {

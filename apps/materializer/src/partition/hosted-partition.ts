@@ -88,7 +88,9 @@ export interface StreamTime {
   readonly awaitedInput: AwaitedInput | null;
   /** Whether the source topic is bound, so that the stream goes by timestamps for good. */
   readonly isBehindIntake: boolean;
-  /** Resolves when the waiting events up to the offset are applied, or the partition is closed. @throws (rejects) TidelineError with the reason */
+  /** Whether a default read at this offset must wait. It does not wait for the events that `delayMs` holds back. */
+  lacks(offset: Offset): boolean;
+  /** Resolves when the partition lacks nothing up to the offset, or is closed. @throws (rejects) TidelineError with the reason */
   release(offset: Offset, timeoutMs: number): Promise<void>;
 }
 
@@ -404,7 +406,7 @@ export class HostedPartition implements LogReader {
   askForTime(): number {
     const { view, host } = this;
     const due = view.nextExpiry();
-    const goesByLogTime = (this.stream?.clock?.mode ?? 'live') === 'live';
+    const goesByLogTime = this.stream?.clock?.goesByLogTime ?? true;
     if (due === null || !goesByLogTime || (due > view.logTime && this.shared !== null)) return Infinity;
     if (due <= view.logTime) return 0;
     const nowMs = host.clock.monotonicMs();

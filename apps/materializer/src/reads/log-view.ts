@@ -99,8 +99,8 @@ export class LogView implements ServedView {
 }
 
 /** Whether a stream's states lack events that a read after a barrier must see. */
-const hasWaitingEvents = ({ stream, isClosed }: HostedPartition, { at, ignoresHalt }: ReadRequest): boolean =>
-  stream !== null && !isClosed && !ignoresHalt && at?.time != null && stream.waiting.firstOffset <= at.offset;
+const hasWaitingEvents = ({ streamTime, isClosed }: HostedPartition, { at, ignoresHalt }: ReadRequest): boolean =>
+  !isClosed && !ignoresHalt && at?.time != null && streamTime?.lacks(at.offset) === true;
 
 /** Returns the pause after which a read looks again for a partition that is about to begin, or null if it is not. */
 const beginningPollMs = (view: HostedView, partition: number): number | null => {

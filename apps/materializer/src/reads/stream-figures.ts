@@ -16,7 +16,7 @@ const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
 const clockOf = ({ stream, streamTime }: HostedPartition): StreamClockFigures | null => {
   const { clock, waitingEvents, hasGivenWay } = stream!;
   if (clock === null || hasGivenWay) return null;
-  const isHistory = clock.mode === 'history' && streamTime?.isBehindIntake !== true;
+  const isHistory = clock.readsHistory && streamTime?.isBehindIntake !== true;
   return { time: clock.time > 0 ? clock.time : null, isHistory, waitingEvents };
 };
 

@@ -1,103 +1,141 @@
 import type { Target } from '#command-log';
-import { isTidelineError, type LogTime } from '#kernel';
-import { OLD_MS, SETTLING_MS, hasReachedPresent, isEventAt, type Arrival } from '#views';
+import { asLogTime, asOffset, isTidelineError } from '#kernel';
+import {
+  OLD_MS,
+  PUNCTUAL_MS,
+  QUIET_MS,
+  isEventAt,
+  presentOfQuiet,
+  spanOf,
+  type Arrival,
+  type StreamGraph,
+} from '#views';
 import { RecordCursor, batchLogTime, forEachBatch } from '#wire';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 
-/** A default read moves the time of a history only after a pause of this length, in which no batch of an import is on its way. */
-const PAUSE_MS = 1_000;
-/** The log is sampled from these times ago. */
-const SAMPLED_MS = [OLD_MS, SETTLING_MS + PAUSE_MS, PAUSE_MS];
 const PAGE = { maxBytes: 32 * 1024, maxWaitMs: 0, isCommitted: true };
-/** The partitions of a host share a finding for this long. */
-const FINDING_MS = 250;
+/** A partition's last event is looked for among this many offsets at its end. Control batches may have followed it. */
+const TAIL_OFFSETS = [4, 64, 1024];
+/** The partitions of a host share a sample for this long. */
+const SAMPLE_MS = 250;
 
-/**
- * - `loading`: old events are being appended.
- * - `paused`: none has come for a moment.
- * - `quiet`: none has come for `OLD_MS`, but this host has not seen the topics take writes for that long.
- * - `over`: the events have reached the present, or the history has ended.
- */
-export type HistoryState = 'loading' | 'paused' | 'quiet' | 'over';
+type Span = ReturnType<typeof spanOf>;
 
-/** Finds out from the ends of a chain's first topics whether their history is over. It reads the logs, since a stream may be far behind. */
-export class FirstTopics {
-  private readonly findings = new Map<string, { state: Promise<HistoryState>; untilMs: number }>();
-  /** The wall time since which no log has failed to answer. An import that an outage has stopped gets time to go on. */
-  private upSinceMs: number;
+interface Sample {
+  readonly arrivals: readonly Arrival[];
+  /** The least log time of the partitions. */
+  readonly now: number;
+}
+
+/** Samples the recent appends to a chain's first topics, for `presentOfQuiet`. It reads the logs, since a stream may be far behind. */
+export class Arrivals {
+  /** A test node lowers this, since its producers do not wait for a silent leader. */
+  quietMs: number = QUIET_MS;
+  private readonly samples = new Map<string, { sample: Promise<Sample>; untilMs: number }>();
+  private readonly startedAt: number;
+  /** For each topic, the wall time at which it last had an outage or an open transaction. An import then gets time to go on. */
+  private readonly troubledAt = new Map<string, number>();
   private readonly cursor = new RecordCursor({ passesBadTimestamps: true });
 
   constructor(private readonly parts: Pick<PartitionHost, 'log' | 'clock'>) {
-    this.upSinceMs = parts.clock.wallMs();
+    this.startedAt = parts.clock.wallMs();
   }
 
-  /** @throws (rejects) TidelineError if a partition does not answer */
-  stateOf(topics: readonly string[]): Promise<HistoryState> {
+  /**
+   * Returns the present of a quiet partition of this first topic. `heldUntil` is the end of an outage that the caller knows of.
+   * @throws (rejects) TidelineError if a partition does not answer
+   */
+  async presentOf(topic: string, graph: StreamGraph, heldUntil: number): Promise<number | 'live'> {
+    const topics = graph.firstTopicsWith(topic);
+    const delayMs = Math.max(0, ...topics.map((each) => graph.delayMsOf(each)));
+    const { arrivals, now } = await this.sampleOf(topics, graph, delayMs);
+    const troubledAt = Math.max(this.startedAt, ...topics.map((each) => this.troubledAt.get(each) ?? 0));
+    const healthySince = Math.max(now - (this.parts.clock.wallMs() - troubledAt), heldUntil - this.quietMs);
+    return presentOfQuiet({ arrivals, now, healthySince, delayMs, quietMs: this.quietMs });
+  }
+
+  private sampleOf(topics: readonly string[], graph: StreamGraph, chainDelayMs: number): Promise<Sample> {
     const { clock } = this.parts;
     const key = topics.join(' ');
-    const known = this.findings.get(key);
-    if (known !== undefined && known.untilMs > clock.wallMs()) return known.state;
-    const finding = { state: this.find(topics), untilMs: Infinity };
-    finding.state.then(
-      () => (finding.untilMs = clock.wallMs() + FINDING_MS),
-      () => ([finding.untilMs, this.upSinceMs] = [0, clock.wallMs()]),
+    const known = this.samples.get(key);
+    if (known !== undefined && known.untilMs > clock.wallMs()) return known.sample;
+    const agesMs = [2 * (chainDelayMs + OLD_MS), chainDelayMs + OLD_MS, chainDelayMs + this.quietMs];
+    const sample = Promise.all(topics.map((topic) => this.sampleTopic(topic, graph.delayMsOf(topic), agesMs))).then(
+      (ofTopics): Sample => {
+        const all = ofTopics.flat();
+        const now = all.length === 0 ? clock.wallMs() : Math.min(...all.map((each) => each.now));
+        return { arrivals: all.flatMap(({ arrivals }) => arrivals), now };
+      },
     );
-    this.findings.set(key, finding);
-    return finding.state;
+    const entry = { sample, untilMs: Infinity };
+    sample.then(
+      () => (entry.untilMs = clock.wallMs() + SAMPLE_MS),
+      () => (entry.untilMs = 0),
+    );
+    this.samples.set(key, entry);
+    return sample;
   }
 
-  private async find(topics: readonly string[]): Promise<HistoryState> {
+  private async sampleTopic(topic: string, delayMs: number, agesMs: readonly number[]): Promise<Sample[]> {
+    try {
+      const { id, partitions } = await this.parts.log.topic(topic);
+      const targets = Array.from({ length: partitions }, (_, partition) => ({ topic, id, partition }));
+      return await Promise.all(targets.map((target) => this.samplePartition(target, delayMs, agesMs)));
+    } catch (error) {
+      if (isTidelineError(error, 'unknown-topic')) return [];
+      this.troubledAt.set(topic, this.parts.clock.wallMs());
+      throw error;
+    }
+  }
+
+  private async samplePartition(target: Target, delayMs: number, agesMs: readonly number[]): Promise<Sample> {
     const { log, clock } = this.parts;
     const beganMs = clock.monotonicMs();
-    const ofTopics = topics.map(async (topic) => {
-      const { id = '', partitions = 0 } =
-        (await log.topic(topic).catch((error: unknown) => {
-          if (!isTidelineError(error, 'unknown-topic')) throw error;
-        })) ?? {};
-      return Promise.all(
-        Array.from({ length: partitions }, (_, partition) => this.arrivalsIn({ topic, id, partition })),
-      );
-    });
-    const arrivals = (await Promise.all(ofTopics)).flat(2);
-    if (hasReachedPresent(arrivals)) return 'over';
+    const { time, unloggedTime: now = time, offset: end, held } = await log.barrier(target, { isUntimed: true });
     // A slow answer has waited for an election, as the producers have.
-    if (clock.monotonicMs() - beganMs > PAUSE_MS) this.upSinceMs = clock.wallMs();
-    const upMs = clock.wallMs() - this.upSinceMs;
-    if (arrivals.length === 0) return upMs >= OLD_MS ? 'over' : 'quiet';
-    return upMs >= PAUSE_MS && arrivals.every(({ ageMs }) => ageMs >= PAUSE_MS) ? 'paused' : 'loading';
-  }
-
-  private async arrivalsIn(target: Target): Promise<Arrival[]> {
-    const { time, unloggedTime, offset: end } = await this.parts.log.barrier(target, { isUntimed: true });
-    const now = unloggedTime ?? time;
-    const arrivals: Arrival[] = [];
-    for (const ms of SAMPLED_MS) {
-      const found = arrivals.length;
-      let from: number = await this.parts.log.offsetAtTime(target, Math.max(0, now - ms) as LogTime);
-      while (from <= end && arrivals.length === found) {
-        const { batches, nextOffset } = await this.parts.log.fetch(target, from as typeof end, PAGE);
-        forEachBatch(batches, (at) => {
-          const lagMs = this.lagOf(batches, at);
-          if (lagMs !== null) arrivals.push({ ageMs: now - batchLogTime(batches, at), lagMs });
-        });
-        from = nextOffset > from ? nextOffset : Infinity;
-      }
-      if (arrivals.length === found) break;
+    if (held !== undefined || clock.monotonicMs() - beganMs > PUNCTUAL_MS)
+      this.troubledAt.set(target.topic, clock.wallMs());
+    const { firstOffset } = await log.extent(target);
+    let spans: Span[] = [];
+    for (const offsets of TAIL_OFFSETS) {
+      spans = await this.spansIn(target, { from: Math.max(firstOffset, end + 1 - offsets), end, isWhole: true });
+      if (spans.length > 0 || end - offsets < firstOffset) break;
     }
-    return arrivals;
+    for (const ageMs of agesMs) {
+      const from = await log.offsetAtTime(target, asLogTime(Math.max(0, now - ageMs)));
+      const found = await this.spansIn(target, { from, end, isWhole: false });
+      if (found.length === 0) break;
+      spans.push(...found);
+    }
+    const partition = `${target.topic}/${target.partition}`;
+    return { arrivals: spans.map((span) => ({ partition, delayMs, ...span })), now };
   }
 
-  /** Returns null for a batch without events. */
-  private lagOf(batches: Buffer, at: number): number | null {
+  /** Returns the times of the batches that have events. Unless `isWhole`, it stops after the first page with such a batch. */
+  private async spansIn(
+    target: Target,
+    { from, end, isWhole }: { readonly from: number; readonly end: number; readonly isWhole: boolean },
+  ): Promise<Span[]> {
+    const spans: Span[] = [];
+    for (let next = from; next <= end && (isWhole || spans.length === 0);) {
+      const { batches, nextOffset } = await this.parts.log.fetch(target, asOffset(next), PAGE);
+      forEachBatch(batches, (at) => {
+        const timestamps = this.timestampsAt(batches, at);
+        if (timestamps.length > 0) spans.push(spanOf(timestamps, batchLogTime(batches, at)));
+      });
+      next = nextOffset > next ? nextOffset : Infinity;
+    }
+    return spans;
+  }
+
+  private timestampsAt(batches: Buffer, at: number): number[] {
     const { cursor } = this;
-    let lagMs: number | null = null;
+    const timestamps: number[] = [];
     try {
-      for (cursor.reset(batches, at); cursor.next();)
-        if (isEventAt(cursor))
-          lagMs = Math.max(lagMs ?? 0, cursor.timestamp < 0 ? 0 : cursor.logTime - cursor.timestamp);
+      for (cursor.reset(batches, at); cursor.next();) if (isEventAt(cursor)) timestamps.push(cursor.timestamp);
     } catch (error) {
       if (!isTidelineError(error)) throw error;
     }
-    return lagMs;
+    return timestamps;
   }
 }

@@ -28,7 +28,7 @@ import { REPLACED, type HostedPartition, type PartitionHost } from '../partition
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
-import { FirstTopics } from './first-topics.js';
+import { Arrivals } from './arrivals.js';
 import { Marks, type LocalStreams } from './marks.js';
 import { SenderLead } from './sender-lead.js';
 import { StreamSender } from './stream-sender.js';
@@ -64,7 +64,7 @@ export class HostedStreams implements LocalWriters {
   readonly rows: TableRows;
   readonly fullHosts: FullHosts;
   readonly marks: Marks;
-  readonly firstTopics: FirstTopics;
+  readonly arrivals: Arrivals;
   private readonly running = new WeakMap<HostedPartition, { sender: StreamSender; time: Timekeeper }>();
 
   constructor(
@@ -76,7 +76,7 @@ export class HostedStreams implements LocalWriters {
     this.fullHosts = host.fullHosts;
     this.upstream = new Upstream(parts, hosts, this);
     this.marks = new Marks(parts, hosts, this);
-    this.firstTopics = new FirstTopics(parts);
+    this.arrivals = new Arrivals(parts);
   }
 
   /** Returns the writer of a version for one partition of its source. A group's number outlasts a restore, and a topic's id does not. */
@@ -106,7 +106,7 @@ export class HostedStreams implements LocalWriters {
     const identity = this.writerOf(stream.definition, target);
     const time = (hosted.streamTime = new Timekeeper(hosted, identity, parts, this));
     void new VersionTurn(hosted, parts, rounds, time).follow(this.host.held);
-    const lead = new SenderLead(hosted, time, parts, this.marks);
+    const lead = new SenderLead(hosted, time, parts, this);
     this.running.set(hosted, { sender: new StreamSender(hosted, identity, parts, this, lead), time });
     const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
       repeat(),
@@ -182,17 +182,16 @@ export class HostedStreams implements LocalWriters {
 
   /** See `feedServiceV1.time`. */
   async time(request: TimeRequest): Promise<TimeAnswer> {
-    const { view, partition, wanted, isForRead } = request;
+    const { view, partition, wanted } = request;
     const hosted = this.newest(request) ?? this.host.hosted.partition(view, partition);
     if (hosted.haltedError !== null) throw hosted.haltedError;
     const { sender, time } = this.running.get(hosted)!;
     const { clock, outbox } = hosted.stream!;
-    const isAtEnd = clock !== null && (await time.advance(request));
+    if (clock !== null) await time.advance(request);
     if (outbox.earliest <= wanted) await new Promise((resolve) => sender.drain(PATIENCE_MS, resolve));
     const { partitions } = hosted.view;
     if (partitions > request.partitions) throw repartitioned(partitions);
-    // A read does not wait for an open transaction, or for a leader whose clock is behind that of another.
-    const before = time.sentBefore(isForRead && isAtEnd ? wanted + 1 : 0);
+    const before = time.sentBefore();
     const { reason, awaitsProducers } = time.holdup;
     return { before, partitions, reason: before > wanted ? '' : (hosted.lastingStall ?? reason), awaitsProducers };
   }

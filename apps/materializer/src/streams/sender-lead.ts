@@ -1,8 +1,7 @@
 import { pause, retryDelayMs } from '#kernel';
 import { STREAM_SIZES } from '#views';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
-import type { Marks } from './marks.js';
-import type { Timekeeper } from './timekeeper.js';
+import type { Timekeeper, TimekeeperParts } from './timekeeper.js';
 
 const WAIT = { minMs: 2, maxMs: 500 };
 
@@ -20,7 +19,7 @@ export class SenderLead {
     private readonly hosted: HostedPartition,
     private readonly time: Timekeeper,
     private readonly host: Pick<PartitionHost, 'log' | 'scheduler'>,
-    private readonly marks: Marks,
+    private readonly streams: Pick<TimekeeperParts, 'marks' | 'writers'>,
   ) {}
 
   sent(time: number, bytes: number): void {
@@ -45,8 +44,10 @@ export class SenderLead {
   }
 
   private async wait(): Promise<void> {
-    const { hosted, host, marks, time } = this;
+    const [{ hosted, host, time }, { marks, writers }] = [this, this.streams];
     const topic = hosted.stream!.definition.target;
+    // The records within `delayMs` must wait in any case.
+    const delayMs = writers.graph.delayMsUpTo(topic);
     for (let attempts = 0; !this.mustFinish; attempts++) {
       const own = time.sentBefore();
       const wanted = Math.max(0, Math.min(own - 1, this.ahead[this.ahead.length >> 1].time));
@@ -56,7 +57,7 @@ export class SenderLead {
         marks.append({ topic, id, partition }, least.before),
       );
       await Promise.all(all);
-      this.ahead = this.ahead.filter((batch) => batch.time >= least.before);
+      this.ahead = this.ahead.filter((batch) => batch.time >= least.before + delayMs);
       this.bytes = this.ahead.reduce((sum, { bytes }) => sum + bytes, 0);
       const isFree = this.bytes < STREAM_SIZES.aheadBytesMax || least.before >= own;
       time.noteInput(isFree ? { before: 0, input: null } : least, { wanted: own });

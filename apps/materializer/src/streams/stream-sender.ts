@@ -134,10 +134,11 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     return this.send(lane, records, items, items.at(-1)!);
   }
 
-  /** Whether a later stream needs the send times of the records. */
+  /** Whether a later stream needs the send times of the records. With `delayMs`, one that is added later could not estimate them. */
   private get tellsTime(): boolean {
     const { clock, definition } = this.stream;
-    return clock !== null && this.views.writers.graph.leadsToState(definition.target);
+    const { graph } = this.views.writers;
+    return clock !== null && (graph.leadsToState(definition.target) || graph.delayMsUpTo(definition.topic) > 0);
   }
 
   /** No gateway sees these records, so the limit on memory is checked here. @throws (rejects) TidelineError `storage-full` */

@@ -85,7 +85,7 @@ class Chains extends World {
 
   async count(host: ViewHost): Promise<number> {
     const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
-    const request = { view: 'counted', partition: 0, key: Buffer.from('all'), at, timeoutMs: 5000 };
+    const request = { view: 'counted', partition: 0, key: Buffer.from('all'), at, timeoutMs: 10_000 };
     return JSON.parse(String((await this.time.until(host.reader.get(request))).entry!.value)).n;
   }
 
@@ -175,7 +175,13 @@ describe('a default read', () => {
     await world.load([0, 1]);
     await world.time.advance(100);
     const at = await world.time.until(world.log.barrier({ topic: 'middle', partition: 0 }));
-    const read = host.reader.get({ view: 'stream.order', partition: 0, key: Buffer.from('all'), at, timeoutMs: 5000 });
+    const read = host.reader.get({
+      view: 'stream.order',
+      partition: 0,
+      key: Buffer.from('all'),
+      at,
+      timeoutMs: 10_000,
+    });
     expect(String((await world.time.until(read)).entry!.value)).toBe('2');
   });
 
@@ -189,15 +195,15 @@ describe('a default read', () => {
 });
 
 describe('waiting events', () => {
-  /** Leaves the events from 1 on waiting, since the history has no later event in partition 1. */
+  /** Leaves the events from 2 on waiting, since the history has no later event in partition 1. */
   const withWaiting = async () => {
     const world = new Chains();
     const host = await world.start(inOrder(rekeyed()));
     await world.load([0, 1, 2, 3, 4, 6, 7]);
     await world.time.advance(1000);
-    expect([await world.sent(), orderOf(host).stream!.waitingEvents]).toEqual([[0], 6]);
+    expect([await world.sent(), orderOf(host).stream!.waitingEvents]).toEqual([[0, 1], 5]);
     const described = (await host.reader.projections()).find(({ view }) => view === 'stream.order');
-    expect(described!.stream!.lag).toBe(6);
+    expect(described!.stream!.lag).toBe(5);
     return { world, host };
   };
 
@@ -225,7 +231,7 @@ describe('waiting events', () => {
     const { world, host } = await withWaiting();
     await world.put('middle', 0, [encodeErasure('middle', Buffer.from('all'))]);
     await world.time.advance(12_000);
-    expect([await world.sent(), orderOf(host).view.entries]).toEqual([[0], 0]);
+    expect([await world.sent(), orderOf(host).view.entries]).toEqual([[0, 1], 0]);
   });
 
   test('go on in a new version from the one that has halted the stream', async () => {

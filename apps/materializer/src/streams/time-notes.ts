@@ -21,12 +21,12 @@ export class TimeNotes {
     return timeNoteOf(await this.writer.read());
   }
 
-  /** Returns the note's offset, or 0 if another host's note has come first. The partition's first note decides `followsFirstRule`. */
+  /** Returns the note's offset, or 0 if another host's note has come first. The partition's first note decides how the stream has begun. */
   async append(note: TimeNote): Promise<Offset> {
     const { writer, stream } = this;
-    const { followsFirstRule } = timeNoteOf(await writer.read()) ?? note;
+    const { followsFirstRule, firstSettings } = timeNoteOf(await writer.read()) ?? note;
     const isAppended = await writer.appendBatch(({ sequence }) =>
-      encodeTimeNote(stream, { ...note, followsFirstRule }, sequence),
+      encodeTimeNote(stream, { ...note, followsFirstRule, firstSettings }, sequence),
     );
     return isAppended ? writer.lastOffset : NO_OFFSET;
   }

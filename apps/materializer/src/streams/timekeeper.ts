@@ -1,10 +1,12 @@
 import { viewOffsetOf, type Barrier } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, pause, retryDelayMs, toTidelineError, type Offset } from '#kernel';
 import type { StreamProjection, TopicWriters } from '#views';
-import type { TimeAnswer, TimeMode } from '#wire';
+import type { TimeAnswer, TimeMode, TimeSettings } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import { HOLDUPS } from '../partition/holdups.js';
 import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
-import type { FirstTopics } from './first-topics.js';
+import type { Arrivals } from './arrivals.js';
+import { DeclaredTime } from './declared-time.js';
 import type { LeastTime, Marks, TimeNeed } from './marks.js';
 import { TimeNotes } from './time-notes.js';
 
@@ -18,8 +20,6 @@ const STUCK = { minMs: 2, maxMs: 500 };
 const STUCK_READ = { minMs: 1, maxMs: 100 };
 /** An input that has not been asked for this long no longer counts as awaited. */
 const INPUT_KNOWN_MS = 5_000;
-/** A read has waited for the election already, so it waits only for the first of the appends that producers repeat afterwards. */
-const RETRIES_PASSED_BY_READS_MS = 2_500;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
 
@@ -31,12 +31,13 @@ const NO_HOLDUP: Holdup = { reason: '', awaitsProducers: false };
 export interface TimekeeperParts {
   readonly writers: TopicWriters;
   readonly marks: Marks;
-  readonly firstTopics: FirstTopics;
+  readonly arrivals: Arrivals;
 }
 
 /**
  * Moves the time of one partition of a stream, by marks and time notes in its source. It does so only on demand: for its own waiting events
- * and timers, for a later stream, or for a default read. A live stream needs neither, since Expiry asks the log for its time.
+ * and timers, for a later stream, or for a default read. A read only asks sooner, and never gets a time that the others would not get. A
+ * stream that goes by log time needs no help for its timers, since Expiry asks the log for its time.
  */
 export class Timekeeper implements StreamTime {
   private input: (AwaitedInput & Holdup & { readonly notedAtMs: number; readonly wanted: number }) | null = null;
@@ -46,6 +47,7 @@ export class Timekeeper implements StreamTime {
   private eventsFrom = 0;
   private readonly stream: StreamProjection;
   private readonly notes: TimeNotes;
+  private readonly declared: DeclaredTime;
   private isWorking = false;
   private hasAppendedLast = false;
   private wake: { readonly atMs: number; readonly cancel: () => void } | null = null;
@@ -58,6 +60,7 @@ export class Timekeeper implements StreamTime {
   ) {
     this.stream = hosted.stream!;
     this.notes = new TimeNotes(host, hosted.target, this.stream.definition.name);
+    this.declared = new DeclaredTime(hosted, identity, host, parts);
   }
 
   get awaitedInput(): (AwaitedInput & Holdup) | null {
@@ -83,10 +86,21 @@ export class Timekeeper implements StreamTime {
     const { stream, hosted } = this;
     if (!stream.isUndecided) return true;
     const note = await this.notes.last();
-    if (note?.followsFirstRule === false) stream.beginOwnTime();
+    if (note?.followsFirstRule === false) stream.beginOwnTime(note.firstSettings);
     if (note !== null || hasTurn) return true;
+    const { settings: firstSettings, behindMs } = this.declared;
+    if (firstSettings === undefined && behindMs > 0)
+      throw new TidelineError(
+        'not-ready',
+        'a new stream behind a topic with delayMs begins once all nodes run 0.6.0 or later',
+      );
     if (hosted.level >= LEVEL_OF.streamTime) {
-      await this.notes.append({ mode: this.isBehindStreams ? 'marks' : 'history', time: 0, followsFirstRule: false });
+      await this.notes.append({
+        mode: this.isBehindStreams ? 'marks' : 'history',
+        time: 0,
+        followsFirstRule: false,
+        firstSettings,
+      });
       return false;
     }
     const { isStateless, target } = stream.definition;
@@ -102,12 +116,17 @@ export class Timekeeper implements StreamTime {
     const { hosted } = this;
     hosted.subscriptions.add(hosted.applied.subscribe(() => void this.work()));
     hosted.subscriptions.add(() => this.wake?.cancel());
+    const redeclare = (): void => {
+      this.declared.forget();
+      void this.work();
+    };
+    hosted.subscriptions.add(this.host.declared?.changes.subscribe(redeclare));
     void this.work();
   }
 
   /** See `StreamProjection.sentBefore`. */
-  sentBefore(claimed = 0): number {
-    return this.stream.sentBefore(Math.max(this.eventsFrom, claimed));
+  sentBefore(): number {
+    return this.stream.sentBefore(this.eventsFrom);
   }
 
   get holdup(): Holdup {
@@ -117,32 +136,37 @@ export class Timekeeper implements StreamTime {
     return { reason: `it waits for ${stream}, partition ${partition}${reason && `: ${reason}`}`, awaitsProducers };
   }
 
+  lacks(offset: Offset): boolean {
+    const { stream } = this;
+    const isTimeBehind = stream.isCatchingUp && stream.offset <= offset;
+    return isTimeBehind || (stream.waiting.firstOffset <= offset && this.declared.behindMs === 0);
+  }
+
   async release(offset: Offset, timeoutMs: number): Promise<void> {
     const { hosted, host, stream } = this;
     const untilMs = host.clock.monotonicMs() + timeoutMs;
-    for (let attempts = 0; stream.waiting.firstOffset <= offset && !hosted.isClosed; attempts++) {
+    for (let attempts = 0; this.lacks(offset) && !hosted.isClosed; attempts++) {
       if (hosted.haltedError !== null) throw hosted.haltedError;
       if (attempts > 0) await pause(host.scheduler, retryDelayMs(attempts, STUCK_READ));
       const wanted = stream.waiting.latestUpTo(offset);
-      if (wanted < 0) return;
+      if (!this.lacks(offset)) return;
       if (host.clock.monotonicMs() >= untilMs) {
         const why = this.holdup.reason || (hosted.lastingStall ?? 'its events wait');
         throw new TidelineError('not-ready', `view ${hosted.source.view}, partition ${hosted.partition}: ${why}`);
       }
-      await this.advance({ wanted, isForRead: true });
+      if (!stream.isCatchingUp) await this.advance({ wanted, isForRead: true });
     }
   }
 
-  /** Makes one attempt to get the time beyond the wanted one. Returns whether a live source has no further event up to now. Never rejects. */
-  async advance(need: TimeNeed): Promise<boolean> {
+  /** Makes one attempt to get the time beyond the wanted one. Never rejects. */
+  async advance(need: TimeNeed): Promise<void> {
     try {
-      if (this.stream.clock === null) await this.endFirstRule();
-      else if (this.isBehindStreams) await this.mark(need);
-      else return await this.advanceFirst(need);
+      if (this.stream.clock === null) return await this.endFirstRule();
+      if (this.declared.isUnnoted) await this.noteSettings();
+      await (this.isBehindStreams ? this.mark(need) : this.advanceFirst(need));
     } catch (thrown) {
       this.own = { ...NO_HOLDUP, reason: toTidelineError(thrown).message };
     }
-    return false;
   }
 
   private async mark(need: TimeNeed): Promise<void> {
@@ -150,9 +174,8 @@ export class Timekeeper implements StreamTime {
     if (Math.min(stream.clock!.mark, stream.waiting.earliest) > need.wanted) return;
     const least = await parts.marks.least(hosted.target.topic, need);
     this.noteInput(least, need);
-    this.own = NO_HOLDUP;
-    const needed = Math.min(need.wanted, stream.waiting.earliest, hosted.view.nextExpiry() ?? Infinity);
-    await this.applied(await parts.marks.append(hosted.target, least.before, needed));
+    await this.applied(await parts.marks.append(hosted.target, least.before, Math.min(need.wanted, stream.nextDue)));
+    this.own = stream.clock!.rule?.hasProducers === true ? this.holdupAt(stream.clock!.logTime) : NO_HOLDUP;
   }
 
   /** Notes the input that holds the time back, or that none does. A wait ends at the time that it began for, since a busy stream always wants more. */
@@ -163,50 +186,74 @@ export class Timekeeper implements StreamTime {
     this.input = before > wanted || input === null ? null : { ...wait, ...input, notedAtMs };
   }
 
-  private async advanceFirst(need: TimeNeed): Promise<boolean> {
-    const { hosted, stream } = this;
-    const clock = stream.clock!;
+  private async advanceFirst(need: TimeNeed): Promise<void> {
+    const clock = this.stream.clock!;
     this.own = NO_HOLDUP;
-    if (clock.mode === 'history' && clock.time <= need.wanted)
+    if (clock.mode === 'history' && clock.time < need.wanted)
       await (this.isBehindIntake ? this.advanceWithIntake(need) : this.advanceHistory(need));
-    if (clock.mode !== 'live') return false;
+    if (clock.mode === 'live') await this.advanceLive(need);
+  }
+
+  private async advanceLive({ wanted }: TimeNeed): Promise<void> {
+    const { stream, host } = this;
+    const clock = stream.clock!;
     // A barrier with a time appends a record to an idle log, which a long wait for another input must not repeat.
-    const isUntimed = this.eventsFrom > need.wanted;
+    const isUntimed = clock.watermarkAt(this.eventsFrom) >= wanted && this.eventsFrom >= wanted;
     const barrier = await this.untilEnd({ isUntimed });
-    if (barrier === null) return false;
-    const isRetrying = barrier.time < clock.retriesUntil - (need.isForRead ? RETRIES_PASSED_BY_READS_MS : 0);
-    if (isRetrying) this.own = { ...NO_HOLDUP, reason: 'producers may still repeat their appends after an election' };
-    else if (barrier.held === undefined) {
-      this.eventsFrom = Math.max(this.eventsFrom, barrier.time);
-      // Timers run only when a batch comes.
-      if ((hosted.view.nextExpiry() ?? Infinity) <= Math.min(need.wanted, barrier.time)) await this.note('live');
-    }
-    return !isRetrying;
+    if (barrier === null) return;
+    const isAtEnd = barrier.held === undefined;
+    // After an outage, only a barrier with a time makes the leader record it.
+    this.eventsFrom = Math.max(this.eventsFrom, isAtEnd && !isUntimed ? barrier.time : clock.logTime);
+    if (!isAtEnd) return;
+    this.own = this.holdupAt(this.eventsFrom);
+    // A new leader's log time is ahead for a moment. After a handover, the stream goes by this host's clock meanwhile.
+    const wallTime = Math.min(host.clock.wallMs(), barrier.time);
+    const { resumesAt = null, settings } = clock.rule ?? {};
+    const isResumed = resumesAt !== null && settings!.delayMs === 0 && resumesAt <= wallTime && this.own !== NO_HOLDUP;
+    if (isResumed && clock.time < Math.min(wanted, wallTime)) await this.note('live', wallTime);
+    // Timers and waiting events run only when a batch comes.
+    else if (stream.nextDue <= Math.min(wanted, clock.watermarkAt(this.eventsFrom))) await this.note('live');
+  }
+
+  private holdupAt(logTime: number): Holdup {
+    const leftMs = this.stream.clock!.heldUntil - logTime;
+    return leftMs > 0
+      ? { ...NO_HOLDUP, reason: HOLDUPS.outage(`topic ${this.hosted.target.topic}`, leftMs) }
+      : NO_HOLDUP;
   }
 
   /** The note follows the records that the intake has answered for. */
   private async advanceWithIntake({ wanted }: TimeNeed): Promise<void> {
     const { hosted, stream, parts } = this;
     const { topic } = hosted.target;
-    const { before } = await parts.marks.askIntake(topic, { wanted, isForRead: false });
-    if (before <= wanted) this.own = { reason: `the intake of topic ${topic} is behind`, awaitsProducers: true };
-    if ((await this.untilEnd({ isUntimed: true })) !== null && before > stream.clock!.time)
+    const delayMs = stream.clock!.rule?.settings.delayMs ?? 0;
+    const { before } = await parts.marks.askIntake(topic, { wanted: wanted + delayMs, isForRead: false });
+    if (before <= wanted + delayMs)
+      this.own = { reason: `the intake of topic ${topic} is behind`, awaitsProducers: true };
+    if ((await this.untilEnd({ isUntimed: true })) !== null && before - delayMs > stream.clock!.time)
       await this.note('history', before);
   }
 
-  private async advanceHistory({ wanted, isForRead }: TimeNeed): Promise<void> {
+  private async advanceHistory({ wanted }: TimeNeed): Promise<void> {
     const { hosted, stream, parts } = this;
     const { topic } = hosted.target;
     const clock = stream.clock!;
     const barrier = await this.untilEnd({ isUntimed: true });
-    if (barrier === null || barrier.held !== undefined || clock.mode !== 'history' || clock.time > wanted) return;
-    const state = await parts.firstTopics.stateOf(parts.writers.graph.firstTopicsWith(topic));
-    if (state === 'over' || (state === 'quiet' && clock.endsRecently)) await this.note('live');
-    else if (state !== 'loading' && isForRead) await this.note('history', wanted + 1);
-    else {
-      const reason = `old events are being loaded, and topic ${topic} has no later one in this partition`;
-      this.own = { reason, awaitsProducers: true };
-    }
+    if (barrier === null || barrier.held !== undefined || clock.mode !== 'history' || clock.time >= wanted) return;
+    const present = await parts.arrivals.presentOf(topic, parts.writers.graph, clock.heldUntil);
+    if (present === 'live') return this.note('live');
+    this.own = { reason: HOLDUPS.history(topic), awaitsProducers: true };
+    if (present - (clock.rule?.settings.delayMs ?? 0) > clock.time) await this.note('history', present);
+  }
+
+  /** A partition that is behind may have such a note ahead of it. */
+  private async noteSettings(): Promise<void> {
+    const { declared, stream } = this;
+    const barrier = await this.untilEnd({ isUntimed: true });
+    if (barrier === null || barrier.held !== undefined || !declared.isUnnoted) return;
+    const settings = declared.settings!;
+    await this.note(stream.clock!.mode, 0, settings);
+    if (this.hasAppendedLast) declared.noted(settings);
   }
 
   /** A stream of 0.4.0 is live. A partition that is behind may have a note ahead of it. */
@@ -216,8 +263,8 @@ export class Timekeeper implements StreamTime {
     if (stream.clock === null) await this.note(this.isBehindStreams ? 'marks' : 'live');
   }
 
-  private async note(mode: TimeMode, time = 0): Promise<void> {
-    await this.applied(await this.notes.append({ mode, time, followsFirstRule: this.stream.clock === null }));
+  private async note(mode: TimeMode, time = 0, settings?: TimeSettings): Promise<void> {
+    await this.applied(await this.notes.append({ mode, time, settings, followsFirstRule: this.stream.clock === null }));
   }
 
   /** Returns a barrier that the partition has applied, or null if it is behind. */
@@ -225,7 +272,13 @@ export class Timekeeper implements StreamTime {
     const { target } = this.hosted;
     const barrier = await this.host.log.barrier(target, options);
     if (barrier.held !== undefined)
-      this.own = { reason: `a transaction is open in topic ${target.topic}`, awaitsProducers: true };
+      this.own = {
+        reason: HOLDUPS.transaction(
+          `topic ${target.topic}`,
+          `${JSON.stringify(barrier.held.transaction.transactionalId)}`,
+        ),
+        awaitsProducers: true,
+      };
     return (await this.reaches(viewOffsetOf(barrier))) ? barrier : null;
   }
 
@@ -243,18 +296,24 @@ export class Timekeeper implements StreamTime {
     );
   }
 
-  /** Returns the time that the partition itself needs now, or null. Arranges to be called again for a later timer. */
+  /** Returns the time that the partition itself needs now, or null. It is 0 if it only needs a note. */
   private ownNeed(): number | null {
-    const { hosted, host, stream } = this;
-    const { clock, waiting } = stream;
+    const { hosted, stream } = this;
     if (hosted.isClosed || stream.halt !== null || hosted.view.fence !== null) return null;
-    if (clock === null) return 0;
-    if (waiting.events > 0) return waiting.latestUpTo(Infinity);
-    const due = hosted.view.nextExpiry();
-    if (due === null || clock.mode === 'live') return null;
-    const dueMs = due - Math.max(hosted.estimatedTime, host.clock.wallMs());
+    return stream.clock === null ? 0 : (this.dueTime() ?? (this.declared.isUnnoted ? 0 : null));
+  }
+
+  /** Arranges to be called again for a timer or an event that is not due yet. */
+  private dueTime(): number | null {
+    const { hosted, host, stream } = this;
+    const [clock, { waiting, nextDue }, { behindMs }] = [stream.clock!, stream, this.declared];
+    if (waiting.events > 0 && behindMs === 0) return waiting.latestUpTo(Infinity);
+    if (nextDue === Infinity || (clock.goesByLogTime && waiting.events === 0)) return null;
+    const reachable = Math.floor(Math.max(hosted.estimatedTime, host.clock.wallMs())) - behindMs;
+    const dueMs = nextDue - reachable;
     // A history must end once its events are recent, however far off the first timer is.
-    if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0) return due;
+    if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0)
+      return Math.max(nextDue, Math.min(waiting.latestUpTo(Infinity), reachable));
     const atMs = host.clock.monotonicMs() + Math.min(dueMs, SLEEP_MS_MAX);
     if (atMs < (this.wake?.atMs ?? Infinity)) {
       this.wake?.cancel();
@@ -278,7 +337,7 @@ export class Timekeeper implements StreamTime {
       const standbyMs = this.hasAppendedLast ? 0 : standbyMsOf(this.identity);
       // A partition that is behind may find what it needs further on in its log.
       const isOwnTurn = hosted.backlog.isEmpty && host.clock.monotonicMs() - seenAtMs >= standbyMs;
-      const everyMs = stream.waiting.events > 0 ? EVENTS_EVERY_MS : TIMERS_EVERY_MS;
+      const everyMs = stream.waiting.events > 0 && this.declared.behindMs === 0 ? EVENTS_EVERY_MS : TIMERS_EVERY_MS;
       if (isOwnTurn) await this.advance({ wanted, isForRead: false });
       const isStuck = seen === progress();
       if (!isStuck) [seen, seenAtMs] = [progress(), host.clock.monotonicMs()];

@@ -151,7 +151,7 @@ export class Projection {
     // All partitions of a host share the boundary, and each has its own rule.
     definition.boundary.isLenient = this.boundaryRule.isFirst;
     try {
-      return this.applyRun(batches, overdue);
+      return this.finishBatch(overdue) ? this.applyRun(batches, overdue) : this.halt !== null;
     } finally {
       definition.boundary.isLenient = false;
       noteMistake(this.map, definition);
@@ -200,6 +200,7 @@ export class Projection {
         }
         this.endBatch();
         this.advance({ offset: lastOffset, logTime }, asOffset(batchFirstOffset(batches, at) - 1));
+        if (!this.afterBatch(overdue)) return this.halt !== null;
         if (at + length < batches.length && overdue()) return false;
       }
       at += length;
@@ -219,6 +220,16 @@ export class Projection {
 
   /** Lets a stream act after the records of a batch. */
   protected endBatch(): void {}
+
+  /** Lets a stream act once the map has reached the end of a batch. The result is as for `beginBatch`. */
+  protected afterBatch(_overdue: () => boolean): boolean {
+    return true;
+  }
+
+  /** Lets a stream finish the work of `afterBatch` that ran out of time. The result is as for `beginBatch`. */
+  protected finishBatch(_overdue: () => boolean): boolean {
+    return true;
+  }
 
   private stopsAt(batches: Buffer, at: number): boolean {
     if (batchIsStart(batches, at)) this.meetStartRecord(batches, at);
@@ -375,8 +386,13 @@ export class Projection {
     const isOwn = version === this.definition.version && haltOffset >= this.start.firstOffset;
     if (!isOwn || this.skips.meet({ haltOffset, offset: offset! })) return false;
     const reason = `it has applied offset ${offset}, which was skipped since other hosts were too slow for it`;
-    this.overruled = { cause: 'skip', reason, goodThrough: asOffset(haltOffset - 1) };
+    this.overruled = { cause: 'skip', reason, goodThrough: this.lastOffsetBefore(haltOffset) };
     return true;
+  }
+
+  /** Returns the last offset whose snapshot has none of the work at which a view has halted with this offset. */
+  protected lastOffsetBefore(haltOffset: Offset): Offset {
+    return asOffset(haltOffset - 1);
   }
 
   /** Ends a halt. `remedyOffset` is that of `nextRemedy`. The caller then passes the log again from `offset` on. */

@@ -7,8 +7,9 @@ import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps
 import { checkedTime, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
 import { TooLarge, expiring, isTtl } from '../projection/definition.js';
 import { LargeList, LargeSpans, type ListLayout, type Span, type Spans } from './large-states.js';
+import { AHEAD_MS_MAX, PUNCTUAL_MS } from './partition-time.js';
+import { SESSIONS_MAX } from './sent-sessions.js';
 import { STATE_SIZES, fieldOfNumber, fieldOfText, type StateTable } from './state-table.js';
-import { AHEAD_MS_MAX, PUNCTUAL_MS } from './stream-clock.js';
 import type { FoldContext, FoldEvent, FoldTimer, Folding, Sided } from './stream-steps.js';
 import { Summaries } from './summaries.js';
 
@@ -26,13 +27,13 @@ export const PARTNERS_MAX = 15_000;
 export interface TimeOptions<Value> {
   /**
    * Returns the event's time, in ms since the epoch. Default: the record's timestamp, or the stream time if the timestamp is more than five
-   * minutes ahead of that. Streams order their events by timestamps, so the two must agree within `graceMs`. A result that is more than 30
+   * minutes ahead of its append. Streams order their events by timestamps, so the two must agree within `graceMs`. A result that is more than 30
    * days ahead stays in its own window, and closes no other. To bound it more closely: `({ time }, { streamTime }) => Math.min(time, streamTime)`.
    */
   readonly at?: (value: Value, event: FoldEvent) => number;
   /**
-   * How much later than others of its key a producer may append an event. Default 1,000. Behind a join with `unmatched`, the grace is at
-   * least that join's wait.
+   * How long a result stays open for events that come later than their topic's `delayMs` allows. Default 1,000. Behind a join with
+   * `unmatched`, the grace is at least that join's wait.
    */
   readonly graceMs?: number;
 }
@@ -62,7 +63,8 @@ const timeProblem = ({ at, graceMs = 0 }: TimeOptions<unknown>): string | null =
 
 const timeOf = ({ at }: TimeOptions<unknown>, value: unknown, event: FoldEvent, context: FoldContext): number => {
   if (at !== undefined) return Math.floor(checkedTime(at(value, event)));
-  const isWrong = context.doubtsClocks && event.timestamp > context.now + AHEAD_MS_MAX;
+  const present = context.lateness === null ? context.now : event.logTime;
+  const isWrong = context.doubtsClocks && event.timestamp > present + AHEAD_MS_MAX;
   return isWrong ? context.now : checkedTime(event.timestamp);
 };
 
@@ -100,16 +102,25 @@ export const deduplicating = (ms: number, by?: RowFunction): Folding => ({
   code: [ms, by],
   initial: [],
   openTable: (table) => new LargeList(table, PASSED),
-  on: (state: Passed[] | LargeList<Passed>, value: unknown, event: FoldEvent, { now, delays }: FoldContext) => {
+  on: (state: Passed[] | LargeList<Passed>, value: unknown, event: FoldEvent, context: FoldContext) => {
+    const { now, delays, lateness } = context;
     const given = by === undefined ? '' : by(value, event);
     if (typeof given !== 'string' && !Number.isFinite(given))
       throw new TypeError(`the id of an event is a text or a number, not ${shown(given)}`);
     const place = state instanceof LargeList ? fieldOfText(String(given)) : '';
     const passed = state instanceof LargeList ? state.between(place, place)! : state;
     const recent = passed.filter(([, until]) => until > now);
-    if (recent.some(([id]) => id === String(given))) return undefined;
+    const [, droppedUntil] = recent.find(([id]) => id === String(given)) ?? [];
+    if (droppedUntil !== undefined) {
+      // A repeat is dropped rightly however late it comes, unless it belongs before the event that has passed, or after that one's time.
+      const isRepeat =
+        event.timestamp + (lateness?.toleranceMs ?? 0) >= droppedUntil - ms - delays.maxMs &&
+        event.timestamp < droppedUntil;
+      if (lateness?.isMisplaced === true && !isRepeat) event.late();
+      return undefined;
+    }
     // An earlier event with this id may be forgotten by now.
-    if (event.timestamp + ms + GRACE_MS < now - delays.maxMs) event.late();
+    if (lateness?.isMisplaced ?? event.timestamp + ms + GRACE_MS < now - delays.maxMs) event.late();
     event.emit(value);
     // Members that are taken and not returned leave the state.
     if (state instanceof LargeList) state.due(now);
@@ -175,7 +186,7 @@ const closing = ({ gapMs, graceMs, keepMs, hasAt, summaries, resultOf }: Closing
   const initial: Spans = { clock: 0, open: [] };
   const { keepsAll } = summaries;
   const openTable = (table: StateTable): LargeSpans => new LargeSpans(table, keepsAll);
-  return { afterMsOf, closedOf, closeUntil, parts: { initial, expired, delaysAfter, openTable } };
+  return { afterMsOf, closedOf, closeUntil, parts: { initial, expired, delaysAfter, openTable, hasAt } };
 };
 
 /** Returns the state with the clock that counts for an event. */
@@ -213,11 +224,15 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     }
     const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
     const near = open.filter(({ start, end }) => isNear(start, end));
-    if (near.length === 0 && at + afterMs <= (clock || context.now - context.delays.maxMs)) event.late();
+    // A key without a state knows its earlier sessions only as far as they are remembered.
+    const knownFrom = Math.min(context.now, context.remembersFrom) - context.delays.maxMs;
+    if (near.length === 0 && at + afterMs <= (clock || knownFrom)) event.late();
     // Only an event that is older than the grace and than the open sessions can belong to a session that has been sent.
     if (at + graceMs < Math.max(clock, context.now) && at < (open[0]?.start ?? Infinity)) {
-      const sent = context.sentSessions().filter(([start, end]) => isNear(start, end));
-      if (sent.length > 0) event.late();
+      const remembered = context.sentSessions();
+      const sent = remembered.filter(([start, end]) => isNear(start, end));
+      const isBeforeAll = context.lateness !== null && remembered.length === SESSIONS_MAX && at < remembered[0][0];
+      if (sent.length > 0 || isBeforeAll) event.late();
       if (sent.some(([start, end]) => at >= start && at <= end)) return undefined;
     }
     // An event between two sessions makes them one. It is near more if a version has raised the gap, and the rule of 0.4.0 loses those.
@@ -315,24 +330,31 @@ export const joining = (
       functionProblem('joinWithin', combine, unmatched ?? combine) ??
       timeProblem(options),
     code: [ms, graceMs, combine, unmatched, options.at],
+    hasAt: options.at !== undefined,
     initial: [],
     delaysAfter: (delays) => (unmatched ? { ...delays, maxMs: delays.maxMs + waitMsOf(delays) } : delays),
     openTable: (table) => new LargeList(table, BUFFERED),
     on: (state: Buffered[] | LargeList<Buffered>, { isLeft, value }: Sided, event: FoldEvent, context: FoldContext) => {
-      const [{ key, emit }, { now, delays }] = [event, context];
+      const [{ key, emit }, { now, delays, lateness }] = [event, context];
       const at = timeOf(options, value, event, context);
       // Both sides pass through JSON, so that `combine` gets the same values whichever has come first.
       const stored: unknown = JSON.parse(JSON.stringify(value));
       checkStored(value, 'value that waits for its partner');
-      const own = { isLeft, value: stored, at, until: now + waitMsOf(delays), isMatched: false };
+      // In a history, an event may be applied before its own time.
+      const from = lateness?.isMisplaced === true ? Math.max(now, event.timestamp) : now;
+      const own = { isLeft, value: stored, at, until: from + waitMsOf(delays), isMatched: false };
       const buffer =
         state instanceof LargeList
           ? state.between(placeOfSide(!isLeft, at - ms), placeOfSide(!isLeft, at + ms), PARTNERS_MAX)
           : state;
       if (buffer === null) throw new TooLarge('output', `the event has more than ${PARTNERS_MAX} partners`);
       const partners = buffer.filter((each) => each.isLeft !== isLeft && Math.abs(each.at - at) <= ms);
-      // The partner of a right event has usually come before it, and may have left as soon as the grace is over.
-      if (partners.length === 0 && at + graceMs + (isLeft ? ms : 0) < now - delays.maxMs) event.late();
+      // The event's earliest partner leaves as soon as the grace is over, whether or not others remain.
+      const isLate =
+        lateness === null
+          ? partners.length === 0 && at + graceMs + (isLeft ? ms : 0) < now - delays.maxMs
+          : at + delays.minMs + graceOf(graceMs, delays) < lateness.passed;
+      if (isLate) event.late();
       for (const other of partners) {
         const [left, right] = isLeft ? [own, other] : [other, own];
         left.isMatched = true;

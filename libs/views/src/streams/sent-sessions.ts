@@ -3,8 +3,8 @@ import type { MapView } from '#maps';
 import type { Extent } from './stream-steps.js';
 
 /** The stream time for which a key's sessions are remembered after the last one was sent, and their number. */
-const KEEP_MS = 3_600_000;
-const SESSIONS_MAX = 8;
+export const SESSIONS_KEPT_MS = 3_600_000;
+export const SESSIONS_MAX = 8;
 /** Finds the innermost lists of an entry's JSON. */
 const EXTENT = /\[[^[\]]+\]/g;
 
@@ -29,7 +29,7 @@ export class SentSessions {
     const extents = this.map.read(hidden, logTime)?.valueText.match(EXTENT) ?? [];
     const all = [...extents, ...sessions.map((session) => JSON.stringify(session))];
     const value = Buffer.from(`[${all.slice(-SESSIONS_MAX).join()}]`);
-    this.map.set(hidden, { value, ttlMs: time + KEEP_MS - logTime, isComputed: true }, { offset, logTime });
+    this.map.set(hidden, { value, ttlMs: time + SESSIONS_KEPT_MS - logTime, isComputed: true }, { offset, logTime });
   }
 
   forget(key: Buffer, offset: Offset): void {

@@ -18,10 +18,11 @@ import {
 import { handlersOf, type Handler } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
 import { limitOfTables, type LargeState, type Spans } from './large-states.js';
+import { PUNCTUAL_MS } from './partition-time.js';
 import { jsonOfSpans } from './span-json.js';
 import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';
 import { checkedTable, tableOfJson, type StoredState } from './stored-states.js';
-import { NO_DELAYS, PUNCTUAL_MS } from './stream-clock.js';
+import { NO_DELAYS } from './stream-clock.js';
 import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
 import type { StreamRecord } from './stream-output.js';
@@ -117,6 +118,8 @@ const NO_TIME: FoldTime = {
   delays: NO_DELAYS,
   hasOwnTime: false,
   doubtsClocks: false,
+  lateness: null,
+  remembersFrom: 0,
   sentSessions: () => NO_SESSIONS,
 };
 
@@ -316,6 +319,8 @@ export class StreamChain {
       delays: time.delays,
       hasOwnTime: time.hasOwnTime,
       doubtsClocks: time.doubtsClocks,
+      lateness: time.lateness,
+      remembersFrom: time.remembersFrom,
       isSilent: false,
       sentSessions: () => time.sentSessions(key),
       noteSent: (session) => void (this.sessions = [...this.sessions, session]),
@@ -432,9 +437,8 @@ export class StreamChain {
       const { step } = this;
       const state = step.effect === 'none' ? this.read(key) : stateAfter(step);
       if (state === null) reportInitial();
-      const { now, delays } = this.time;
-      // The lifetime that this event renews may have ended before it came.
-      if (state === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
+      const { now, delays, lateness } = this.time;
+      if (lateness === null && state === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
       const seen = foldEventOf(event, now, emitter(next, event), late);
       try {
         this.callOn(key, state ?? initialText, 'event', (given) =>
@@ -445,6 +449,10 @@ export class StreamChain {
         this.isKeyFull = what === 'state' || (what === 'output' && fold.call === 'joinWithin');
         throw thrown;
       }
+      if (fold.call !== 'fold' || lateness?.isMisplaced !== true) return;
+      // A fold without lifetimes depends only on the order of its events.
+      const hasLifetime = fold.expired !== undefined || (this.step.effect === 'put' && this.step.ttlMs !== null);
+      if (hasLifetime || lateness.isOutOfOrder) late();
     };
   }
 }

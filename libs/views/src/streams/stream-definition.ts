@@ -6,14 +6,14 @@ import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
 import { ProjectionDefinition, STATE_BYTES_MAX, emptyView, type JsonLimit } from '../projection/definition.js';
 import { madeJson, type StateForms } from '../projection/migration.js';
 import { untypedRuleOf, type UntypedRule } from '../projection/untyped-records.js';
-import { nameOfTopic } from '../topics/topic.js';
+import { isDeclaredTopic, nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
+import { isClockNote } from './clock-note.js';
 import { FULL_KEYS_NOTE } from './full-keys.js';
 import { limitOfTables } from './large-states.js';
 import { STATE_SIZES } from './state-table.js';
 import { isTable, madeTable, shownEntry, tableOfJson, tableValueOf } from './stored-states.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
-import { isClockNote } from './stream-clock.js';
 import { earlierPositionsOf, likelyPositionsOf, type Column } from './stream-columns.js';
 import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
 import { WAITING_NOTE } from './waiting-events.js';
@@ -61,6 +61,10 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly chain: StreamChain;
   /** Returns the delays of the stream's records, given those of its events. */
   readonly delaysAfter: (delays: Delays) => Delays;
+  /** Whether a user's function may choose the timestamps of the stream's records. */
+  readonly restamps: boolean;
+  /** The declarations of the source and the target, as far as the stream was given them. */
+  readonly declaredTopics: readonly DeclaredTopic[];
   private readonly openTable: FoldStep['openTable'];
 
   /** `stream` has passed `checkStream`. For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
@@ -88,6 +92,8 @@ export class StreamDefinition extends ProjectionDefinition {
     this.shape = fold?.shape ?? STATELESS;
     this.columns = fold?.columns ?? null;
     this.openTable = fold?.openTable;
+    this.restamps = fold?.call === 'fold' || fold?.hasAt === true;
+    this.declaredTopics = [source.declared, stream.target].filter(isDeclaredTopic);
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
     this.delaysAfter = fold?.delaysAfter ?? ofUsers;

@@ -1,12 +1,19 @@
-import type { Delays } from '#wire';
+import type { Delays, TimeSettings } from '#wire';
+import type { DeclaredTopic } from '../topics/topic.js';
 import { NO_DELAYS } from './stream-clock.js';
 import type { StreamDefinition } from './stream-definition.js';
 
 /** Tells how the declared streams, in all their versions, lead from topic to topic. They form no circle. */
 export class StreamGraph {
+  /** The node's declarations, which count before those that the streams were given. A stream may name its source by a text. */
+  declared: { readonly byName: ReadonlyMap<string, DeclaredTopic> } | undefined;
+  private readonly givenTopics: ReadonlyMap<string, DeclaredTopic>;
   private readonly beforeStates = new Set<string>();
 
   constructor(private readonly streams: readonly StreamDefinition[]) {
+    this.givenTopics = new Map(
+      streams.flatMap(({ declaredTopics }) => declaredTopics.map((each) => [each.name, each])),
+    );
     for (const { topic, isStateless } of streams) if (!isStateless) this.beforeStates.add(topic);
     for (const topic of this.beforeStates) for (const stream of this.into(topic)) this.beforeStates.add(stream.topic);
   }
@@ -28,6 +35,30 @@ export class StreamGraph {
       for (const { topic: source, target } of this.streams)
         if ((source === each || target === each) && this.leadsToState(target)) topics.add(source).add(target);
     return [...topics].filter((each) => this.into(each).length === 0).sort();
+  }
+
+  /** Returns the topic's `delayMs`, or 0. */
+  delayMsOf(topic: string): number {
+    return (this.declared?.byName.get(topic) ?? this.givenTopics.get(topic))?.delayMs ?? 0;
+  }
+
+  /** Returns the greatest `delayMs` of the topic and those before it. A stream that reads the topic is that far behind the clock. */
+  delayMsUpTo(topic: string): number {
+    return Math.max(this.delayMsOf(topic), ...this.into(topic).map((stream) => this.delayMsUpTo(stream.topic)));
+  }
+
+  /** Returns the settings of a stream whose source follows no other system. */
+  settingsOf({ topic, target, isStateless }: StreamDefinition): TimeSettings {
+    const before = new Set(this.into(topic));
+    for (const stream of before) for (const each of this.into(stream.topic)) before.add(each);
+    const topics = [topic, ...[...before].map((stream) => stream.topic)];
+    return {
+      delayMs: this.delayMsOf(topic),
+      isExact: topics.every((each) => this.into(each).length > 0 || this.delayMsOf(each) > 0),
+      isRestamped: [...before].some(({ restamps }) => restamps),
+      followsCommits: false,
+      reachesState: !isStateless || this.leadsToState(target),
+    };
   }
 
   /** Returns the delays with which the streams before the topic send its records. */

@@ -1,6 +1,6 @@
 import type { LogTime, Offset } from '#kernel';
 import type { MapView } from '#maps';
-import { clockNoteOf } from './stream-clock.js';
+import { clockNoteOf } from './clock-note.js';
 import { columnsNoteOf } from './stream-columns.js';
 import type { StatesForm } from './stream-definition.js';
 
@@ -15,6 +15,8 @@ export interface StreamNote {
   readonly lastLate?: { readonly key: string | null; readonly offset: Offset; readonly logTime: LogTime } | undefined;
   /** An earlier version has sent the records of the offsets below this one. */
   readonly sendsFrom: Offset;
+  /** The stream time at which this version has begun to remember the sessions that it sends. */
+  readonly remembersFrom?: number;
   /** Set once the stream has stopped for a later version. */
   readonly endedFor?: number;
 }

@@ -1,7 +1,15 @@
 import { NO_OFFSET, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
 import type { Entry, MapView, Position, RemovalPlace, ViewState } from '#maps';
 import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength } from '#wire';
-import { markIn, streamNoteAt, timeNoteIn, type Mark, type RecordCursor } from '#wire';
+import {
+  RecordAttribute,
+  markIn,
+  streamNoteAt,
+  timeNoteIn,
+  type Mark,
+  type RecordCursor,
+  type TimeSettings,
+} from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { textOfKey } from '../projection/key-text.js';
@@ -10,7 +18,8 @@ import { Projection, isEventAt } from '../projection/projection.js';
 import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import { FullKeys } from './full-keys.js';
-import { SentSessions } from './sent-sessions.js';
+import { IN_TIME, latenessOf, toleranceMsOf, type Lateness } from './lateness.js';
+import { SESSIONS_KEPT_MS, SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';
 import { isTable, madeTable, storedSpansOf, storedStateOf } from './stored-states.js';
 import {
@@ -64,6 +73,9 @@ export class StreamProjection extends Projection implements FoldTime {
   /** The time of the timer that runs, and the send time of the waiting event that is applied; otherwise null. */
   private timerTime: number | null = null;
   private releasedTime: number | null = null;
+  /** Whether the events and timers that the last batch's watermark has reached are still being applied. */
+  isCatchingUp = false;
+  lateness: Lateness | null = null;
 
   constructor(
     override readonly definition: StreamDefinition,
@@ -107,11 +119,11 @@ export class StreamProjection extends Projection implements FoldTime {
     return this.clock === null && this.offset < this.start.firstOffset;
   }
 
-  beginOwnTime(): void {
+  beginOwnTime(settings?: TimeSettings): void {
     if (this.clock !== null) return;
     // The first rule has given out places up to this one, which no snapshot has noted.
     this.outbox.last = lastPlaceOf(this.map);
-    this.clock = StreamClock.begin(this.map, this.outbox.last);
+    this.clock = StreamClock.begin(this.map, this.outbox.last, settings);
   }
 
   /**
@@ -119,10 +131,14 @@ export class StreamProjection extends Projection implements FoldTime {
    * get no further event.
    */
   sentBefore(eventsFrom = 0): number {
-    const { clock, map, outbox, waiting } = this;
+    const { clock, outbox } = this;
     if (clock === null) return 0;
-    const next = Math.max(clock.nextSendTime, clock.mode === 'live' ? eventsFrom : 0);
-    return Math.min(next, map.nextExpiry() ?? Infinity, waiting.earliest, outbox.earliest);
+    return Math.min(clock.nextSendTime(eventsFrom), this.nextDue, outbox.earliest);
+  }
+
+  /** The stream time of the next timer or waiting event, or Infinity. */
+  get nextDue(): number {
+    return Math.min(this.map.nextExpiry() ?? Infinity, this.waiting.earliest);
   }
 
   get now(): number {
@@ -139,6 +155,14 @@ export class StreamProjection extends Projection implements FoldTime {
 
   get doubtsClocks(): boolean {
     return this.clock !== null && !this.believesClocks;
+  }
+
+  get remembersFrom(): number {
+    return Math.max(this.note.remembersFrom ?? Infinity, this.now - SESSIONS_KEPT_MS);
+  }
+
+  keepsOrderOf({ typeStart }: RecordCursor): boolean {
+    return typeStart < 0 && this.definition.untyped === 'as-is';
   }
 
   sentSessions(key: Buffer): readonly Extent[] {
@@ -188,6 +212,8 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   protected override beginBatch(batches: Buffer, at: number, logTime: LogTime, overdue: () => boolean): boolean {
+    // The stream may have been opened from the snapshot of a halt, which has left some of that work undone.
+    if (!this.passWatermark(overdue)) return false;
     const batch = (this.batch = batches.subarray(at, at + batchLength(batches, at)));
     this.at = { offset: asOffset(this.offset + 1), logTime };
     if (!this.passTimeOf(batch, overdue)) return false;
@@ -221,32 +247,34 @@ export class StreamProjection extends Projection implements FoldTime {
       this.beginOwnTime();
     }
     const clock = this.clock!;
-    clock.meetBatch(batch, logTime);
-    if (note !== null) clock.meetNote(note);
+    const reached = clock.meetBatch(batch, logTime, note, this);
+    if (clock.rule !== null && this.note.remembersFrom === undefined) this.changeNote({ remembersFrom: clock.time });
     const mark = markIn(batch);
     if (mark !== null) return this.passMark(mark, batch, overdue);
-    if (clock.mode !== 'marks') return this.passTime(clock.goesByTimestamps ? (note?.time ?? 0) : logTime, overdue);
-    if (!batchIsControl(batch)) this.receive(batch, clock);
+    const hasMarks = clock.mode === 'marks';
+    if (!batchIsControl(batch) && (hasMarks || clock.batch?.mustWait === true)) this.receive(batch, clock);
     // A version without a state may have inherited waiting events.
-    return this.release(this.definition.isStateless ? Infinity : 0, overdue);
+    return (
+      this.release(this.definition.isStateless ? Infinity : 0, overdue) && (hasMarks || this.passTime(reached, overdue))
+    );
   }
 
   private receive(batch: Buffer, clock: StreamClock): void {
     const { isStateless } = this.definition;
     if (batchLastOffset(batch) <= clock.received || this.sendTimes !== null) return;
-    const announced = clock.announcedTimesOf(batch);
-    const times = announced ?? clock.estimatedTimesOf(batch);
+    const known = clock.knownTimesOf(batch);
+    const times = known ?? clock.estimatedTimesOf(batch);
     if (isStateless) return void (this.sendTimes = times);
-    this.waiting.add(batch, times, { isEstimated: announced === null });
+    this.waiting.add(batch, times, { isEstimated: known === null });
     clock.received = batchLastOffset(batch);
   }
 
   private passMark(mark: Mark, batch: Buffer, overdue: () => boolean): boolean {
     const [clock, { logTime }] = [this.clock!, this.at];
     this.at = { offset: batchLastOffset(batch), logTime };
-    clock.meetMark(mark);
-    if (this.release(mark.before, overdue) && this.passTime(mark.before - 1, overdue)) {
-      clock.passMark(mark);
+    const before = clock.meetMark(mark);
+    if (this.release(before, overdue) && this.passTime(before - 1, overdue)) {
+      clock.passMark(before);
       return true;
     }
     // All hosts halt at the same event, unless it was too slow. They then have equal states, from which a new version can go on.
@@ -255,6 +283,41 @@ export class StreamProjection extends Projection implements FoldTime {
       this.isWithinTimers = false;
     }
     return false;
+  }
+
+  /** The watermark counts after its batch, so that a stream which halts on the way there has an offset of its own for its snapshot. */
+  protected override afterBatch(overdue: () => boolean): boolean {
+    this.isCatchingUp = true;
+    const isDone = this.passWatermark(overdue);
+    this.isCatchingUp = !isDone && this.halt === null;
+    if (isDone || (this.halt !== null && stoppedCallOf(this.halt) === null)) this.isWithinTimers = false;
+    return isDone;
+  }
+
+  protected override finishBatch(overdue: () => boolean): boolean {
+    return !this.isCatchingUp || this.halt !== null || this.afterBatch(overdue);
+  }
+
+  /** Applies the events and runs the timers that the watermark of a first topic has reached. */
+  private passWatermark(overdue: () => boolean): boolean {
+    const { clock, map, waiting } = this;
+    if (!clock?.rule || clock.mode === 'marks' || clock.batch !== null) return true;
+    const { watermark } = clock.rule.time;
+    if (map.logTime >= watermark && waiting.earliest > watermark) return true;
+    // After a snapshot within a batch, the batch's own events must wait for its end, as on the other hosts.
+    if (clock.received > this.offset) return true;
+    this.at = { offset: asOffset(this.offset + 1), logTime: clock.logTime };
+    return this.release(watermark + 1, overdue) && this.passTime(watermark, overdue);
+  }
+
+  /** The work after a batch has the next offset, and is in the batch's own snapshot. */
+  protected override lastOffsetBefore(haltOffset: Offset): Offset {
+    return asOffset(Math.max(0, this.start.firstOffset - 1, haltOffset - 2));
+  }
+
+  /** The offset of the record that has caused the work at hand. */
+  private get causeOffset(): number {
+    return this.isCatchingUp ? this.offset : this.at.offset;
   }
 
   /** Applies the waiting events that were sent before this time, each after the timers that are due by then. */
@@ -288,8 +351,8 @@ export class StreamProjection extends Projection implements FoldTime {
   protected override beginRecord(overdue: () => boolean): boolean {
     const { clock, cursor } = this;
     this.at = { offset: cursor.offset, logTime: this.at.logTime };
-    if (clock?.goesByTimestamps !== true || !isEventAt(cursor)) return true;
-    return this.passTime(clock.timeOfEvent(cursor.timestamp), overdue);
+    const time = clock?.timeOfEvent(cursor) ?? null;
+    return time === null || this.passTime(time, overdue);
   }
 
   protected override applyEvent(logTime: LogTime): boolean {
@@ -324,6 +387,7 @@ export class StreamProjection extends Projection implements FoldTime {
     const { map, partition, clock } = this;
     if (isHiddenKey(key)) return map.set(key, null, { offset, logTime: map.logTime });
     const time = (this.timerTime = expiresAt!);
+    this.notePassed(time);
     const { chain } = this.definition;
     const state = isTable(entry) ? storedStateOf(map, key, time - 1)! : entry.value.toString();
     const due = { key, state, logTime: time, partition, offset };
@@ -382,13 +446,38 @@ export class StreamProjection extends Projection implements FoldTime {
     if (isEvent && event.bytes === null) return null;
     const typed = isEvent ? typedBy(this.untypedAt(cursor), event) : event;
     if (typed === null) return NO_TYPE;
-    const outcome = isEvent ? this.definition.chain.apply(typed, this.stateOf, this) : retried(event, cursor, this);
+    const timed = this.timed(typed, cursor, { isReplayed: cursor.offset !== offset });
+    const outcome = isEvent ? this.definition.chain.apply(timed, this.stateOf, this) : retried(event, cursor, this);
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
     const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };
     this.send(outcome, firstRulePlace ?? this.nextPlace(), cause);
-    if (outcome.isLate && this.at.offset >= this.note.sendsFrom) this.countLate(event);
+    this.notePassed(Math.min(timed.timestamp, this.now));
+    if (outcome.isLate && this.causeOffset >= this.note.sendsFrom) this.countLate(event);
     return null;
+  }
+
+  /** Sets the lateness of the event. One whose producer gave no timestamp is never late: it is returned with the time of its arrival. */
+  private timed(
+    event: StreamEvent,
+    cursor: RecordCursor,
+    { isReplayed }: { readonly isReplayed: boolean },
+  ): StreamEvent {
+    const rule = this.clock?.rule ?? null;
+    this.lateness = rule && IN_TIME;
+    if (rule === null || isReplayed || !rule.settings.reachesState) return event;
+    const { timestamp, logTime } = event;
+    const sendTime = this.releasedTime ?? this.sendTimes?.[cursor.index] ?? this.now;
+    if ((cursor.attributes & RecordAttribute.Timestamp) === 0 && sendTime - timestamp > toleranceMsOf(rule))
+      return { ...event, timestamp: sendTime };
+    if (!this.definition.isStateless)
+      this.lateness = latenessOf({ timestamp, logTime, sendTime, keepsOrder: this.keepsOrderOf(cursor) }, rule, this);
+    return event;
+  }
+
+  private notePassed(time: number): void {
+    const rule = this.clock?.rule;
+    if (rule && time > rule.passed) rule.passed = time;
   }
 
   readonly stateOf: StateReader = (key) =>
@@ -397,10 +486,13 @@ export class StreamProjection extends Projection implements FoldTime {
   private sendTimeOf(cursor: RecordCursor): number {
     const { clock, releasedTime, sendTimes } = this;
     if (clock === null) return this.at.logTime;
-    if (clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
-    return cursor === this.cursor && sendTimes !== null
-      ? sendTimes[cursor.index]
-      : clock.sendAt(releasedTime ?? clock.time);
+    if (cursor === this.cursor && sendTimes !== null) {
+      // The events after an outage must not overtake those that it has held back.
+      if (clock.mode === 'live' && clock.rule!.settings.delayMs === 0) clock.sendAt(sendTimes[cursor.index]);
+      return sendTimes[cursor.index];
+    }
+    if (releasedTime === null && clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
+    return clock.sendAt(releasedTime ?? clock.time);
   }
 
   private countLate({ key, offset }: StreamEvent): void {
@@ -424,14 +516,15 @@ export class StreamProjection extends Projection implements FoldTime {
 
   private send({ outputs, sessions }: Outcome, place: RemovalPlace, { key, offset, sendTime }: Cause): void {
     if (sessions.length > 0 && this.clock !== null) this.sent.add(key!, sessions, { offset, time: this.now });
-    if (outputs.length === 0 || this.at.offset < this.note.sendsFrom) return;
-    const unsentFrom = Math.min(this.at.offset, this.waiting.firstOffset);
+    if (outputs.length === 0 || this.causeOffset < this.note.sendsFrom) return;
+    const unsentFrom = Math.min(this.causeOffset, this.waiting.firstOffset);
     this.outbox.add(outputs, place, { offset, unsentFrom, sendTime });
   }
 
   /** The last offset of the source whose records have all arrived. */
   get sentOffset(): Offset {
-    return asOffset(Math.min(this.outbox.oldest?.unsentFrom ?? this.offset + 1, this.waiting.firstOffset) - 1);
+    const applied = this.isCatchingUp ? this.offset - 1 : this.offset;
+    return asOffset(Math.min(this.outbox.oldest?.unsentFrom ?? applied + 1, this.waiting.firstOffset) - 1);
   }
 }
 

@@ -5,6 +5,7 @@ import type { Expiring, Next, ViewStart } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 import type { LargeState } from './large-states.js';
+import type { Lateness } from './lateness.js';
 import type { StateTable } from './state-table.js';
 import type { Column } from './stream-columns.js';
 
@@ -23,7 +24,7 @@ export type Emit<Out> = (value: Out, options?: { readonly timestamp?: number }) 
 /** An event as the fold of a stream sees it. */
 export interface FoldEvent<Out = unknown> extends ViewEvent {
   readonly key: string;
-  /** The stream's time, from which a state's lifetime counts. In an old log it is the event's timestamp, and later about the present. */
+  /** The stream's time, from which a state's lifetime counts. With `delayMs` and in an old log it is the event's timestamp, and otherwise about the present. */
   readonly streamTime: number;
   readonly emit: Emit<Out>;
   /** Counts the event in the stream's `lateEvents`. */
@@ -50,6 +51,10 @@ export interface FoldTime {
   readonly hasOwnTime: boolean;
   /** False if every timestamp is believed, as under the rule of 0.4.0 and in a test that has no present. */
   readonly doubtsClocks: boolean;
+  /** The lateness of the event that is being applied. It is null under the rules of earlier releases, which have tests of their own. */
+  readonly lateness: Lateness | null;
+  /** A session that was sent before this stream time may be forgotten. */
+  readonly remembersFrom: number;
   /** Returns the sessions that were sent lately for the key. */
   sentSessions(key: Buffer): readonly Extent[];
 }
@@ -70,6 +75,8 @@ export interface Folding {
   readonly shape: string;
   /** The columns of sessions or final windows. */
   readonly columns?: readonly Column[];
+  /** Whether the call has the option `at`. */
+  readonly hasAt?: boolean;
   /** The error in the call's arguments, or null. It is reported with the name of the stream. */
   readonly problem: string | null;
   readonly initial: unknown;

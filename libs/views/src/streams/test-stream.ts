@@ -53,7 +53,6 @@ export class TestStream {
   ) {
     this.projection = new StreamProjection(definition, new MapView(projectionMapOptions(definition)), 0);
     this.projection.believesClocks = believesClocks;
-    this.projection.beginOwnTime();
   }
 
   get deadLetters(): TestDeadLetter[] {
@@ -68,13 +67,14 @@ export class TestStream {
     const record = {
       key: keyBytes,
       value: bytes,
+      timestamp,
       ...(type !== null && { type }),
       headers: Object.entries(all).map(([name, text]) => ({ name, value: Buffer.from(text) })),
     };
     if (sendTime === null) return this.applyBatch(encodeBatch([record], { createTime: timestamp }), offset, logTime);
     const times = encodeSendTimes([sendTime], WRITER, { from: TEST_BOOKMARK, to: TEST_BOOKMARK });
     this.applyBatch(times, asOffset(offset - 1), logTime);
-    return this.applyBatch(encodeBookmarkedBatch([{ ...record, timestamp }], WRITER, TEST_BOOKMARK), offset, logTime);
+    return this.applyBatch(encodeBookmarkedBatch([record], WRITER, TEST_BOOKMARK), offset, logTime);
   }
 
   /** Applies a batch that ends at this offset. @throws TidelineError `view-halted` if a function throws and the stream has `onError: 'halt'` */

@@ -1,16 +1,13 @@
 import { encodeMark, encodeTimeNote, type TimeMode } from '#wire';
 import type { ViewEvent } from '../projection/view-event.js';
-import { SETTLING_MS, hasReachedPresent } from './history-end.js';
-import { OLD_MS } from './stream-clock.js';
+import { OLD_MS, PUNCTUAL_MS } from './partition-time.js';
+import { presentOfQuiet, spanOf, type Arrival } from './quiet-partitions.js';
 import { StreamGraph } from './stream-graph.js';
 import { TEST_BOOKMARK, type TestStream } from './test-stream.js';
 import type { TopicWriters } from './topic-writers.js';
 
-/** The events of one millisecond in a first topic. */
-interface Appended {
-  readonly logTime: number;
-  lagMs: number;
-}
+/** No append of a test is on its way, so a history ends this soon after its first recent event. */
+const QUIET_MS = 2_000;
 
 /** Gives the streams of `testViews` the time notes and marks that the hosts of a cluster would append. */
 export class TestTime {
@@ -18,7 +15,7 @@ export class TestTime {
   /** Each stream comes after those that write its source, or a table that it waits for. */
   private readonly streams: readonly TestStream[];
   /** The last appends to each topic, while some stream reads a history. */
-  private readonly appended = new Map<string, Appended[]>();
+  private readonly appended = new Map<string, Arrival[]>();
 
   /** `apply` gives a control batch to one stream, and `lookUp` runs its lookups. Both append the records that follow. */
   constructor(
@@ -30,23 +27,32 @@ export class TestTime {
     const graph = (this.graph = new StreamGraph(streams.map(({ definition }) => definition)));
     const depths = new Map(streams.map((stream) => [stream, writers.streamsBefore(stream.definition).length]));
     this.streams = streams.toSorted((a, b) => depths.get(a)! - depths.get(b)!);
-    for (const { definition, projection } of streams)
+    for (const { definition, projection } of streams) {
+      projection.beginOwnTime(graph.settingsOf(definition));
       if (graph.into(definition.topic).length > 0)
         projection.clock!.meetNote({ mode: 'marks', time: 0, followsFirstRule: false });
+    }
   }
 
   noteEvent(topic: string, { logTime, timestamp }: ViewEvent): void {
-    const recent = (this.appended.get(topic) ?? []).filter((each) => logTime - each.logTime < OLD_MS);
-    if (recent.at(-1)?.logTime !== logTime) recent.push({ logTime, lagMs: 0 });
-    recent.at(-1)!.lagMs = Math.max(recent.at(-1)!.lagMs, logTime - timestamp);
-    if (this.inHistory.length > 0) this.appended.set(topic, recent);
+    if (this.inHistory.length === 0) return;
+    const keptMs = 2 * (this.chainDelayMsOf(topic) + OLD_MS);
+    const kept = (this.appended.get(topic) ?? []).filter((each) => logTime - each.logTime < keptMs);
+    const same = kept.at(-1)?.logTime === logTime ? kept.pop()! : null;
+    const span = spanOf(same === null ? [timestamp] : [same.earliest, same.latest, timestamp], logTime);
+    this.appended.set(topic, [...kept, { partition: topic, delayMs: this.graph.delayMsOf(topic), ...span }]);
   }
 
-  /** Returns the first time after `now` at which a timer may be due, or a history may end. */
+  /** Returns the first time after `now` at which a timer or a waiting event may be due, or a history may end. */
   nextDue(now: number): number {
-    const timers = this.streams.map(({ projection }) => projection.map.nextExpiry() ?? Infinity);
-    const appended = this.inHistory.length > 0 ? [...this.appended.values()].flat() : [];
-    const ends = appended.flatMap(({ logTime }) => [logTime + SETTLING_MS, logTime + OLD_MS]);
+    const timers = this.streams.map(
+      (stream) => stream.projection.nextDue + this.graph.delayMsUpTo(stream.definition.topic),
+    );
+    const ends = (this.inHistory.length > 0 ? [...this.appended] : []).flatMap(([topic, arrivals]) =>
+      [PUNCTUAL_MS, QUIET_MS, this.chainDelayMsOf(topic) + OLD_MS].flatMap((ms) =>
+        arrivals.map(({ logTime }) => logTime + ms),
+      ),
+    );
     return [...timers, ...ends].reduce((first, time) => (time > now ? Math.min(first, time) : first), Infinity);
   }
 
@@ -63,9 +69,8 @@ export class TestTime {
   }
 
   private passOne(stream: TestStream, now: number): void {
-    const { clock, map, waiting } = stream.projection;
-    const due = Math.min(map.nextExpiry() ?? Infinity, waiting.earliest);
-    if (clock!.mode === 'live' && due <= now) this.note(stream, 'live');
+    const { clock, nextDue: due } = stream.projection;
+    if (clock!.mode === 'live' && due <= clock!.watermarkAt(now)) this.note(stream, 'live');
     if (clock!.mode !== 'marks') return;
     const { topic } = stream.definition;
     const before = this.before(topic, now);
@@ -73,11 +78,11 @@ export class TestTime {
     this.apply(stream, encodeMark({ before, delays: this.graph.delaysIn(topic) }, TEST_BOOKMARK.sequence));
   }
 
-  /** Moves the time of a history past the events that wait, as a default read or a lookup does. */
+  /** Moves the time of a history past the events that wait, as a node does while a default read or a lookup waits. */
   release(now: number, streams = this.streams, isAwaited: (stream: TestStream) => boolean = () => true): void {
     for (const { definition, projection } of streams.filter(isAwaited)) {
-      if (projection.waiting.events === 0) continue;
-      const time = projection.waiting.latestUpTo(Infinity) + 1;
+      if (projection.waiting.events === 0 || this.graph.delayMsUpTo(definition.topic) > 0) continue;
+      const time = projection.waiting.latestUpTo(Infinity);
       const topics = this.graph.firstTopicsWith(definition.topic);
       for (const stream of this.inHistory)
         if (topics.includes(stream.definition.topic)) this.note(stream, 'history', time);
@@ -93,17 +98,24 @@ export class TestTime {
   private before(topic: string, now: number): number {
     const writers = this.streams.filter(({ definition }) => definition.target === topic);
     const times = writers.map(({ definition, projection: { clock } }) =>
-      clock!.mode === 'marks' ? this.before(definition.topic, now) : clock!.mode === 'live' ? now + 1 : clock!.time,
+      clock!.mode === 'marks'
+        ? this.before(definition.topic, now)
+        : (clock!.mode === 'live' ? clock!.watermarkAt(now) : clock!.time) + 1,
     );
-    return Math.min(...times);
+    return Math.min(...times, now + 1 - this.graph.delayMsOf(topic));
   }
 
   /** A chain that has never had an event can still get a history. */
   private isOver({ definition }: TestStream, now: number): boolean {
-    const all = this.graph.firstTopicsWith(definition.topic).flatMap((topic) => this.appended.get(topic) ?? []);
-    const arrivals = all.map(({ logTime, lagMs }) => ({ ageMs: now - logTime, lagMs }));
-    const recent = arrivals.filter(({ ageMs }) => ageMs < OLD_MS);
-    return all.length > 0 && (recent.length === 0 || hasReachedPresent(recent));
+    const arrivals = this.graph.firstTopicsWith(definition.topic).flatMap((topic) => this.appended.get(topic) ?? []);
+    const delayMs = this.chainDelayMsOf(definition.topic);
+    return (
+      arrivals.length > 0 && presentOfQuiet({ arrivals, now, healthySince: 0, delayMs, quietMs: QUIET_MS }) === 'live'
+    );
+  }
+
+  private chainDelayMsOf(topic: string): number {
+    return Math.max(0, ...this.graph.firstTopicsWith(topic).map((each) => this.graph.delayMsOf(each)));
   }
 
   private note(stream: TestStream, mode: TimeMode, time = 0): void {

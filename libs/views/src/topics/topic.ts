@@ -23,6 +23,7 @@ interface Declared {
   /** The option `upgrade`: one function, or one for each type of event that has changed. */
   readonly upgrade?: UpgradeFunction | Readonly<Record<string, UpgradeFunction>>;
   readonly postgres?: PostgresBinding;
+  readonly delayMs?: number;
 }
 
 /** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
@@ -48,6 +49,13 @@ export type DeclaredTopic = ValueTopic | EventTopic;
 export interface TopicOptions extends GivenTopicSettings {
   /** With `client`, nodes accept any write, and only typed clients validate. Default `node`. */
   readonly check?: Declared['check'];
+  /**
+   * How long after its timestamp a producer may append an event, in ms from 1 up to 30 days. A stream with a state holds each event back for
+   * that long, in memory, and applies the events in the order of their timestamps. So none of them is late, and the results come that much
+   * later. The time of outages does not count. Without the option, streams apply events at once, and expect them within a second.
+   * A changed value needs no new version of a stream, and counts for the events from then on.
+   */
+  readonly delayMs?: number;
 }
 
 /** A value as it comes back from JSON, in which a `Date` is text. */
@@ -74,6 +82,7 @@ type EventUpgrade<Events extends EventSchemas> =
 
 type UniqueField<Row> = Exclude<OrderFieldOf<Row>, '$key'>;
 
+const DELAY_MS_MAX = 30 * 86_400_000;
 const DECLARED = Symbol.for('tideline.topic');
 const SETTINGS: Record<keyof GivenTopicSettings, true> = {
   partitions: true,
@@ -124,10 +133,12 @@ const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): s
 };
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
-  const { value, events, check, upgrade, by, unique, belongsTo, postgres, ...settings } = options;
+  const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, ...settings } = options;
   const unknown = Object.keys(settings).find((option) => !Object.hasOwn(SETTINGS, option));
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
+  if (!Number.isInteger(delayMs) || delayMs < 1 || delayMs > DELAY_MS_MAX)
+    return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days). Leave it out if the producers are punctual`;
   if ((value === undefined) === (events === undefined)) return 'it has either value or events';
   const schemas = events === undefined ? [['value', value]] : Object.entries(events ?? {});
   if (schemas.length === 0 || isSchema(events)) return 'events has a schema for each type, as { placed: schema }';
@@ -241,7 +252,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
   const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
-  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, ...stated } = options;
+  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, ...stated } = options;
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({ by, unique: unique && listsOf(unique as unknown[]), belongsTo }).filter(
     ([, given]) => given,
@@ -255,6 +266,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
     ...schemas,
     ...(upgrade !== undefined && { upgrade }),
     ...(postgres !== undefined && { postgres }),
+    ...(delayMs !== undefined && { delayMs }),
   };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }

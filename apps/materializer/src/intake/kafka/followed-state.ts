@@ -1,5 +1,6 @@
 import type { SharedFinding, TopicSource } from '#command-log';
 import { KAFKA_INTAKE } from '#kernel';
+import type { PartitionTimeState } from '#views';
 import { FencedRecord } from '../fenced-record.js';
 import type { TargetParts } from '../intake-target.js';
 
@@ -15,8 +16,11 @@ export interface LaneProgress {
   term: number;
   /** No record of a higher term is appended. */
   termMax: number;
-  /** The send time of the last record. */
+  /** The watermark. A node of 0.5.0 knows only this, and leaves the other two as they are. */
   time: number;
+  timeState?: PartitionTimeState;
+  /** The term of Kafka's leader when it last answered. */
+  leaderTerm?: number;
   /** A bookmark's rank is this number plus the last offset. It rises when Kafka's offsets go back. */
   readonly base: number;
   /** The `sequences` of the lane's target. */

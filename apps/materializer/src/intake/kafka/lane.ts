@@ -1,6 +1,6 @@
 import type { PartitionEnd, TailChunk } from '#command-log';
-import { AHEAD_MS_MAX } from '#views';
-import { RecordCursor, batchLastOffset, batchLength, batchTerm, type LogRecord } from '#wire';
+import { AHEAD_MS_MAX, PartitionTime, timeStateAt, type DeclaredTopic } from '#views';
+import { RecordCursor, batchLastOffset, batchLength, batchTerm, forEachBatch, type LogRecord } from '#wire';
 import type { IntakeTarget } from '../intake-target.js';
 import type { LaneProgress } from './followed-state.js';
 
@@ -9,6 +9,8 @@ export interface Taken {
   readonly lane: Lane;
   record: LogRecord;
   readonly sendTime: number;
+  /** Whether a stream can work out the send time from the timestamps. Otherwise it is appended before the record. */
+  readonly isEstimable: boolean;
 }
 
 /** One partition of Kafka in one run: its fetched records, and its writer in each partition of the topic. */
@@ -18,15 +20,17 @@ export class Lane {
   term: number;
   /** The offset after the last fetched one. */
   fetched: number;
-  /** The least send time of the records that are not taken yet. */
-  time: number;
+  readonly time: PartitionTime;
   end: PartitionEnd | null = null;
   /** The highest offset that earlier runs have appended. */
   readonly replayedTo: number;
-  /** The next record's place in the merge. A timestamp of a wrong clock must not hold its lane back, and counts as 0. */
+  /** The next record's place in the merge. A timestamp of a wrong clock must not hold its partition back. */
   headTime = 0;
   headTerm = 0;
-  private record: LogRecord | null = null;
+  private first: Taken | null = null;
+  /** The timestamps of the fetched records. Those before `met` have been given their time. */
+  private readonly timestamps: number[] = [];
+  private met = 0;
   private readonly chunks: TailChunk[] = [];
   private readonly cursor = new RecordCursor();
   /** Where the cursor's batch begins in the first chunk; −1 before its first batch. */
@@ -36,6 +40,7 @@ export class Lane {
     readonly partition: number,
     readonly progress: LaneProgress,
     readonly target: IntakeTarget,
+    private readonly declared: DeclaredTopic | undefined,
   ) {
     const offsets = target.sequences.map((_, own) => target.rankOf(own) - progress.base);
     // Kafka may still have what a partition has lost by a restore.
@@ -46,7 +51,8 @@ export class Lane {
       Math.min(progress.next, ...lost.map((offset) => offset + 1)),
     );
     this.term = next === progress.next ? progress.term : next > progress.next ? progress.termMax : 0;
-    this.time = next < progress.next ? 0 : progress.time;
+    const stored = progress.timeState?.watermark === progress.time ? progress.timeState : timeStateAt(progress.time);
+    this.time = new PartitionTime(declared?.delayMs ?? 0, next < progress.next ? timeStateAt(0) : stored);
     this.next = this.fetched = next;
     this.replayedTo = Math.max(...offsets);
     this.settle();
@@ -55,19 +61,30 @@ export class Lane {
   receive(chunk: TailChunk): void {
     this.fetched = chunk.nextOffset;
     this.chunks.push(chunk);
+    this.timestamps.splice(0, this.met);
+    this.met = 0;
+    const cursor = new RecordCursor();
+    forEachBatch(chunk.batches, (at) => {
+      for (cursor.reset(chunk.batches, at); cursor.next();) this.timestamps.push(cursor.timestamp);
+    });
+  }
+
+  /** The term is stored together with the outage that it has shown, so a later run knows of both or of neither. */
+  noteLeader(term: number): void {
+    const { progress, time } = this;
+    progress.leaderTerm = term;
+    progress.timeState = { ...progress.timeState!, outages: time.state.outages };
   }
 
   /** Returns the next record, or null if it is not fetched yet. It passes the offsets that have no record. */
   head(nowMs: number): LogRecord | null {
     const { cursor, chunks } = this;
-    while (this.record === null && chunks.length > 0) {
+    while (this.first === null && chunks.length > 0) {
       const [{ batches }] = chunks;
       if (this.at >= 0 && cursor.next()) {
-        this.record = cursor.toRecord();
+        this.first = this.timed(cursor.toRecord(), nowMs);
         // The offsets before the record may be of any term up to its own.
         if (cursor.offset > this.next) this.pass(cursor.offset - 1);
-        this.headTime = cursor.timestamp > nowMs + AHEAD_MS_MAX ? 0 : cursor.timestamp;
-        this.time = Math.max(this.time, Math.min(this.headTime, nowMs));
         break;
       }
       if (this.at >= 0) this.pass(batchLastOffset(batches, this.at));
@@ -80,21 +97,43 @@ export class Lane {
         chunks.shift()!.release();
       }
     }
-    return this.record;
+    return this.first?.record ?? null;
   }
 
   /** Takes the record that `head` has returned. */
   take(): Taken {
-    const record = this.record!;
-    this.record = null;
-    this.pass(record.offset);
-    return { lane: this, record, sendTime: this.time };
+    const taken = this.first!;
+    this.first = null;
+    this.pass(taken.record.offset);
+    return taken;
   }
 
   /** Notes that all taken records are appended. */
   settle(): void {
     const { next, term, time, target } = this;
-    Object.assign(this.progress, { next, term, time, sequences: [...target.sequences] });
+    Object.assign(this.progress, {
+      next,
+      term,
+      time: time.watermark,
+      timeState: { ...time.state },
+      sequences: [...target.sequences],
+    });
+  }
+
+  /** A record without a timestamp, which has 0 here, takes the time of its append. */
+  private timed(given: LogRecord, nowMs: number): Taken {
+    const { time, timestamps, declared } = this;
+    const record = given.timestamp > 0 ? given : { ...given, timestamp: (timestamps[this.met] = nowMs) };
+    const sendTime = time.meetEvent(timestamps, this.met++, {
+      appendedBy: nowMs,
+      keepsOrder: declared?.kind !== 'events',
+    });
+    const { present, latest } = time.state;
+    const isWrong = given.timestamp > AHEAD_MS_MAX + (this.met < timestamps.length ? present : nowMs);
+    this.headTime = isWrong ? 0 : given.timestamp;
+    const isEstimable =
+      sendTime === time.watermark && sendTime === latest && sendTime >= Math.min(record.timestamp, nowMs);
+    return { lane: this, record, sendTime, isEstimable: isEstimable && declared?.delayMs === undefined };
   }
 
   private pass(offset: number): void {

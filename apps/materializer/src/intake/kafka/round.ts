@@ -39,9 +39,20 @@ export const appendRound = async (round: readonly Taken[]): Promise<void> => {
 /** A bookmark's time is the send time of its batch's first record, from which a stream works out the others. */
 const appendTo = async (own: readonly Taken[], partition: number): Promise<void> => {
   if (own.some(lacksColumns)) await completeRows(own);
-  const append = (batch: readonly Taken[]): Promise<void> => {
-    const records = batch.map(({ record }) => record);
-    return batch[0].lane.target.append(partition, records, { time: batch[0].sendTime, rank: rankOf(batch.at(-1)!) });
+  const append = async (batch: readonly Taken[]): Promise<void> => {
+    const [{ lane, sendTime: time }] = batch;
+    const to = { time, rank: rankOf(batch.at(-1)!) };
+    if (!batch.every(({ isEstimable }) => isEstimable))
+      await lane.target.announce(
+        partition,
+        batch.map(({ sendTime }) => sendTime),
+        to,
+      );
+    await lane.target.append(
+      partition,
+      batch.map(({ record }) => record),
+      to,
+    );
   };
   for (const wave of wavesOf(own)) await Promise.all(wave.map(append));
 };

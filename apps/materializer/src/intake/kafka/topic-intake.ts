@@ -3,9 +3,11 @@ import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAt
 import type { AttemptEnd, GroupId, LoopAttempt, NodeId } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
+import { HOLDUPS } from '../../partition/holdups.js';
 import { ensureStateTopic } from '../fenced-record.js';
 import type { TopicFollower } from '../topic-follower.js';
 import { FollowedState, firstStateOf, stateAfterGap, type Followed, type Start } from './followed-state.js';
+import type { Lane } from './lane.js';
 import { obstacleToMove } from './topic-move.js';
 import { TopicRun, type TopicRunParts } from './topic-run.js';
 
@@ -85,9 +87,10 @@ export class TopicIntake implements TopicFollower {
     };
   }
 
-  /** The time since the topic last had all records, in whole seconds. */
+  /** The time since the topic last had all records, in whole seconds. It grows while a transaction is open. */
   get lagMs(): number | null {
-    const heardAt = this.loop.run?.state.heardAt ?? this.heardAt;
+    const { run } = this.loop;
+    const heardAt = run ? Math.min(run.state.heardAt, run.time.lacksSince) : this.heardAt;
     return heardAt && 1000 * Math.floor(Math.max(0, this.parts.clock.wallMs() - heardAt) / 1000);
   }
 
@@ -102,24 +105,24 @@ export class TopicIntake implements TopicFollower {
     return this.within(timeoutMs, async (run) => {
       const { time, state, lanes } = run;
       if (time.before > wanted) return { before: time.before, partition: 0, reason: '' };
-      const { firstTopics, writers } = this.parts.streams();
-      const history = state.isLive ? 'over' : await firstTopics.stateOf(writers.graph.firstTopicsWith(this.name));
-      state.isLive ||= history === 'over';
+      const { arrivals, writers } = this.parts.streams();
+      // While Kafka is away or the intake is behind, our log is quiet although the history goes on.
+      const isWatched = run.passes > 0 && this.parts.clock.wallMs() - state.heardAt < REPORTED_AFTER_MS;
+      if (!state.isLive && isWatched)
+        time.meetPresent(await arrivals.presentOf(this.name, writers.graph, time.heldUntil));
       const drained = run.drain({ isUrgent: isForRead }).then(() => true);
       const isAtEnd = (await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, drained)) === true;
-      const holdup = !isAtEnd
-        ? this.behindText
-        : time.awaitsRetries
-          ? "Kafka's producers may still repeat their records after an election"
-          : history === 'loading'
-            ? 'old events are being loaded'
-            : '';
-      // A read does not wait for an open transaction, or for a paused import. Other topics have the same rule.
-      if (isForRead && holdup === '') return { before: Math.max(time.before, wanted + 1), partition: 0, reason: '' };
-      const [{ partition = 0, end = null } = {}] = lanes.toSorted((a, b) => a.time - b.time);
-      const isOpen = end !== null && end.written > end.stable;
-      return { before: time.before, partition, reason: holdup || (isOpen ? 'a transaction is open in Kafka' : '') };
+      const slowest = lanes.toSorted((a, b) => a.time.watermark - b.time.watermark).at(0);
+      const reason = time.before > wanted ? '' : isAtEnd ? this.holdupOf(slowest!, state) : this.behindText;
+      return { before: time.before, partition: slowest?.partition ?? 0, reason };
     });
+  }
+
+  private holdupOf({ end, time }: Lane, { isLive }: Followed): string {
+    if (end !== null && end.written > end.stable)
+      return HOLDUPS.transaction('Kafka', `it begins at offset ${end.stable}`);
+    const leftMs = time.heldUntil - this.parts.clock.wallMs();
+    return leftMs > 0 ? HOLDUPS.outage('Kafka', leftMs) : isLive ? '' : HOLDUPS.history(this.name);
   }
 
   async acceptGap(): Promise<boolean> {

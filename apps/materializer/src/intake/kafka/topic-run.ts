@@ -1,14 +1,14 @@
 import type { LogTopic, Target, TopicSource } from '#command-log';
 import { TidelineError, asOffset, pause, retryDelayMs, toTidelineError, waitAtMost } from '#kernel';
-import type { DeclaredTopics, TopicWriters } from '#views';
+import type { DeclaredTopics, StreamGraph, TopicWriters } from '#views';
 import { intakeWriterOf } from '#wire';
 import { Subscription } from 'rxjs';
 import { IntakeTarget, type TargetParts } from '../intake-target.js';
 import { laneFrom, type Followed, type FollowedState } from './followed-state.js';
 import { GapFound, endOfTail, gapAt, gapIn, lostAfter, withDeletions } from './gaps.js';
+import { KafkaClock, type Ends } from './kafka-clock.js';
 import { Lane, type Taken } from './lane.js';
 import { appendRound, isTruncation, recordBytesOf } from './round.js';
-import { TopicTime, type Ends } from './topic-time.js';
 
 /** The time between two passes while records come and no reader waits, and while none come. */
 const BUSY_PASS_MS = 50;
@@ -33,7 +33,7 @@ const MOVE = { pauseMs: 50, pausesMax: 20 };
 interface IntakeStreams {
   readonly writers: TopicWriters;
   readonly marks: { append(target: Target, before: number): Promise<unknown> };
-  readonly firstTopics: { stateOf(topics: readonly string[]): Promise<string> };
+  readonly arrivals: { presentOf(topic: string, graph: StreamGraph, heldUntil: number): Promise<number | 'live'> };
 }
 
 export interface TopicRunParts extends TargetParts {
@@ -62,7 +62,7 @@ class Pass {
  */
 export class TopicRun {
   readonly lanes: Lane[] = [];
-  readonly time: TopicTime;
+  readonly time: KafkaClock;
   /** Why Kafka does not tell its ends, and since when by the monotonic clock. */
   silence: { readonly reason: string; readonly sinceMs: number } | null = null;
   passes = 0;
@@ -79,7 +79,7 @@ export class TopicRun {
     private readonly store: FollowedState,
     readonly state: Followed,
   ) {
-    this.time = new TopicTime(this, parts.clock);
+    this.time = new KafkaClock(this, parts.clock);
   }
 
   /** Resolves when a gap is stored. Otherwise it rejects, also after `stop`. */
@@ -131,7 +131,7 @@ export class TopicRun {
     for (const { partition, replayedTo } of lanes)
       if (replayedTo > ends[partition].written && lanes[partition].next <= replayedTo)
         throw lostAfter(partition, ends[partition].written);
-    time.advance(Math.max(...lanes.map((lane) => lane.time)));
+    time.advance();
   }
 
   private async addLanes(): Promise<void> {
@@ -142,7 +142,7 @@ export class TopicRun {
     const first = lanes.length;
     const writers = state.lanes.slice(first).map((_, i) => intakeWriterOf(first + i));
     for (const target of await IntakeTarget.readAll(parts, topic, writers)) {
-      const lane = new Lane(lanes.length, state.lanes[lanes.length], target);
+      const lane = new Lane(lanes.length, state.lanes[lanes.length], target, parts.declared.byName.get(topic.name));
       lanes.push(lane);
       const { partition, next, term } = lane;
       const resumed = { term, findings, heardAtMs: heardAt };
@@ -181,7 +181,7 @@ export class TopicRun {
       this.assertRuns();
     }
     state.heardAt = due.askedAt;
-    this.time.advance(0);
+    this.time.advance();
     this.passes++;
     // A topic that has come to rest is saved soon. Otherwise, a later run could take Kafka's deletion of appended records for a gap.
     const saveMs = !this.saved.isOutdated ? IDLE_SAVE_MS : hasRecords || isUrgent ? BUSY_SAVE_MS : 0;
@@ -210,11 +210,15 @@ export class TopicRun {
       state.findings = [...new Set([...state.findings, ...(topic.shared?.findings ?? [])])];
       if (ends.length > state.lanes.length) {
         while (state.lanes.length < ends.length)
-          state.lanes.push({ ...laneFrom(1, state.base), time: this.time.before });
+          state.lanes.push({ ...laneFrom(1, state.base), time: Math.max(0, this.time.before - 1) });
         state.grownAt = askedAt;
         await this.addLanes();
       }
-      this.time.meet({ ends, askedAt }, clock.monotonicMs() - sinceMs);
+      const hasNews = this.time.meet(
+        { ends, askedAt },
+        { tookMs: clock.monotonicMs() - sinceMs, hasFailed: failures > 0 },
+      );
+      this.saved.isOutdated ||= hasNews;
       return { ends, askedAt };
     }
   }
@@ -241,6 +245,7 @@ export class TopicRun {
       if (gap !== null) throw gap;
       bytes += own;
       this.unmarkedBytes += own;
+      this.time.meetRecord(first.time.state.present, own);
       round.push(first.take());
     }
   }
@@ -254,7 +259,7 @@ export class TopicRun {
     if (round.length > 0) await appendRound(round);
     this.saved.isOutdated ||= lanes.some(({ next, progress }) => next !== progress.next);
     for (const lane of lanes) lane.settle();
-    this.time.advance(round.reduce((latest, { sendTime }) => Math.max(latest, sendTime), 0));
+    this.time.advance();
     if (this.unmarkedBytes < ROUND_BYTES / 2) return;
     await this.mark();
     if (this.parts.clock.monotonicMs() - this.saved.atMs >= BUSY_SAVE_MS) this.saveAside();

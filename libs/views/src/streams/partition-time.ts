@@ -1,0 +1,210 @@
+/** A topic without `delayMs` expects each event this soon after its timestamp. Such an event is *punctual*. */
+export const PUNCTUAL_MS = 1_000;
+/** An event is *old* if it comes this long after its topic's `delayMs` has passed. Our clients give up a call after that time. */
+export const OLD_MS = 10_000;
+/** A timestamp that is further ahead of the present than this comes from a wrong clock. */
+export const AHEAD_MS_MAX = 5 * 60_000;
+/** A timestamp is compared with those of this many later events, to tell whether its clock was ahead. */
+export const NEIGHBOURS = 16;
+
+/** Beyond this number, the two oldest outages count as one. */
+const OUTAGES_MAX = 16;
+/** Producers that are still delivering the events of an outage prolong it by its own length, but at most by this. */
+const CATCH_UP_MS_MAX = 30_000;
+/** An event without later neighbours is doubted if it is this many times further from its predecessor than recent events were. */
+const STEP_FACTOR = 10;
+
+/** A time in which producers could not append. It includes the time for their next attempt. */
+interface Outage {
+  readonly from: number;
+  readonly until: number;
+  readonly untilMax: number;
+}
+
+/** The state of a PartitionTime. It is stored as JSON. */
+export interface PartitionTimeState {
+  /** Every event that was appended before this time has been met. */
+  clock: number;
+  /** The time that the producers have reached: the clock once the partition is live, and before that the greatest timestamp. */
+  present: number;
+  watermark: number;
+  /** The greatest time that an event has got, without the events that were ahead. */
+  latest: number;
+  /** The outages that the watermark has not passed, the oldest first. */
+  outages: readonly Outage[];
+  /** How many events have moved the present, up to NEIGHBOURS, and about the greatest of their recent steps. */
+  steps: number;
+  stepMs: number;
+  /** Whether the last event was old. */
+  isOld: boolean;
+}
+
+export interface EventCircumstances {
+  /** The time of the event's append, or a later one if that is not known. */
+  readonly appendedBy: number;
+  /** True for the changes of a table, whose order is that of the log whatever their timestamps say. */
+  readonly keepsOrder: boolean;
+}
+
+export const timeStateAt = (time: number): PartitionTimeState => ({
+  clock: time,
+  present: time,
+  watermark: time,
+  latest: time,
+  outages: [],
+  steps: 0,
+  stepMs: 0,
+  isOld: false,
+});
+
+/**
+ * The rule of time for one partition that producers write, in our log or in Kafka's. It gives each event its time, and tells the *watermark*:
+ * the time up to which all events count as arrived.
+ *
+ *     watermark = present − delayMs, where the time of outages does not count
+ *
+ * An event's time is its timestamp, or the watermark if that has passed it. Streams apply events in the order of these times, once the
+ * watermark has reached them. So the results depend only on the timestamps, as long as each event comes within `delayMs`.
+ */
+export class PartitionTime {
+  readonly state: PartitionTimeState;
+
+  /** `delayMs` is 0 for a topic that declares none. The state is copied. */
+  constructor(
+    private readonly delayMs: number,
+    state: PartitionTimeState,
+  ) {
+    this.state = { ...state };
+  }
+
+  get watermark(): number {
+    return this.state.watermark;
+  }
+
+  /** The end of the last outage that the watermark has not passed, or 0. */
+  get heldUntil(): number {
+    return this.state.outages.at(-1)?.until ?? 0;
+  }
+
+  /** Notes that every event which was appended before this time has been met. */
+  passClock(time: number): void {
+    this.state.clock = Math.max(this.state.clock, time);
+    this.moveWatermark();
+  }
+
+  /** Notes that the producers have reached this time. */
+  passPresent(time: number): void {
+    this.state.present = Math.max(this.state.present, time);
+    this.passClock(time);
+  }
+
+  /** Moves the watermark in spite of an outage, for a caller who knows that the producers are back. */
+  passWatermark(time: number): void {
+    this.state.watermark = Math.max(this.state.watermark, time);
+    this.moveWatermark();
+  }
+
+  /** Notes that the partition took no writes between `from` and `backAt`, and that producers try again by `until`. */
+  meetOutage({
+    from,
+    backAt,
+    until,
+  }: {
+    readonly from: number;
+    readonly backAt: number;
+    readonly until: number;
+  }): void {
+    const outages = [...this.state.outages];
+    let added = { from, until, untilMax: until + Math.min(Math.max(0, backAt - from), CATCH_UP_MS_MAX) };
+    while (outages.length > 0 && outages.at(-1)!.until >= added.from) added = merged(outages.pop()!, added);
+    if (outages.push(added) > OUTAGES_MAX) outages.splice(0, 2, merged(outages[0], outages[1]));
+    this.state.outages = outages;
+  }
+
+  /** Returns the time of the partition's next event. Its timestamp is `timestamps[at]`, and those of the later events follow, as far as known. */
+  meetEvent(timestamps: readonly number[], at: number, { appendedBy, keepsOrder }: EventCircumstances): number {
+    const { state, delayMs } = this;
+    const timestamp = timestamps[at];
+    // A wrong clock cannot tell the time, and so must not end an import.
+    const isWrong = timestamp < 0 || timestamp > appendedBy + AHEAD_MS_MAX;
+    if (!isWrong) state.isOld = appendedBy - timestamp > delayMs + OLD_MS;
+    let own = isWrong ? (state.isOld ? state.present : appendedBy) : Math.min(timestamp, appendedBy + delayMs);
+    if (own - state.present > this.toleranceMs) {
+      const ofNeighbours = this.timeOfNeighbours(own, timestamps, at);
+      const isLoneLeap = at === timestamps.length - 1 && !keepsOrder && this.isLeap(own);
+      // The event waits for its own time, and does not take the other keys there.
+      if (isLoneLeap) this.noteStep(own);
+      if (isLoneLeap || (ofNeighbours !== null && delayMs > 0)) return own;
+      own = ofNeighbours ?? own;
+    }
+    if (state.outages.length > 0) this.awaitBacklog(own, appendedBy);
+    // Without `delayMs`, the log's order holds. Only an event that an outage would make late goes back, to where it is still punctual.
+    const slackMs = delayMs > 0 ? 0 : keepsOrder ? Infinity : PUNCTUAL_MS;
+    const time = Math.max(state.watermark, own, Math.min(state.latest, own + slackMs));
+    state.latest = Math.max(state.latest, time);
+    const reached = Math.min(own, appendedBy);
+    if (reached <= state.present) return time;
+    this.noteStep(reached);
+    this.passPresent(reached);
+    return time;
+  }
+
+  private get toleranceMs(): number {
+    return this.delayMs || PUNCTUAL_MS;
+  }
+
+  /** Returns the earliest timestamp of the later events if this time would make the next one late, or a third of them. Otherwise null. */
+  private timeOfNeighbours(own: number, timestamps: readonly number[], at: number): number | null {
+    const end = Math.min(timestamps.length, at + 1 + NEIGHBOURS);
+    let [earliest, votes] = [own, 0];
+    for (let i = at + 1; i < end; i++) {
+      if (timestamps[i] < this.state.watermark || timestamps[i] >= own - this.toleranceMs) continue;
+      earliest = Math.min(earliest, timestamps[i]);
+      // Before the first event, the next one is as likely to be the wrong one.
+      votes += i === at + 1 && this.state.present > 0 ? NEIGHBOURS : 1;
+    }
+    return votes > 1 && 3 * votes >= end - at - 1 ? earliest : null;
+  }
+
+  private isLeap(time: number): boolean {
+    const { steps, stepMs, present } = this.state;
+    return steps === NEIGHBOURS && time - present > STEP_FACTOR * Math.max(stepMs, this.toleranceMs);
+  }
+
+  private noteStep(time: number): void {
+    const { state } = this;
+    if (state.steps > 0) state.stepMs = Math.max(time - state.present, Math.floor(0.9 * state.stepMs));
+    state.steps = Math.min(state.steps + 1, NEIGHBOURS);
+  }
+
+  /** A delayed event of the last outage shows that its producer is still catching up. */
+  private awaitBacklog(timestamp: number, appendedBy: number): void {
+    const { outages } = this.state;
+    const last = outages.at(-1)!;
+    if (timestamp < last.from || appendedBy > last.until || appendedBy - timestamp <= this.toleranceMs) return;
+    const until = Math.min(last.untilMax, appendedBy + PUNCTUAL_MS);
+    if (until > last.until) this.state.outages = outages.with(-1, { ...last, until });
+  }
+
+  private moveWatermark(): void {
+    const { state, delayMs } = this;
+    const { outages } = state;
+    let time = state.clock;
+    let leftMs = delayMs;
+    let at = outages.length - 1;
+    // This goes back from the clock until `delayMs` of healthy time lie in between.
+    for (; at >= 0 && time - outages[at].until < leftMs; at--) {
+      leftMs -= Math.max(0, time - outages[at].until);
+      time = Math.min(time, outages[at].from);
+    }
+    if (at >= 0) state.outages = outages.slice(at + 1);
+    state.watermark = Math.max(state.watermark, Math.min(time - leftMs, state.present - delayMs));
+    state.latest = Math.max(state.latest, state.watermark);
+  }
+}
+
+const merged = (one: Outage, other: Outage): Outage => ({
+  from: Math.min(one.from, other.from),
+  until: Math.max(one.until, other.until),
+  untilMax: Math.max(one.untilMax, other.untilMax),
+});
