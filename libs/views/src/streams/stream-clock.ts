@@ -222,6 +222,14 @@ export class StreamClock {
     return (this.note.sent = Math.max(this.note.sent, time));
   }
 
+  /** Returns this send time, which a stream without a state passes on. The events after an outage or a history must not overtake it. */
+  passOn(time: number): number {
+    const { note, open } = this;
+    if (note.mode !== 'marks' && note.rule!.settings.delayMs === 0)
+      this.sendAt(Math.min(time, open!.time.state.latest));
+    return time;
+  }
+
   /** Returns the send times that the rule has given to a producer's batch, or that the batch's writer has announced. Otherwise null. */
   knownTimesOf(batch: Buffer): number[] | null {
     if (batchSourceTime(batch) === null) return this.open?.times ?? null;

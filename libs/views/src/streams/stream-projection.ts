@@ -161,8 +161,11 @@ export class StreamProjection extends Projection implements FoldTime {
     return Math.max(this.note.remembersFrom ?? Infinity, this.now - SESSIONS_KEPT_MS);
   }
 
-  keepsOrderOf({ typeStart }: RecordCursor): boolean {
-    return typeStart < 0 && this.definition.untyped === 'as-is';
+  /** Without a declaration, a record counts as a put unless its producer has given it a type or a timestamp. */
+  keepsOrderOf({ typeStart, attributes }: RecordCursor): boolean {
+    const { topic, declaredTopics } = this.definition;
+    if (declaredTopics[0]?.name === topic) return declaredTopics[0].kind === 'values';
+    return typeStart < 0 && (attributes & RecordAttribute.Timestamp) === 0;
   }
 
   sentSessions(key: Buffer): readonly Extent[] {
@@ -252,7 +255,8 @@ export class StreamProjection extends Projection implements FoldTime {
     const mark = markIn(batch);
     if (mark !== null) return this.passMark(mark, batch, overdue);
     const hasMarks = clock.mode === 'marks';
-    if (!batchIsControl(batch) && (hasMarks || clock.batch?.mustWait === true)) this.receive(batch, clock);
+    const hasTimes = this.definition.isStateless ? Boolean(clock.batch?.times) : clock.batch?.mustWait === true;
+    if (!batchIsControl(batch) && (hasMarks || hasTimes)) this.receive(batch, clock);
     // A version without a state may have inherited waiting events.
     return (
       this.release(this.definition.isStateless ? Infinity : 0, overdue) && (hasMarks || this.passTime(reached, overdue))
@@ -486,11 +490,7 @@ export class StreamProjection extends Projection implements FoldTime {
   private sendTimeOf(cursor: RecordCursor): number {
     const { clock, releasedTime, sendTimes } = this;
     if (clock === null) return this.at.logTime;
-    if (cursor === this.cursor && sendTimes !== null) {
-      // The events after an outage must not overtake those that it has held back.
-      if (clock.mode === 'live' && clock.rule!.settings.delayMs === 0) clock.sendAt(sendTimes[cursor.index]);
-      return sendTimes[cursor.index];
-    }
+    if (cursor === this.cursor && sendTimes !== null) return clock.passOn(sendTimes[cursor.index]);
     if (releasedTime === null && clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
     return clock.sendAt(releasedTime ?? clock.time);
   }
