@@ -27,6 +27,7 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     is: ({ code }, call) => code === 'storage-full' && call.startsWith('write'),
   },
   { manual: 'operations.md#failures-and-maintenance', chore: 'silent node', is: ({ code }) => code === 'timeout' },
+  { manual: 'streams.md#outages', chore: 'silent node', is: ({ message }) => message.includes('has had an outage') },
 ];
 
 /** Returns the place in the manual that announces the error of a call during one of these chores, or null. */

@@ -7,10 +7,10 @@ import type { Timed } from '../streams/send-times.js';
 import { must } from '../violation.js';
 
 const INVARIANT = 84;
-/** A host waits for ten seconds, by a clock that may be fast. */
-const QUIET_MS = 9000;
+/** A host waits for eight seconds, by a clock that may be fast. */
+const QUIET_MS = 7000;
 
-/** 84: an old event counts with its own timestamp, unless the chain's first topics have been quiet for ten seconds before it. */
+/** 84: an old event counts with its own timestamp, unless the chain's first topics have been quiet for eight seconds before it. */
 export class KeptHistoryChecker implements Checker {
   private readonly commitMs = new Map<ShadowEntry, number>();
 

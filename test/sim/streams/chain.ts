@@ -101,15 +101,13 @@ export class Chain {
     this.pays.writeHistory([from, from + spanMs], STEPS_MAX.pays, ended);
   }
 
-  /**
-   * Writes events of the present until the faults are over. Nothing reads meanwhile: a default read passes a leader whose clock is behind,
-   * and the next events there count a little later than their log times.
-   */
+  /** Writes events of the present until the faults are over. Default reads go on meanwhile, and must change no result. */
   goLive(): void {
     this.pays.writeLive(() => this.isWriting);
     this.taps.writeLive(() => {
       // A first version reads only the retained log, so every partition of every stream must have begun.
       this.operator.trims ||= this.isTrimmed && this.hosts.areServed;
+      if (this.hosts.areServed && randomChance(this.rng, 0.1)) this.read();
       return this.isWriting;
     });
   }

@@ -1,16 +1,17 @@
 import { birthOf, viewOfStream } from '#kernel';
-import { ControlKind, batchControlKind, batchIsControl, batchLogTime, timeNoteIn } from '#wire';
+import { RETRY_MS_AFTER, batchCreateTime, batchLogTime, outageIn, timeNoteIn } from '#wire';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { World } from '../world.js';
 import type { StreamRoute } from './stream-operator.js';
 import { recordsOf, type Logged } from './topic-records.js';
 
-/* The times at which the events of a first topic count, by the rules in docs/internals.md. Only the time notes are taken from the hosts. */
+/* The times at which the events of a first topic count, by the rules in docs/internals.md for a topic without `delayMs`.
+ * Only the time notes are taken from the hosts. */
 
 const PUNCTUAL_MS = 1000;
 const OLD_MS = 10_000;
 const AHEAD_MS_MAX = 300_000;
-const RETRIES_MS_MAX = 3000;
+const CATCH_UP_MS_MAX = 30_000;
 
 export interface Timed<Value> extends Logged<Value> {
   readonly time: number;
@@ -20,35 +21,72 @@ export interface Timed<Value> extends Logged<Value> {
 interface Past {
   readonly offset: number;
   readonly logTime: number;
-  /** Events go by their timestamps before this log time: throughout the history, and for a while after each election. */
-  readonly liveFrom: number;
-  /** The stream time. */
+  readonly isLive: boolean;
+  /** The last outage. Events go by their timestamps until its end, and throughout the history. */
+  readonly outage: {
+    readonly from: number;
+    readonly until: number;
+    readonly untilMax: number;
+    readonly isHandover: boolean;
+  };
+  /** The time that the producers have reached, and the least time of the next event. */
+  readonly present: number;
   readonly reached: number;
   readonly wasOld: boolean;
   /** The send time of the last event. */
   readonly sent: number;
 }
 
-const NO_PAST: Past = { offset: 0, logTime: 0, liveFrom: Infinity, reached: 0, wasOld: false, sent: 0 };
+const NO_OUTAGE = { from: Infinity, until: 0, untilMax: 0, isHandover: false };
+const NO_PAST: Past = {
+  offset: 0,
+  logTime: 0,
+  isLive: false,
+  outage: NO_OUTAGE,
+  present: 0,
+  reached: 0,
+  wasOld: false,
+  sent: 0,
+};
+
+const outageAt = ({ outage: last, logTime: before }: Past, batch: Buffer, logTime: number): Past['outage'] => {
+  const record = before === 0 ? null : outageIn(batch);
+  if (record === null) return last;
+  const aheadMs = record.lastedMs > 0 ? 0 : Math.min(Math.max(0, logTime - batchCreateTime(batch)), 1000);
+  const [from, backAt] = [record.lastedMs > 0 ? logTime - record.lastedMs : before, logTime - aheadMs];
+  const isHandover = record.retryMs === RETRY_MS_AFTER.handover;
+  const until = backAt + Math.max(record.retryMs, 2 * aheadMs);
+  const open = last.until > before && last.until >= from ? last : NO_OUTAGE;
+  return {
+    from: Math.min(from, open.from),
+    until: Math.max(until, open.until),
+    untilMax: Math.max(until + (isHandover ? 0 : Math.min(Math.max(0, backAt - from), CATCH_UP_MS_MAX)), open.untilMax),
+    isHandover: isHandover && (open.until <= backAt || open.isHandover),
+  };
+};
 
 const atBatch = (past: Past, batch: Buffer, offset: number, stream: string): Past => {
   const logTime = Math.max(past.logTime, batchLogTime(batch));
   const note = timeNoteIn(batch, viewOfStream(stream));
-  const isElection = batchIsControl(batch) && batchControlKind(batch) === ControlKind.Noop;
-  const retriesUntil = isElection ? logTime + Math.min(2 * (logTime - past.logTime), RETRIES_MS_MAX) : 0;
-  const liveFrom = note?.mode === 'live' ? 0 : Math.max(past.liveFrom, retriesUntil);
-  const reached = Math.max(past.reached, logTime >= liveFrom ? logTime : (note?.time ?? 0));
-  return { ...past, offset, logTime, liveFrom, reached };
+  const [isLive, outage] = [past.isLive || note?.mode === 'live', outageAt(past, batch, logTime)];
+  const present = Math.max(past.present, isLive ? logTime : (note?.time ?? 0));
+  const resumed = note?.mode === 'live' && outage.isHandover ? note.time : 0;
+  const reached = Math.max(past.reached, resumed, logTime < outage.until ? Math.min(present, outage.from) : present);
+  return { ...past, offset, logTime, isLive, outage, present, reached };
 };
 
 const atEvent = (past: Past, { offset, timestamp }: Logged<unknown>): Past => {
-  const { logTime } = past;
+  const { logTime, isLive, outage } = past;
   const lagMs = logTime - timestamp;
-  if (logTime >= past.liveFrom)
+  if (isLive && logTime >= outage.until)
     return { ...past, offset, sent: Math.max(past.sent, lagMs >= 0 && lagMs <= PUNCTUAL_MS ? timestamp : logTime) };
   const isWrong = lagMs < -AHEAD_MS_MAX;
-  const reached = isWrong && past.wasOld ? past.reached : Math.max(past.reached, Math.min(timestamp, logTime));
-  return { ...past, offset, reached, wasOld: isWrong ? past.wasOld : lagMs > OLD_MS, sent: reached };
+  const own = isWrong && past.wasOld ? past.present : Math.min(timestamp, logTime);
+  const catchesUp = logTime < outage.until && own >= outage.from && logTime - own > PUNCTUAL_MS;
+  const until = Math.max(outage.until, catchesUp ? Math.min(outage.untilMax, logTime + PUNCTUAL_MS) : 0);
+  const [present, reached] = [Math.max(past.present, own), Math.max(past.reached, own)];
+  const wasOld = isWrong ? past.wasOld : lagMs > OLD_MS;
+  return { ...past, offset, outage: { ...outage, until }, present, reached, wasOld, sent: reached };
 };
 
 /** Returns the records of a stream's source, which producers write, by their offsets. It needs a leader of the metadata. */

@@ -2,7 +2,7 @@ import type { Replacement } from '../../mutants.js';
 
 const KAFKA = 'apps/materializer/src/intake/kafka';
 const RUN = `${KAFKA}/topic-run.js`;
-const TIME = `${KAFKA}/topic-time.js`;
+const TIME = `${KAFKA}/kafka-clock.js`;
 
 /** Defects of Kafka's intake that whole nodes must find. */
 export const FOLLOW_MUTANTS = {
@@ -10,8 +10,8 @@ export const FOLLOW_MUTANTS = {
   'lanes-are-not-merged': [{ file: RUN, find: 'lane.headTime < first.headTime', replace: 'false' }],
   'moved-key-joins-the-wave': [{ file: `${KAFKA}/waves.js`, find: 'trail.wave + 1', replace: '0' }],
   'read-does-not-wait-for-a-pass': [{ file: RUN, find: 'await pass.ended', replace: 'null' }],
-  'greatest-lane-tells-the-time': [{ file: TIME, find: 'const least = Math.min(', replace: 'const least = Math.max(' }],
-  'open-transaction-holds-no-time': [{ file: TIME, find: '.written < lane.next', replace: '.stable < lane.next' }],
+  'greatest-lane-tells-the-time': [{ file: TIME, find: '1 + Math.min(', replace: '1 + Math.max(' }],
+  'open-transaction-holds-no-time': [{ file: TIME, find: '.written < next', replace: '.stable < next' }],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 /** The fault that reveals each mutant. */
