@@ -240,6 +240,16 @@ test('events follow the schema of their type and may share a key, also if only c
   );
 });
 
+test('rows are the only event of their topic without --type, which several events still need', async () => {
+  expect(await imported(topic('rows', { events: { seats } }), 'id,Seats\na,1\na,2\n')).toMatchObject({
+    printed: expect.not.stringContaining('repeat'),
+    values: [{ seats: 1 }, { seats: 2 }],
+  });
+  expect((await get('topics/rows/records?from=0&limit=1000')).records.at(-1).type).toBe('seats');
+  const several = topic('rows', { events: { seats, freed: seats } });
+  expect((await imported(several, 'id,Seats\na,1\n')).printed).toContain('--type names the type of its events');
+});
+
 test('a node of 0.4.0 gives its JSON Schema by REST, and the lack of one is reported', async () => {
   const older = jest
     .spyOn(TidelineClient.prototype, 'declaration')

@@ -24,7 +24,7 @@ interface ImportOptions {
   readonly topic: string;
   readonly view?: string;
   readonly key?: string;
-  readonly type?: string;
+  readonly type?: string | undefined;
   readonly timestamp?: string;
   readonly timestampUnit?: keyof typeof TIME_UNITS;
   readonly timezone?: string;
@@ -86,7 +86,7 @@ export const registerImportCommand = (program: Command): void => {
       '--encoding <name>',
       "the file's encoding, such as windows-1250; by default UTF-8 or UTF-16 is detected, or Windows-1252 is guessed and reported",
     )
-    .option('--type <type>', 'event type for records that have none')
+    .option('--type <type>', 'event type for records that have none; by default the only event that the topic declares')
     .addOption(
       new Option(
         '-f, --format <format>',
@@ -110,9 +110,10 @@ export const registerImportCommand = (program: Command): void => {
       let sizes = new RecordSizes();
       const large = { recordBytesMax: Infinity, leftOut: new Set<string>(), inRecords: new Map<string, number>() };
       let { encoding } = options;
+      let onlyEvent: string | undefined;
       const read = (): AsyncIterable<readonly (FileRecord | null)[]> =>
         view === undefined
-          ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes, time })
+          ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes, time, onlyEvent })
           : entriesInFile(source, large);
       const note = (text: string): void =>
         void process.stderr.write(`tideline: ${source.name}: ${terminalText(text)}\n`);
@@ -135,7 +136,9 @@ export const registerImportCommand = (program: Command): void => {
         if (total === 0 && view === undefined) note('it is empty: there are no records in it');
         await withClient(command, async ({ client, format }) => {
           const declaration = view === undefined ? await topicDeclaration(command, client, topic) : null;
-          const declared = declaration && declaredRowsOf(declaration, options, types);
+          if (declaration?.schemas.length === 1) onlyEvent = declaration.schemas[0].type ?? undefined;
+          const type = options.type ?? onlyEvent;
+          const declared = declaration && declaredRowsOf(declaration, { ...options, type }, types);
           types.settle(declared);
           if (types.infers || declared !== null || time !== undefined) {
             // The types change the records, and decide how dates are read, so the records are checked again.
@@ -151,7 +154,7 @@ export const registerImportCommand = (program: Command): void => {
           const problems = await invalidLines({ client, topic: target, read }, declared).catch(refuse);
           for (const text of [...types.notes(), ...problems]) note(text);
           if (problems.length > 0) {
-            const lacksType = options.type === undefined && typeof declaration?.schemas[0]?.type === 'string';
+            const lacksType = type === undefined && typeof declaration?.schemas[0]?.type === 'string';
             const hint = lacksType ? '. --type names the type of its events' : '';
             throw new UsageError(
               `${source.name}: it does not fit the declaration of ${target}; nothing was appended${hint}`,
@@ -162,7 +165,7 @@ export const registerImportCommand = (program: Command): void => {
           const batches = new AppendedBatches(client, target, Math.min(batch, recordsMax), position);
           // Events, and the records of a topic without a view, do not replace each other.
           const hasEntries = client.cluster.topics.find(({ name }) => name === topic)?.view.kind !== 'none';
-          const areEvents = options.type !== undefined && declaration?.schemas[0]?.type !== null;
+          const areEvents = type !== undefined && declaration?.schemas[0]?.type !== null;
           const repeats = options.key !== undefined && hasEntries && !areEvents ? new RepeatedKeys(total) : null;
           const left = await appendAll(read(), batches, { total, isRepeatable: view !== undefined, repeats });
           for (const text of repeats?.notes ?? []) note(text);

@@ -18,7 +18,7 @@ With --timestamp, each record gets the time of its row instead of the present. R
 - CSV may have a spreadsheet's 3/14/2026 9:30 PM or 14.03.2026 21:30, under the rules for dates below.
 - Exported records and kcat's messages keep their timestamps without this option. With it, the field is that of their JSON value, or else their own, such as \`logTime\`.
 
-In a declared topic, rows follow the schema of its values, or that of the event which --type names:
+In a declared topic, rows follow the schema of its values, its only event, or the event of --type:
 
 - A column or JSON member fills the field of its name, whatever its letter case, spaces, _ and -. Others are reported and stored as they are. A strict schema refuses them, except for the key and the timestamp.
 - A cell gets its field's type, unless --column states one. Arrays and objects are JSON, and a column \`address.zip\` fills a nested field. Booleans are true, yes, t, y, 1, or Excel's WAHR, VRAI, VERDADERO, VERDADEIRO, VERO or WAAR, and their opposites. A field with \`z.preprocess\` is offered the text first. JSON keeps its own types.

@@ -18,6 +18,8 @@ export interface RecordOptions {
   readonly shape: RowShape | null;
   /** Member of each value that becomes the key: `id`, or `user.id` for a nested one. */
   readonly key?: string;
+  /** The topic's only event. It stands in for `type`, except in tombstones and commands, which are no events. */
+  readonly onlyEvent?: string | undefined;
   /** Event type of records that have none. */
   readonly type?: string;
   readonly types?: FileTypes;
@@ -78,7 +80,8 @@ export class RecordReader {
     const read = this.read(row, this.shape);
     const timestamp = this.times?.timeOf(row, this.shape === 'values' ? null : read);
     const record = timestamp === undefined ? read : { ...read, timestamp };
-    const { type } = this.options;
+    const isEvent = (record.value ?? null) !== null && record.op === undefined;
+    const type = this.options.type ?? (isEvent ? this.options.onlyEvent : undefined);
     return type === undefined || record.type !== undefined ? record : { ...record, type };
   }
 
