@@ -103,8 +103,8 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Topics do not follow PostgreSQL, so their default reads fail
-          description: '`tideline intake list` says why.'
+          summary: Topics have stopped following PostgreSQL or Kafka, so their default reads fail
+          description: '`tideline cluster status` names the source, and says why.'
 
       - alert: TidelineSlotLarge
         expr: max by (job) (tideline_cluster_problems{code="slot-large"}) > 0
