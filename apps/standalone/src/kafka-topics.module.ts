@@ -42,6 +42,14 @@ const expiringTable = (name: string): NodeProblem => ({
     'Give it cleanup.policy=compact, and let Debezium take a new snapshot if rows are missing',
 });
 
+const untimedTopic = (name: string): NodeProblem => ({
+  code: 'kafka-no-timestamps',
+  view: name,
+  detail:
+    `topic ${name} has records without a timestamp, so windows and projections see them as of 1970. ` +
+    'Let the producer set timestamps, or give the topic message.timestamp.type=LogAppendTime in Kafka',
+});
+
 /** Topics of a Kafka beside those of the cluster. */
 @Module({})
 export class KafkaTopicsModule implements OnModuleInit {
@@ -87,7 +95,11 @@ export class KafkaTopicsModule implements OnModuleInit {
   private get mistakes(): NodeProblem[] {
     const own = this.ports.log.topics;
     const hidden = this.platform.options.kafkaTopics.filter((name) => own.some((topic) => topic.name === name));
-    return [...hidden.map(hiddenTopic), ...this.kafka.expiringTables.map(expiringTable)];
+    return [
+      ...hidden.map(hiddenTopic),
+      ...this.kafka.expiringTables.map(expiringTable),
+      ...this.kafka.untimedTopics.map(untimedTopic),
+    ];
   }
 
   private logMistakes(): void {

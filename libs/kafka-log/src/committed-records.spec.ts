@@ -10,7 +10,7 @@ import { TopicFindings } from './topic-findings.js';
 const newCommittedRecords = (): CommittedRecords => {
   const findings = new TopicFindings('rows', { findingsChanged: () => undefined, report: () => undefined });
   const documents = new Documents({ topic: 'rows', registry: null, clock: systemClock, findings });
-  return new CommittedRecords(systemClock, { leaders: [1], findings, documents }, 0);
+  return new CommittedRecords(systemClock, { leaders: [1], findings, documents, settings: { retentionMs: null } }, 0);
 };
 
 const ABORT = Buffer.from([0, 0, 0, 0]);
@@ -88,10 +88,10 @@ test('every record keeps its key, value, headers and timestamp, also when some a
         for (const { offset, timestamp, key, value, headers } of decodeRecords(batches, at))
           read.push({ offset: offset - 1, timestamp, key, value, headers });
       });
-      // A record without a time has that of its batch.
-      const withTime = records.map((record, i) => ({
+      // A record without a time has 0, whatever the others of its batch have.
+      const withTime = records.map((record) => ({
         ...record,
-        timestamp: record.timestamp < 0 ? (read[i] as { timestamp: number }).timestamp : record.timestamp,
+        timestamp: Math.max(0, record.timestamp),
       }));
       expect(read).toEqual(withTime);
     }),

@@ -25,6 +25,7 @@ import {
   type RecordInput,
 } from '#wire';
 import { SCHEMA_HEADERS, staysUnchanged, type ReadRecord } from './schemas/documents.js';
+import { UNTIMED } from './topic-findings.js';
 import type { KafkaTopic } from './topics.js';
 
 /** Kafka's offsets start at 0, and Tideline's at 1, because 0 means "none". */
@@ -72,7 +73,9 @@ export class CommittedRecords {
 
   constructor(
     private readonly clock: Clock,
-    private readonly topic: Pick<KafkaTopic, 'leaders' | 'findings' | 'documents'>,
+    private readonly topic: Pick<KafkaTopic, 'leaders' | 'findings' | 'documents'> & {
+      readonly settings: Pick<KafkaTopic['settings'], 'retentionMs'>;
+    },
     private readonly partition: number,
   ) {
     this.checksPlaces = topic.leaders.length > 1;
@@ -82,7 +85,19 @@ export class CommittedRecords {
    * Converts the committed and the non-transactional records. Offsets without a record become gaps between batches. A trailing gap ends in
    * a control batch, so that a view reaches the end. @throws (rejects) TidelineError `bad-request` for damaged records
    */
-  async take({ records, abortedTransactions }: FetchedRecords, from: Offset): Promise<CommittedBatches> {
+  async take(fetched: FetchedRecords, from: Offset): Promise<CommittedBatches> {
+    const { logTime, leaderEpoch } = this;
+    try {
+      return await this.convert(fetched, from);
+    } catch (error) {
+      // The records are fetched again, and must then get the log times that they have on a node which did not wait for a schema.
+      this.logTime = logTime;
+      this.leaderEpoch = leaderEpoch;
+      throw error;
+    }
+  }
+
+  private async convert({ records, abortedTransactions }: FetchedRecords, from: Offset): Promise<CommittedBatches> {
     const first = kafkaOffsetOf(from);
     const aborted = [...(abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset);
     const dropped = new Set<number>();
@@ -114,7 +129,7 @@ export class CommittedRecords {
   private async add(cursor: KafkaRecordCursor, first: number, made: BatchRun): Promise<number | null> {
     let next: number | null = null;
     let begin = 0;
-    const builder = new BatchBuilder(() => Math.max(0, cursor.timestamp), BATCH_HEADER_BYTES, made);
+    const builder = new BatchBuilder(() => cursor.timestamp, BATCH_HEADER_BYTES, made);
     // Log time never decreases, so a time ahead of the clock would expire other entries early.
     const latest = Math.max(this.logTime, this.clock.wallMs());
     const finish = (): void => {
@@ -127,6 +142,7 @@ export class CommittedRecords {
         finish();
         begin = offset;
       }
+      if (timestamp < 0) this.meetUntimed(cursor, latest);
       if (timestamp > this.logTime) this.logTime = Math.min(timestamp, latest);
       if (timestamp > latest) this.topic.findings.add('early-times');
       if (timestamp > TIMESTAMP_MAX) cursor.timestamp = TIMESTAMP_MAX;
@@ -144,6 +160,17 @@ export class CommittedRecords {
     }
     finish();
     return next;
+  }
+
+  /** Gives a record without a timestamp the timestamp 0, wherever it is in its batch, so that readers can recognise it. */
+  private meetUntimed(cursor: KafkaRecordCursor, nowMs: number): void {
+    const { findings, settings } = this.topic;
+    cursor.timestamp = 0;
+    findings.warn(UNTIMED, { partition: this.partition, offset: offsetOfKafka(cursor.offset) });
+    if (settings.retentionMs === null) return;
+    // Kafka does not tell when the record arrived. Counted from any time before now, its entry could expire while Kafka still has it.
+    this.logTime = nowMs;
+    findings.add('early-times');
   }
 
   private converted(record: KafkaRecord): RecordInput {
@@ -246,7 +273,7 @@ const recordOf = ({ headers, timestamp }: KafkaRecord, read: ReadRecord): Record
     key,
     value,
     headers: shown,
-    ...(timestamp >= 0 && { timestamp }),
+    timestamp,
     ...(type !== undefined && { type }),
     ...(isTruncation === true && { op: CLEAR_OP }),
   };

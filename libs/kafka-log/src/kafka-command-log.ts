@@ -106,6 +106,11 @@ export class KafkaCommandLog implements CommandLog {
     return this.topicList.expiringTables;
   }
 
+  /** The names of the topics in which this log has read a record without a timestamp. */
+  get untimedTopics(): readonly string[] {
+    return this.topicList.untimedTopics;
+  }
+
   /** Names the topics that have no map view from now on. */
   omitViews(names: readonly string[]): void {
     this.topicList.omitViews(names);

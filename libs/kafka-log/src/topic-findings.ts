@@ -1,6 +1,11 @@
 import type { SharedFinding } from '#command-log';
 import type { Warning } from './schemas/documents.js';
 
+export const UNTIMED: Warning = {
+  kind: 'records have no timestamp',
+  detail: 'with --kafka-topics, views see them as of 1970',
+};
+
 interface Tally {
   count: number;
   last: string;
@@ -49,6 +54,10 @@ export class TopicFindings {
     tally.countedTo[partition] = offset;
     tally.last = `${partition}:${offset} (${detail})`;
     if (++tally.count === 1) this.listener.report(this.textOf(kind, tally));
+  }
+
+  get hasUntimed(): boolean {
+    return this.tallies.has(UNTIMED.kind);
   }
 
   get warnings(): readonly string[] {

@@ -148,6 +148,10 @@ export class Topics implements FindingsListener {
       .map(({ logTopic }) => logTopic.name);
   }
 
+  get untimedTopics(): readonly string[] {
+    return [...this.known].flatMap(([name, { findings }]) => (findings.hasUntimed ? name : []));
+  }
+
   private publish(): void {
     const topics = [...this.known.values()].map(({ logTopic }) => logTopic);
     if (JSON.stringify(topics) !== JSON.stringify(this.changes.value)) this.changes.next(topics);

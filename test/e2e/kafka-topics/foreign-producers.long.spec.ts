@@ -51,6 +51,7 @@ beforeAll(async () => {
   [changes] = broker.create('changes', 1);
   [prices] = broker.create('prices', 1);
   broker.create('events', 1, retention)[0].append(record('early', 'v', 2 * HOUR_MS));
+  broker.create('untimed', 1, retention)[0].append({ ...record('k', 'v'), timestamp: -1 });
   await start();
 });
 afterAll(async () => {
@@ -67,6 +68,13 @@ test('every read finds a key where its producer has put it, and its latest recor
   const { entries } = (await (await ask('rows/entries')).json()) as { entries: { key: string }[] };
   expect(entries.map(({ key }) => key)).toEqual([...KEYS, 'moved', 'written']);
   expect(await (await ask('rows/entries/a/history')).json()).toMatchObject({ versions: [{}] });
+});
+
+test('a record without a timestamp does not expire at once, and the status names its topic', async () => {
+  expect(await get('untimed', 'k')).toBe('v');
+  await untilTrue('the problem', async () =>
+    /kafka-no-timestamps.*topic untimed has/.test(await (await fetch(`${node.url}/v1/cluster`)).text()),
+  );
 });
 
 test('a write goes to the partition that has its key', async () => {

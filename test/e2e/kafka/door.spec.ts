@@ -68,6 +68,24 @@ test('records are read as they were written, with their headers, timestamps and 
   expect(highWatermark).toBe(baseOffset + 3);
 });
 
+test('a record without a timestamp gets the time of its append, also from an idempotent producer', async () => {
+  const { producerId, producerEpoch } = await kafka.ask(initProducerId, {
+    transactionalId: null,
+    transactionTimeoutMs: 0,
+  });
+  const untimed = record('untimed', { timestamp: -1 });
+  for (const batch of [
+    batchOf([record('old'), untimed]),
+    batchOf([untimed], { producerId, producerEpoch, baseSequence: 0 }),
+  ]) {
+    const before = Date.now();
+    const { baseOffset } = await new TopicRequests(kafka, 'default').sendBatch(batch);
+    const { timestamp } = (await read('default', baseOffset)).records.at(-1)!;
+    expect(timestamp).toBeGreaterThanOrEqual(before);
+    expect(timestamp).toBeLessThanOrEqual(Date.now());
+  }
+});
+
 test('an idempotent producer may retry batches, and send several at once', async () => {
   const { producerId, producerEpoch } = await kafka.ask(initProducerId, {
     transactionalId: null,

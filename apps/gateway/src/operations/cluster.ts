@@ -20,7 +20,12 @@ import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;
 /** The codes of the problems that name a danger, while everything works. */
-const WARNINGS: ReadonlySet<string> = new Set(['slot-unbounded', 'postgres-outdated', 'intake-filter']);
+const WARNINGS: ReadonlySet<string> = new Set([
+  'slot-unbounded',
+  'postgres-outdated',
+  'intake-filter',
+  'kafka-no-timestamps',
+]);
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
