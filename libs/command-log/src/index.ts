@@ -23,4 +23,4 @@ export { UNCHANGED_HEADER, checkSharedRecord, completedRow, rejectOnSharedTopic 
 export * from './outcome-filter.js';
 export { TopicMap } from './topic-map.js';
 export { QuietBarriers } from './quiet-barriers.js';
-export type * from './topic-source.js';
+export * from './topic-source.js';

@@ -12,9 +12,10 @@ const THROTTLED_MS = 30_000;
 
 /**
  * The use of a connection. A broker answers one connection's requests in order, and some of them block. So there are separate connections
- * for fetches of lagging partitions, two long-polling fetches, single pages of records, immediate requests, and writes.
+ * for fetches of lagging partitions, two long-polling fetches, single pages of records, immediate requests, writes, and
+ * questions for the status, whose failure must not close a connection that reads need.
  */
-export type Purpose = 'backlog' | 'long-poll' | 'second-poll' | 'pages' | 'immediate' | 'writes';
+export type Purpose = 'backlog' | 'long-poll' | 'second-poll' | 'pages' | 'immediate' | 'writes' | 'diagnosis';
 
 export type TopicMetadata = ResponseOf<typeof metadata>['topics'][number];
 
@@ -30,6 +31,10 @@ export class Brokers {
     private readonly access: BrokerAccess,
     private readonly scheduler: Scheduler,
   ) {}
+
+  get ids(): readonly number[] {
+    return [...this.addresses.keys()];
+  }
 
   get isThrottled(): boolean {
     return this.cancelThrottled !== null;

@@ -1,8 +1,9 @@
-import type { LogTopic, PartitionEnd, TopicSource } from '#command-log';
+import { phraseOfTransaction, type LogTopic, type PartitionEnd, type Target, type TopicSource } from '#command-log';
 import { KafkaError, READ_COMMITTED, fetch, metadata } from '#kafka';
 import { TidelineError, asOffset, isTidelineError } from '#kernel';
 import { errorOfPartition, nameOf } from './brokers.js';
 import { KafkaCommandLog } from './kafka-command-log.js';
+import { oldestTransactionAt } from './open-transaction.js';
 import { FETCH_VERSION_MIN } from './partition-tails.js';
 import { KnownSettings } from './topic-settings.js';
 import type { KafkaTopic } from './topics.js';
@@ -30,6 +31,14 @@ export class KafkaTopicSource extends KafkaCommandLog implements TopicSource {
   async retentionMsOf(name: string): Promise<number | null> {
     const { id } = await this.topic(name);
     return (await new KnownSettings(this.brokers, this.options.clock).of(name, id))?.retentionMs ?? null;
+  }
+
+  async openTransactionOf(target: Target, { stable }: Pick<PartitionEnd, 'stable'>): Promise<string> {
+    const found = await this.topicList
+      .find(target)
+      .then(({ leaders }) => oldestTransactionAt(this.brokers, leaders[target.partition], target))
+      .catch(() => null);
+    return phraseOfTransaction(target.partition, found ?? { offset: stable });
   }
 
   problemOf(name: string): string | null {
@@ -79,6 +88,11 @@ export class KafkaTopicSource extends KafkaCommandLog implements TopicSource {
       const { offset, leaderEpoch } = await this.offsets.listedEnd({ topic, id, partition });
       ends[partition] = { stable: asOffset(offset), written: asOffset(offset), term: leaderEpoch + 1 };
     };
+    const listWithOpen = async (partition: number): Promise<void> => {
+      const written = await this.offsets.writtenEnd({ topic, id, partition });
+      await list(partition);
+      if (written > ends[partition].stable) ends[partition] = { ...ends[partition], written: asOffset(written) };
+    };
     await Promise.all(own.filter((partition) => ends[partition] === undefined).map(list));
     const partitions = own.map((partition) => {
       const { written, term } = ends[partition];
@@ -92,7 +106,7 @@ export class KafkaTopicSource extends KafkaCommandLog implements TopicSource {
       { ...LIMITS, versionMin: FETCH_VERSION_MIN },
     );
     // Over a quota, a broker answers a Fetch without topics.
-    if (topics.length === 0) return void (await Promise.all(own.map(list)));
+    if (topics.length === 0) return void (await Promise.all(own.map(listWithOpen)));
     for (const { partition, errorCode, lastStableOffset, highWatermark } of topics[0].partitions) {
       if (errorCode !== KafkaError.none) throw errorOfPartition(errorCode, nameOf({ topic, partition }));
       ends[partition] = { ...ends[partition], stable: asOffset(lastStableOffset), written: asOffset(highWatermark) };

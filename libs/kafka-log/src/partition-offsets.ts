@@ -1,5 +1,5 @@
 import type { Target } from '#command-log';
-import { KafkaError, LATEST, READ_COMMITTED, fetch, listOffsets, metadata } from '#kafka';
+import { KafkaError, LATEST, READ_COMMITTED, READ_UNCOMMITTED, fetch, listOffsets, metadata } from '#kafka';
 import { unknownTopic } from '#kernel';
 import { errorOfPartition, nameOf, type Brokers } from './brokers.js';
 import { FETCH_VERSION_MIN, type PartitionTails } from './partition-tails.js';
@@ -47,6 +47,11 @@ export class PartitionOffsets {
     return end;
   }
 
+  /** Returns the high watermark by ListOffsets. It counts the records of open transactions. */
+  async writtenEnd(target: Target): Promise<number> {
+    return (await this.ask(target, LATEST, READ_UNCOMMITTED)).offset;
+  }
+
   /** Returns null if the leader has changed or the topic is gone. */
   private async endFrom(
     { uuid, leaders }: KafkaTopic,
@@ -81,7 +86,7 @@ export class PartitionOffsets {
    * ListOffsets names the topic by name, and the topic may have been recreated. So a Metadata request follows on the same connection, and
    * the answer counts only if the topic's id is unchanged.
    */
-  private async ask(target: Target, timestamp: number): Promise<LeaderOffset> {
+  private async ask(target: Target, timestamp: number, isolationLevel: number = READ_COMMITTED): Promise<LeaderOffset> {
     const { logTopic, uuid, leaders } = await this.topics.find(target);
     const { partition } = target;
     const { name } = logTopic;
@@ -90,7 +95,7 @@ export class PartitionOffsets {
       const limits = { timeoutMs: ANSWER_TIMEOUT_MS };
       const partitions = [{ partition, timestamp }];
       const [offsets, now] = await Promise.all([
-        connection.ask(listOffsets, { isolationLevel: READ_COMMITTED, topics: [{ name, partitions }] }, limits),
+        connection.ask(listOffsets, { isolationLevel, topics: [{ name, partitions }] }, limits),
         connection.ask(metadata, { topics: [{ name }], allowAutoTopicCreation: false }, limits),
       ]);
       if (!now.topics[0].topicId.equals(uuid)) throw unknownTopic(name);

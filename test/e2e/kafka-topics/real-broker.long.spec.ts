@@ -10,6 +10,7 @@ import { KafkaBrokers, hasKafkaBroker } from '../../support/kafka-brokers.js';
 import { SHORT_LIVED_JAVA } from '../../support/short-life-flags.js';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { LivedTopic } from './lived-topic.js';
+import { openTransactionsTest } from './open-transactions.js';
 import { publishingTest, topicSinkConformance } from './publishing.js';
 import { topicLifeOf, type TopicLife } from './topic-life.js';
 
@@ -86,6 +87,8 @@ if (hasKafkaBroker) {
       expect(expected.length).toBeGreaterThan(100);
       expect(Object.fromEntries(entries)).toEqual(Object.fromEntries(expected));
     });
+
+    openTransactionsTest(() => address.port);
 
     test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('authenticates with %s', async (mechanism) => {
       const sasl = { mechanism, username: 'tide', password: 'line' };

@@ -10,6 +10,7 @@ import { LATEST, READ_COMMITTED, listOffsets } from '#kafka';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { runTideline } from '../../support/command-line.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
+import { openTransactionsTest } from '../kafka-topics/open-transactions.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests } from '../kafka/requests.js';
 import { callRest, keysOf, placeOf } from '../repartition/split-node.js';
@@ -229,6 +230,8 @@ describe("Kafka's consumers", () => {
     other.close();
   });
 });
+
+openTransactionsTest(() => node.kafkaPort);
 
 test("a group's lag reaches 0 before markers, an aborted tail and an open transaction", async () => {
   await ann.send('lag', { committed: 1 });

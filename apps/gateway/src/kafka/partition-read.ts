@@ -20,6 +20,8 @@ export class PartitionRead implements PageReader {
   errorCode: number = KafkaError.none;
   /** At the end of the log, this is the offset after the last record, because clients compute their lag from it. */
   highWatermark = -1;
+  /** The end with the records of open transactions, once `findOpenEnd` has found it. */
+  openEnd = -1;
   logStartOffset = -1;
   /** The next offset to read. It skips Raft's own entries. */
   next: Offset;
@@ -103,6 +105,20 @@ export class PartitionRead implements PageReader {
   readAhead(): void {
     if (this.isFull && this.next < this.highWatermark)
       this.server.pages.readAhead(this.target, this.next, this.asked.partitionMaxBytes);
+  }
+
+  /** Finds both ends as ListOffsets gives them. The stable end comes last, so that a write between the two does not look like an open one. */
+  async findOpenEnd(): Promise<void> {
+    if (this.errorCode !== KafkaError.none) return;
+    const { user, target } = this;
+    const { records, recordsEnd } = this.server.services;
+    try {
+      this.openEnd = kafkaBoundOf(await records.latestMarked(user, target, { hasOpen: true }));
+      this.highWatermark = kafkaBoundOf(await recordsEnd.withMarkers(user, target));
+    } catch (error) {
+      this.errorCode = fetchErrorNumberOf(error);
+      this.records.length = 0;
+    }
   }
 
   /** Finds the offsets of a partition for whose records there is no room. */

@@ -6,6 +6,7 @@ import {
   FrameReader,
   KafkaError,
   LATEST,
+  READ_COMMITTED,
   apiVersions,
   describeConfigs,
   fetch,
@@ -40,6 +41,8 @@ export class ScriptedPartition {
   /** If false, clients may describe the partition but not fetch from it. */
   isReadable = true;
   end = 0;
+  /** The count of records after `end` that an open transaction hides. Only ListOffsets tells of them. */
+  openRecords = 0;
 
   /** Appends records as one batch; each has an offset of its own, from `end` on unless it says otherwise. */
   append(...records: readonly Partial<KafkaRecord>[]): void {
@@ -198,14 +201,15 @@ export class ScriptedBroker {
     };
   }
 
-  private listOffsets({ topics }: RequestOf<typeof listOffsets>): Answer<typeof listOffsets> {
+  private listOffsets({ topics, isolationLevel }: RequestOf<typeof listOffsets>): Answer<typeof listOffsets> {
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partition, timestamp }) => {
           const found = this.topics.get(name)?.partitions[partition];
           if (found === undefined) return { partition, errorCode: KafkaError.unknownTopicOrPartition };
-          const offset = timestamp === LATEST ? found.end : timestamp === EARLIEST ? found.logStart : -1;
+          const end = found.end + (isolationLevel === READ_COMMITTED ? 0 : found.openRecords);
+          const offset = timestamp === LATEST ? end : timestamp === EARLIEST ? found.logStart : -1;
           return { partition, errorCode: KafkaError.none, offset, leaderEpoch: found.leaderEpoch };
         }),
       })),

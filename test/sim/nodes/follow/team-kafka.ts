@@ -1,4 +1,5 @@
 import type { AppendResult, LogExtent, LogTopic, TailChunk, TailOptions, Target, TopicSource } from '#command-log';
+import { phraseOfTransaction, type PartitionEnd } from '#command-log';
 import { TidelineError, VIEW_DEFAULTS, asGroupId, asLogTime, asOffset, asTerm, pause, unknownTopic } from '#kernel';
 import type { Offset, Scheduler } from '#kernel';
 import { ControlKind, decodeRecords, encodeBatch, encodeControlBatch, stampBatch, type RecordInput } from '#wire';
@@ -169,6 +170,10 @@ export class TeamSource implements TopicSource {
 
   async retentionMsOf(): Promise<number | null> {
     return this.kafka.retentionMs;
+  }
+
+  async openTransactionOf({ partition }: Target, { stable }: Pick<PartitionEnd, 'stable'>): Promise<string> {
+    return phraseOfTransaction(partition, { offset: stable });
   }
 
   problemOf(): null {

@@ -1,4 +1,4 @@
-import { fetch, type RequestOf } from '#kafka';
+import { READ_COMMITTED, fetch, type RequestOf } from '#kafka';
 import type { Target } from '#command-log';
 import { KafkaError } from '../errors.js';
 import { HELD_CHECK_MS } from '../held-fetches.js';
@@ -32,6 +32,7 @@ export const fetchHandler = handler({
       if (isAnswer || leftMs <= 0 || call.server.services.streams.isClosed) break;
       await waitForRecords(all, leftMs, call);
     }
+    if (asksForEnds(request)) await Promise.all(all.map((read) => read.findOpenEnd()));
     call.client.fetchedBytes = 0;
     // The answer is sent first, so that the consumer works on it meanwhile.
     if (all.some(({ isFull }) => isFull)) scheduler.defer(() => all.forEach((read) => read.readAhead()));
@@ -42,7 +43,7 @@ export const fetchHandler = handler({
         partitions: partitions.map((read, i) => ({
           partition: asked.partitions[i].partition,
           errorCode: read.errorCode,
-          highWatermark: read.highWatermark,
+          highWatermark: Math.max(read.highWatermark, read.openEnd),
           lastStableOffset: read.highWatermark,
           logStartOffset: kafkaBoundOf(read.logStartOffset),
           records: read.records,
@@ -51,6 +52,13 @@ export const fetchHandler = handler({
     };
   },
 });
+
+/**
+ * Whether the answer's high watermark counts open records. That takes a barrier for each partition, which the polls of consumers are spared.
+ * A `read_uncommitted` consumer gets no open records here, so it must not be told of an end that it cannot reach.
+ */
+const asksForEnds = ({ isolationLevel, minBytes, maxWaitMs }: FetchRequest): boolean =>
+  isolationLevel === READ_COMMITTED && minBytes <= 0 && maxWaitMs <= 0;
 
 /** From this version on topics are named by their ids. */
 const TOPIC_IDS_SINCE = 13;
