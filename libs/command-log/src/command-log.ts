@@ -65,9 +65,17 @@ export interface SharedTopic {
 /**
  * What a shared topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
  * whose key is JSON without a schema, any change of a table, or a timestamp ahead of the clock, after which nodes have different log times.
+ * They also show whether the keys and the values have schemas of a registry, or are binary data that only looks so.
  * A log learns this only from the records that it reads, so snapshots keep it.
  */
-export type SharedFinding = 'misplaced-keys' | 'decoded' | 'bare-keys' | 'changes' | 'early-times';
+export type SharedFinding =
+  | 'misplaced-keys'
+  | 'decoded'
+  | 'bare-keys'
+  | 'changes'
+  | 'early-times'
+  | `${'key' | 'value'}-schemas`
+  | `binary-${'key' | 'value'}s`;
 
 export interface TailOptions {
   readonly creditBytes?: number;

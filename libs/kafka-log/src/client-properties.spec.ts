@@ -135,3 +135,12 @@ test('a certificate on continued lines gets its line ends back, for brokers and 
     tls: { ca: pem },
   });
 });
+
+test('lost schemas are ids, GUIDs or subjects, and anything else is refused', () => {
+  const lostOf = (text: string) =>
+    new ClientProperties(write('client.properties', `schema.registry.url=https://a\ntideline.lost.schemas=${text}`))
+      .registry!.lost;
+  const names = ['17', '00000000-0000-0000-0000-000000000007', 'shop.orders-key'];
+  expect(lostOf(names.join(', '))).toEqual(names);
+  expect(() => lostOf('17 18')).toThrow('has "17 18", but takes ids');
+});

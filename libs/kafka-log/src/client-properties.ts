@@ -4,7 +4,7 @@ import { unescape } from 'node:querystring';
 import { TidelineError, systemClock, systemScheduler, textOfFile } from '#kernel';
 import { BearerTokens } from './bearer-tokens.js';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
-import type { RegistryAccess } from './schemas/schema-registry.js';
+import { LOST_SCHEMAS, type RegistryAccess } from './schemas/schema-registry.js';
 import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
 import { TokenEndpoint } from './token-endpoint.js';
 import { TokenModule } from './token-module.js';
@@ -22,6 +22,7 @@ const OAUTH = 'sasl.oauthbearer.';
  *     sasl.oauthbearer.token.endpoint.url, .client.credentials.client.id and .secret, .scope, .header.urlencode
  *     sasl.jaas.config with clientId, clientSecret, scope, extension_NAME, and ssl.* for the token server
  *     librdkafka's sasl.mechanisms · sasl.oauthbearer.client.id, .client.secret and .extensions
+ *     Tideline's own tideline.lost.schemas
  *
  * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
@@ -68,7 +69,25 @@ export class ClientProperties {
     const { username, password } = urls[0];
     const loginOfUrl = username === '' && password === '' ? null : unescape(`${username}:${password}`);
     const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info') || loginOfUrl;
-    return { urls: urls.map(({ origin, pathname }) => origin + pathname), login, tls: this.tls('schema.registry.') };
+    const lost = this.lostSchemas();
+    return {
+      urls: urls.map(({ origin, pathname }) => origin + pathname),
+      login,
+      tls: this.tls('schema.registry.'),
+      ...(lost.length > 0 && { lost }),
+    };
+  }
+
+  private lostSchemas(): string[] {
+    const names = this.get(LOST_SCHEMAS)
+      .split(/\s*,\s*/)
+      .filter(Boolean);
+    const wrong = names.find((name) => !/^([1-9]\d*|[\da-f-]{36}|[\w.-]+-(key|value))$/.test(name));
+    if (wrong === undefined) return names;
+    throw this.reject(
+      LOST_SCHEMAS,
+      `has "${wrong}", but takes ids, GUIDs, TOPIC-key and TOPIC-value, with commas between them`,
+    );
   }
 
   private seeds(): BrokerAddress[] {

@@ -8,6 +8,7 @@ import { KafkaError, listOffsets } from '#kafka';
 import { asOffset, systemClock, systemScheduler, type Clock, type Offset } from '#kernel';
 import { batchIsControl, decodeRecords, encodeBatch, forEachBatch } from '#wire';
 import { KafkaCommandLog, type KafkaCommandLogOptions } from './kafka-command-log.js';
+import { KafkaTopicSource } from './kafka-topic-source.js';
 import { ScriptedBroker } from './testing/index.js';
 
 let broker: ScriptedBroker;
@@ -258,7 +259,7 @@ test('a silent registry holds up only its topic, whose reader learns the lag, an
   waiting[0].writeHead(429, { 'retry-after': '30' }).end('{}');
   while (log.problems.length === 0) await nextTurn();
   expect(reports).toEqual([
-    'partition 0 of topic typed cannot be read: the schema registry does not give schemas/ids/1: status 429',
+    `partition 0 of topic typed cannot be read: the schema registry at ${registry.urls[0]} does not give schemas/ids/1: status 429`,
   ]);
   expect(log.problems).toEqual(reports);
 });
@@ -277,4 +278,39 @@ test('every tail of a quiet partition gets its turn', async () => {
   broker.changed();
   while (tails.some((values) => values.length < 2)) await nextTurn();
   expect(tails).toEqual(tails.map(() => ['a', 'b']));
+});
+
+test('a tail reports a missing schema, and goes on by itself with the log times that it would have had', async () => {
+  let status = 404;
+  const server = createServer((_, response) => response.writeHead(status).end(JSON.stringify({ schema: '"int"' })));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  cleanups.push(async () => void server.close().closeAllConnections());
+  const [partition] = broker.create('orders', 1);
+  partition.append({ value: Buffer.from('a'), timestamp: 1_000 });
+  partition.append({ value: Buffer.from([0, 0, 0, 0, 2, 14]), timestamp: 2_000 });
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const log = open('orders', systemClock, { registry: { urls: [url], login: null, tls: {} } });
+  const read = firstValueFrom(log.tail(ORDERS, asOffset(1)).pipe(first(({ nextOffset }) => nextOffset > 1)));
+  while (log.problems.length === 0) await nextTurn();
+  expect(log.problems[0]).toContain(`${url} does not have schema 2`);
+  status = 200;
+  const { batches } = await read;
+  expect([valuesOf(batches), decodeRecords(batches)[0].logTime, log.problems]).toEqual([['a', '7'], 1_000, []]);
+});
+
+test('a follower that is over its quota still sees an open transaction', async () => {
+  const [partition] = broker.create('orders', 1);
+  partition.append(record('a'));
+  partition.openRecords = 2;
+  const access = { seeds: [broker.address], tls: null, sasl: null };
+  const source = new KafkaTopicSource({
+    access,
+    topics: ['orders'],
+    isWritable: false,
+    clock: systemClock,
+    scheduler: systemScheduler,
+  });
+  cleanups.push(() => source.close());
+  broker.throttleTimesMs.push(1);
+  expect((await source.ends('orders')).ends).toMatchObject([{ stable: 1, written: 3 }]);
 });

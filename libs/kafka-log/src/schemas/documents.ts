@@ -1,10 +1,9 @@
-import type { SharedFinding } from '#command-log';
 import type { KafkaRecord } from '#kafka';
-import { exactJson, exactText, scalarText, type Clock } from '#kernel';
+import { exactJson, exactText, scalarText } from '#kernel';
 import { ConnectPayloads } from './connect-json.js';
 import { isChange, isObject, objectIn, rowOf, unchangedColumnsOf, type Change } from './debezium.js';
 import type { SchemaRegistry } from './schema-registry.js';
-import { SubjectSchemas } from './subject-schemas.js';
+import { SubjectSchemas, type SchemaName, type SubjectOptions } from './subject-schemas.js';
 
 /**
  * Confluent's serializers name a schema in front of the bytes that it describes, or in a header. Protobuf's message indexes follow the name.
@@ -13,6 +12,10 @@ import { SubjectSchemas } from './subject-schemas.js';
  */
 const ID_BYTES = 5;
 const GUID_BYTES = 17;
+/** A Long, a Double and a UUID have these lengths, and may begin with a zero byte. */
+const NUMBER_BYTES: readonly number[] = [8, 16];
+/** Registries count their ids up from small numbers, whereas nearly all random bytes give a higher one than this. */
+const LIKELY_ID_MAX = 2 ** 24;
 export const SCHEMA_HEADERS = { key: '__key_schema_id', value: '__value_schema_id' } as const;
 
 export interface ReadRecord {
@@ -34,12 +37,9 @@ export interface Warning {
   readonly detail: string;
 }
 
-export interface DocumentsOptions {
-  readonly topic: string;
+export interface DocumentsOptions extends SubjectOptions {
   /** Null: there is no schema registry. */
   readonly registry: SchemaRegistry | null;
-  readonly clock: Clock;
-  readonly findings: { has(finding: SharedFinding): boolean; add(finding: SharedFinding): void };
 }
 
 /**
@@ -61,9 +61,9 @@ export class Documents {
 
   /** Loads the schemas that `read` needs for the record. Returns null if they are there. The promise rejects with `not-ready`. */
   prepare(record: KafkaRecord): Promise<unknown> | null {
-    const key = this.keys.prepare(record);
+    // A producer registers the key's schema first, so a registry that has caught up with the value's has both.
     const value = this.values.prepare(record);
-    return key === null && value === null ? null : Promise.all([key, value]);
+    return value === null ? this.keys.prepare(record) : value.then(() => this.keys.prepare(record));
   }
 
   read(record: KafkaRecord): ReadRecord {
@@ -97,14 +97,14 @@ class Side {
 
   constructor(
     private readonly name: 'key' | 'value',
-    { topic, registry, clock }: DocumentsOptions,
+    options: DocumentsOptions,
   ) {
-    this.schemas = registry && new SubjectSchemas(registry, `${topic}-${name}`, clock);
+    this.schemas = options.registry && new SubjectSchemas(options.registry, name, options);
   }
 
   prepare(record: KafkaRecord): Promise<void> | null {
     const framed = this.framedIn(record);
-    return framed && this.schemas!.load(framed.path);
+    return framed && this.schemas!.load(framed);
   }
 
   read(record: KafkaRecord): Decoded {
@@ -113,13 +113,11 @@ class Side {
     const stays = (reason: string): Decoded => ({
       warning: { kind: `${this.name}s are not decoded`, detail: `schemas/${framed.path}: ${reason}` },
     });
-    const decode = this.schemas!.decoder(framed.path);
-    if (decode === null) {
-      const isBinaryKey = this.name === 'key' && !this.schemas!.hasSchemas;
-      return isBinaryKey ? {} : stays('the registry does not have it');
-    }
     try {
-      return { document: decode(framed.bytes) };
+      const document = this.schemas!.decode(framed, framed.bytes);
+      if (document !== undefined) return { document };
+      const isBinaryKey = this.name === 'key' && framed.sign === 'lookalike' && !this.schemas!.hasSchemas;
+      return isBinaryKey ? {} : stays('the registry does not have it');
     } catch (error) {
       return stays((error as Error).message);
     }
@@ -131,7 +129,7 @@ class Side {
     const header = record.headers.findLast(({ name }) => name === SCHEMA_HEADERS[this.name])?.value;
     if (!header) return byId(bytes);
     const named = byGuid(header) ?? byId(header);
-    return named && { path: named.path, bytes: Buffer.concat([named.bytes, bytes]) };
+    return named && { path: named.path, sign: 'header', bytes: Buffer.concat([named.bytes, bytes]) };
   }
 
   /** Returns undefined unless the bytes are Kafka Connect's JSON. */
@@ -150,20 +148,20 @@ class Side {
 }
 
 /** Bytes with the path of their schema in the registry. */
-interface Framed {
-  readonly path: string;
+interface Framed extends SchemaName {
   readonly bytes: Buffer;
 }
 
 const byId = (bytes: Buffer): Framed | null => {
   const id = bytes.length >= ID_BYTES && bytes[0] === 0 ? bytes.readInt32BE(1) : 0;
-  return id > 0 ? { path: `ids/${id}`, bytes: bytes.subarray(ID_BYTES) } : null;
+  const sign = id > LIKELY_ID_MAX || NUMBER_BYTES.includes(bytes.length) ? 'lookalike' : 'prefix';
+  return id > 0 ? { path: `ids/${id}`, sign, bytes: bytes.subarray(ID_BYTES) } : null;
 };
 
 const byGuid = (bytes: Buffer): Framed | null => {
   if (bytes.length < GUID_BYTES || bytes[0] !== 1) return null;
   const guid = bytes.toString('hex', 1, GUID_BYTES).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
-  return { path: `guids/${guid}`, bytes: bytes.subarray(GUID_BYTES) };
+  return { path: `guids/${guid}`, sign: 'header', bytes: bytes.subarray(GUID_BYTES) };
 };
 
 /** How Kafka Connect's JSON begins, with schemas and without them. */

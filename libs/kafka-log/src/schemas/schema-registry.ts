@@ -9,6 +9,9 @@ const TIMEOUT_MS = 5_000;
 /** Limit on one schema's direct and indirect references. */
 const IMPORTS_MAX = 1_000;
 const REDIRECTS_MAX = 5;
+const REFUSALS: readonly unknown[] = [401, 403];
+/** The setting of the properties file that gives `RegistryAccess.lost`. */
+export const LOST_SCHEMAS = 'tideline.lost.schemas';
 
 export interface RegistryAccess {
   /** Addresses of one registry, which are tried in turn. */
@@ -17,12 +20,16 @@ export interface RegistryAccess {
   readonly login: string | null;
   /** Settings for https. */
   readonly tls: ConnectionOptions;
+  /** The ids, GUIDs and subjects whose records do not wait for a schema that the registry lacks. */
+  readonly lost?: readonly string[];
 }
 
 export interface SchemaWithImports {
   readonly schema: RegisteredSchema;
   /** The referenced schemas, each after its own references. */
-  readonly imports: readonly string[];
+  readonly imports: string[];
+  /** Phrases that name the referenced schemas which the registry lacks. */
+  readonly missing: string[];
 }
 
 /** A client of Confluent's schema registry API. It keeps no schemas. */
@@ -32,6 +39,20 @@ export class SchemaRegistry {
 
   constructor(private readonly access: RegistryAccess) {}
 
+  /** The address that answered last. It has no login in it. */
+  get url(): string {
+    return this.access.urls[this.preferred];
+  }
+
+  isLost(name: string): boolean {
+    return this.access.lost?.includes(name) === true;
+  }
+
+  /** Resolves with false also if the login may not read the subject, since decoding does not need that right. It rejects as `find` does. */
+  async hasSubject(subject: string): Promise<boolean> {
+    return (await this.ask(`subjects/${encodeURIComponent(subject)}/versions/latest`, { mayRefuse: true })) !== null;
+  }
+
   /**
    * `path` is `ids/ID` or `guids/GUID`. Returns null if the registry has no such schema, in its default context or in one with the subject.
    * @throws (rejects) TidelineError `not-ready`, with the detail `retryAfterMs` if the registry has named a time
@@ -40,26 +61,32 @@ export class SchemaRegistry {
     const schema =
       (await this.ask(`schemas/${path}`)) ?? (await this.ask(`schemas/${path}?subject=${encodeURIComponent(subject)}`));
     if (schema === null) return null;
-    const imports: string[] = [];
-    await this.addImports(schema, imports, new Set());
-    return { schema, imports };
+    const found: SchemaWithImports = { schema, imports: [], missing: [] };
+    await this.addImports(schema, found, new Set());
+    return found;
   }
 
-  private async addImports({ references }: RegisteredSchema, imports: string[], seen: Set<string>): Promise<void> {
+  private async addImports(
+    { references }: RegisteredSchema,
+    found: SchemaWithImports,
+    seen: Set<string>,
+  ): Promise<void> {
     for (const { subject, version } of references ?? []) {
       // Records outlive the soft deletion of a version that their schema refers to.
       const path = `subjects/${encodeURIComponent(subject)}/versions/${version}?deleted=true`;
       if (seen.has(path) || seen.size >= IMPORTS_MAX) continue;
       seen.add(path);
       const imported = await this.ask(path);
-      if (imported === null) continue;
-      await this.addImports(imported, imports, seen);
-      imports.push(imported.schema);
+      if (imported === null) found.missing.push(`version ${version} of subject ${subject}`);
+      else {
+        await this.addImports(imported, found, seen);
+        found.imports.push(imported.schema);
+      }
     }
   }
 
-  /** Returns null for status 404. */
-  private async ask(path: string): Promise<RegisteredSchema | null> {
+  /** Returns null for status 404, and for a refusal if the registry `mayRefuse`. */
+  private async ask(path: string, { mayRefuse = false } = {}): Promise<RegisteredSchema | null> {
     const { urls } = this.access;
     let reason = '';
     let retryAfterMs = 0;
@@ -69,6 +96,10 @@ export class SchemaRegistry {
         const answer = await this.get(new URL(`${urls[index].replace(/\/$/, '')}/${path}`), signal);
         const body = await text(answer);
         retryAfterMs = 1000 * Number(answer.headers['retry-after']) || 0;
+        if (REFUSALS.includes(answer.statusCode)) {
+          if (mayRefuse) return null;
+          throw new Error(`status ${answer.statusCode}. Check the login in basic.auth.user.info, and its rights`);
+        }
         if (answer.statusCode !== 200 && answer.statusCode !== 404) throw new Error(`status ${answer.statusCode}`);
         // A 404 that is no JSON comes from a proxy or a wrong URL, and says nothing about the schema.
         if (!body.trimStart().startsWith('{')) throw new Error(`status ${answer.statusCode} without JSON`);
@@ -78,7 +109,7 @@ export class SchemaRegistry {
         reason = signal.aborted ? `no answer within ${TIMEOUT_MS} ms` : (error as Error).message;
       }
     }
-    const message = `the schema registry does not give ${path}: ${reason}`;
+    const message = `the schema registry at ${urls.join(', ')} does not give ${path}: ${reason}`;
     throw new TidelineError('not-ready', message, { details: { retryAfterMs } });
   }
 
