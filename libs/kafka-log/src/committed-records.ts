@@ -20,6 +20,7 @@ import {
   encodeControlBatch,
   encodeOp,
   stampBatch,
+  storedHeaders,
   type BatchMemory,
   type RecordHeader,
   type RecordInput,
@@ -266,7 +267,7 @@ const recordOf = ({ headers, timestamp }: KafkaRecord, read: ReadRecord): Record
   const { key, value, isDocument, isTruncation, unchanged } = read;
   const type = headers.find(({ name }) => name === TYPE_HEADER)?.value?.toString();
   const dropped = isDocument ? NOT_COPIED_TO_DOCUMENTS : NOT_COPIED;
-  const shown = headers.filter(({ name }) => !dropped.includes(name)).map(headerOf);
+  const shown = storedHeaders(headers.filter(({ name }) => !dropped.includes(name)));
   if (isDocument) shown.push(JSON_HEADER);
   if (unchanged !== undefined) shown.push({ name: UNCHANGED_HEADER, value: Buffer.from(JSON.stringify(unchanged)) });
   return {
@@ -278,8 +279,3 @@ const recordOf = ({ headers, timestamp }: KafkaRecord, read: ReadRecord): Record
     ...(isTruncation === true && { op: CLEAR_OP }),
   };
 };
-
-const headerOf = ({ name, value }: { readonly name: string; readonly value: Buffer | null }): RecordHeader => ({
-  name,
-  value: value ?? NO_BYTES,
-});

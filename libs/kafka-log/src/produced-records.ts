@@ -1,6 +1,6 @@
 import type { KafkaRecord } from '#kafka';
 import { checkSharedRecord, rejectOnSharedTopic } from '#command-log';
-import { USER_HEADER, batchSessionHigh, checkBatch, decodeRecords, type LogRecord } from '#wire';
+import { batchSessionHigh, checkBatch, decodeRecords, nullableHeaders, type LogRecord } from '#wire';
 import { TYPE_HEADER } from './committed-records.js';
 
 /**
@@ -16,9 +16,7 @@ export const plainRecordsOf = (batch: Buffer): KafkaRecord[] => {
 const plainRecordOf = (record: LogRecord, index: number): KafkaRecord => {
   checkSharedRecord(record);
   const { key, value, headers, timestamp, type } = record;
-  const shown = headers
-    .filter(({ name }) => name !== USER_HEADER)
-    .map((header) => ({ name: header.name, value: Buffer.from(header.value) }));
+  const shown = nullableHeaders(headers);
   if (type !== undefined) shown.push({ name: TYPE_HEADER, value: Buffer.from(type) });
   return { offset: index, timestamp, key, value, headers: shown };
 };

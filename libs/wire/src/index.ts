@@ -109,3 +109,4 @@ export * from './outage-records.js';
 export * from './time-batches.js';
 export * from './transaction-batches.js';
 export * from './transaction-table.js';
+export * from './null-headers.js';

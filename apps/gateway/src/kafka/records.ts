@@ -1,28 +1,26 @@
 import { TidelineError, wordsOf } from '#kernel';
 import type { BatchWriter, HeaderRanges, KafkaHeader, KafkaRecord, RangeSource } from '#kafka';
 import {
+  NULLS_HEADER,
   OP_HEADER,
   RecordAttribute,
   TTL_MS_MAX,
   USER_HEADER,
   asEvent,
   decodeOp,
+  nullableHeaders,
+  storedHeaders,
   type LogRecord,
   type RecordCursor,
-  type RecordHeader,
   type RecordInput,
 } from '#wire';
 
 /*
  * Converts between Kafka's records and Tideline's. Both have key, value, headers and timestamp. Tideline's other fields become headers:
  * `tideline-ttl` (time to live in ms), `tideline-type` (event type), and, only towards Kafka's clients, `tideline-op` (name of a command).
- *
- * A header of Kafka may have no value. It is stored with an empty one, and a last header `tideline-null-headers` lists the positions of
- * such headers, such as `0,2`. The header that names the writer does not count.
  */
 const TTL_HEADER = 'tideline-ttl';
 const TYPE_HEADER = 'tideline-type';
-const NULLS_HEADER = 'tideline-null-headers';
 const OWN_HEADERS: ReadonlySet<string> = new Set([TTL_HEADER, TYPE_HEADER, NULLS_HEADER, USER_HEADER]);
 
 const NO_BYTES = Buffer.alloc(0);
@@ -42,26 +40,10 @@ export const fromKafka = ({ key, value, headers, timestamp }: KafkaRecord): Reco
   };
 };
 
-const storedHeaders = (headers: readonly KafkaHeader[]): readonly RecordHeader[] => {
-  const stored = headers.map(({ name, value }) => ({ name, value: value ?? NO_BYTES }));
-  const nulls = headers.flatMap(({ value }, position) => (value === null ? [position] : []));
-  return nulls.length === 0 ? stored : [...stored, { name: NULLS_HEADER, value: Buffer.from(nulls.join(',')) }];
-};
-
 const ttlOf = ({ value }: KafkaHeader): number => {
   const ttlMs = Number(value?.toString());
   if (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX) return ttlMs;
   throw new TidelineError('bad-request', `the header ${TTL_HEADER} is a whole number of milliseconds, at least 1`);
-};
-
-const shownHeaders = (headers: readonly RecordHeader[]): KafkaHeader[] => {
-  const shown = headers.filter(({ name }) => name !== USER_HEADER && name !== NULLS_HEADER) as KafkaHeader[];
-  const nulls = headers.find(({ name }) => name === NULLS_HEADER);
-  if (nulls === undefined) return shown;
-  const positions = new Set(Buffer.from(nulls.value).toString().split(',').map(Number));
-  return shown.map((header, i) =>
-    positions.has(i) && header.value!.length === 0 ? { ...header, value: null } : header,
-  );
 };
 
 const USER_NAME = Buffer.from(USER_HEADER);
@@ -120,7 +102,7 @@ export const addShown = (
 
 export const toKafka = (record: LogRecord): KafkaRecord => {
   const { offset, timestamp, key, value, headers, ttlMs, type, op } = asEvent(record);
-  const shown = shownHeaders(headers);
+  const shown = nullableHeaders(headers);
   if (ttlMs !== undefined) shown.push({ name: TTL_HEADER, value: Buffer.from(String(ttlMs)) });
   if (type !== undefined) shown.push({ name: TYPE_HEADER, value: Buffer.from(type) });
   if (op === undefined) return { offset, timestamp, key, value, headers: shown };
