@@ -6,6 +6,7 @@ import type { Platform, TidelineOptions } from '#platform';
 export interface KafkaAccess {
   readonly access: BrokerAccess;
   readonly registry: ClientProperties['registry'];
+  readonly compressionWarning: string | null;
 }
 
 /** The access of each node in this process. All parts of a node share it, and so its tokens. */
@@ -15,6 +16,12 @@ const accesses = new WeakMap<TidelineOptions, KafkaAccess>();
 export const kafkaAccessOf = (options: TidelineOptions): KafkaAccess => {
   if (!accesses.has(options)) accesses.set(options, readAccess(options));
   return accesses.get(options)!;
+};
+
+/** Warns if the node writes to Kafka without the compression that it was asked for. Call it once the node's logger is set. */
+export const warnOfCompression = (options: TidelineOptions): void => {
+  const warning = accesses.get(options)?.compressionWarning;
+  if (warning && (options.kafkaWrite || options.kafkaPublish.length > 0)) new Logger('Kafka').warn(warning);
 };
 
 /** Ends the node's source of tokens, if it has one. */
@@ -36,5 +43,6 @@ const readAccess = ({ kafka, kafkaConfig, kafkaToken }: TidelineOptions): KafkaA
   return {
     access: properties?.access(kafka, kafkaToken) ?? { seeds: kafka, tls: null, sasl: null },
     registry: properties?.registry ?? null,
+    compressionWarning: properties?.compressionWarning ?? null,
   };
 };

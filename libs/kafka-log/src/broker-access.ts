@@ -1,4 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
+import type { CodecName } from '#kafka';
 import type { SaslAccount } from './sasl-client.js';
 
 export interface BrokerAddress {
@@ -14,4 +15,6 @@ export interface BrokerAccess {
   readonly tls: ConnectionOptions | null;
   /** Null: no SASL authentication. */
   readonly sasl: SaslAccount | null;
+  /** The codec of the batches that this node writes; by default none. */
+  readonly codec?: CodecName | undefined;
 }

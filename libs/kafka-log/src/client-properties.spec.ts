@@ -144,3 +144,12 @@ test('lost schemas are ids, GUIDs or subjects, and anything else is refused', ()
   expect(lostOf(names.join(', '))).toEqual(names);
   expect(() => lostOf('17 18')).toThrow('has "17 18", but takes ids');
 });
+
+test('compression.type chooses the codec, and one that cannot be written gives a warning and no error', () => {
+  const [known, unknown, absent] = ['compression.type=LZ4', 'compression.type=brotli', ''].map(
+    (line) => new ClientProperties(write('client.properties', `bootstrap.servers=127.0.0.1:1\n${line}`)),
+  );
+  expect([known.access([]).codec, known.compressionWarning, absent.compressionWarning]).toEqual(['lz4', null, null]);
+  expect(unknown.access([]).codec).toBeUndefined();
+  expect(unknown.compressionWarning).toMatch(/is brotli, .* uncompressed. Choose one of none, gzip, snappy, lz4/);
+});

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { unescape } from 'node:querystring';
+import { WRITTEN_CODECS, type CodecName } from '#kafka';
 import { TidelineError, systemClock, systemScheduler, textOfFile } from '#kernel';
 import { BearerTokens } from './bearer-tokens.js';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
@@ -14,7 +15,7 @@ const JAAS = 'sasl.jaas.config: ';
 const OAUTH = 'sasl.oauthbearer.';
 
 /**
- * The properties file of Java's clients, of which these connection settings are read:
+ * The properties file of Java's clients, of which these settings are read:
  *
  *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password
  *     ssl.truststore.location or .certificates · ssl.keystore.location, or .certificate.chain and .key · ssl.key.password, all in PEM
@@ -23,6 +24,7 @@ const OAUTH = 'sasl.oauthbearer.';
  *     sasl.jaas.config with clientId, clientSecret, scope, extension_NAME, and ssl.* for the token server
  *     librdkafka's sasl.mechanisms · sasl.oauthbearer.client.id, .client.secret and .extensions
  *     Tideline's own tideline.lost.schemas
+ *     compression.type, or librdkafka's compression.codec
  *
  * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
@@ -55,7 +57,24 @@ export class ClientProperties {
       seeds: seeds.length > 0 ? seeds : this.seeds(),
       tls: protocol.endsWith('SSL') ? this.tls('') : null,
       sasl: protocol.startsWith('SASL') ? this.account(tokenFile) : null,
+      codec: this.codec,
     };
+  }
+
+  /** Says why the file's compression is not used, or is null. Kafka takes uncompressed batches too, so this is no error. */
+  get compressionWarning(): string | null {
+    const { compression, codec, file } = this;
+    if (compression === '' || codec !== undefined) return null;
+    const why = compression === 'zstd' ? 'needs Node 22.15 or later' : 'is not a codec';
+    return `compression.type in ${file} is ${compression}, which ${why}, so records go to Kafka uncompressed. Choose one of ${WRITTEN_CODECS.join(', ')}`;
+  }
+
+  private get compression(): string {
+    return (this.get('compression.type') || this.get('compression.codec')).toLowerCase();
+  }
+
+  private get codec(): CodecName | undefined {
+    return WRITTEN_CODECS.find((name) => name === this.compression);
   }
 
   /** Null: there is no schema registry. */

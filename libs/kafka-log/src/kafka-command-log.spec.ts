@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { first, firstValueFrom, take, tap, toArray } from 'rxjs';
 import type { LogTopic, TailChunk } from '#command-log';
-import { KafkaError, listOffsets } from '#kafka';
+import { KafkaError, listOffsets, readBatches, recordsOf } from '#kafka';
 import { asOffset, systemClock, systemScheduler, type Clock, type Offset } from '#kernel';
 import { batchIsControl, decodeRecords, encodeBatch, forEachBatch } from '#wire';
 import { KafkaCommandLog, type KafkaCommandLogOptions } from './kafka-command-log.js';
@@ -226,6 +226,22 @@ test('a write that a deposed leader leaves in doubt is sent again and is in the 
   );
   expect(written.map(({ firstOffset }) => firstOffset)).toEqual([1, 2]);
   expect(await readAll(log)).toEqual(['a', 'b']);
+});
+
+test('a record that is read and written again keeps its null header, and is compressed as the access says', async () => {
+  const [partition] = broker.create('orders', 1);
+  const headers = [
+    { name: 'empty', value: Buffer.alloc(0) },
+    { name: 'null', value: null },
+  ];
+  partition.append({ ...record('a'.repeat(500)), headers });
+  const access = { seeds: [broker.address], tls: null, sasl: null, codec: 'lz4' } as const;
+  const log = open('orders', systemClock, { isWritable: true, access });
+  const [read] = decodeRecords((await log.fetch(ORDERS, asOffset(1), { maxBytes: 1000, maxWaitMs: 0 })).batches);
+  await log.append(ORDERS, encodeBatch([read], { createTime: 1 }));
+  const [written] = readBatches(partition.batches[1].bytes);
+  expect(written.codec).toBe('lz4');
+  expect(await recordsOf(written)).toMatchObject([{ value: read.value, headers }]);
 });
 
 test('a throttled page is asked for again, and refused as overloaded if the wait is long', async () => {

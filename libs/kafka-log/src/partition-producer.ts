@@ -1,5 +1,5 @@
 import type { AppendResult, Target } from '#command-log';
-import { KafkaError, initProducerId, produce, writeBatch, type KafkaRecord } from '#kafka';
+import { KafkaError, compressBatch, initProducerId, produce, writeBatch, type KafkaRecord } from '#kafka';
 import {
   ConcurrencyLimit,
   TidelineError,
@@ -10,6 +10,7 @@ import {
   type ErrorCode,
   type Scheduler,
 } from '#kernel';
+import type { BrokerAccess } from './broker-access.js';
 import type { BrokerConnection } from './broker-connection.js';
 import { errorOfPartition, nameOf, type Brokers } from './brokers.js';
 import { offsetOfKafka } from './committed-records.js';
@@ -47,6 +48,7 @@ interface Identity {
 }
 
 export interface ProducerParts {
+  readonly access: BrokerAccess;
   readonly brokers: Brokers;
   readonly topics: Topics;
   readonly clock: Clock;
@@ -107,7 +109,8 @@ export class PartitionProducer {
     timeoutMs: number,
   ): Promise<AppendResult> {
     const { topic: name, partition: index } = this.target;
-    const partitions = [{ index, records: writeBatch({ records, ...identity }) }];
+    const batch = await compressBatch(writeBatch({ records, ...identity }), this.parts.access.codec);
+    const partitions = [{ index, records: batch }];
     const request = { acks: ALL_IN_SYNC, timeoutMs, topics: [{ name, partitions }] };
     const answer = await connection.ask(produce, request, { timeoutMs });
     const [{ errorCode, baseOffset, logAppendTimeMs, errorMessage }] = answer.topics[0].partitions;

@@ -36,6 +36,7 @@ export const KafkaError = {
   invalidReplicationFactor: 38,
   invalidReplicaAssignment: 39,
   invalidConfig: 40,
+  notController: 41,
   invalidRequest: 42,
   policyViolation: 44,
   outOfOrderSequence: 45,

@@ -10,13 +10,13 @@ export {
   type HeaderRanges,
   type RangeSource,
 } from './records/batch-writer.js';
-export { openRecords, recordsOf } from './records/codecs.js';
+export { WRITTEN_CODECS, compressBatch, openRecords, recordsOf } from './records/codecs.js';
 export type { KafkaRecordCursor } from './records/record-cursor.js';
 export {
   BATCH_HEAD_BYTES,
-  gzipBatch,
   readBatches,
   type BatchProperties,
+  type CodecName,
   type KafkaBatch,
   type KafkaHeader,
   type KafkaRecord,

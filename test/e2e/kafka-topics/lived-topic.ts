@@ -6,7 +6,7 @@ import {
   createPartitions,
   createTopics,
   describeConfigs,
-  gzipBatch,
+  compressBatch,
   initProducerId,
   type KafkaRecord,
 } from '#kafka';
@@ -158,7 +158,7 @@ export class LivedTopic {
     const baseSequence = this.sequences.get(partition) ?? 0;
     const producer = isIdempotent ? { producerId: this.producerId, producerEpoch: 0, baseSequence } : {};
     const plain = batchOf(records.map(kafkaRecordOf), producer);
-    const batch = isCompressed ? await gzipBatch(plain) : plain;
+    const batch = isCompressed ? await compressBatch(plain, 'gzip') : plain;
     const { errorCode, baseOffset } = await answerOf(() => this.partitions[partition].sendBatch(batch));
     if (errorCode !== KafkaError.none) return errorCode;
     if (isIdempotent) this.sequences.set(partition, baseSequence + records.length);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import { DataSource } from 'typeorm';
-import { gzipBatch } from '#kafka';
+import { compressBatch } from '#kafka';
 import { RawKafka } from '../../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../../e2e/kafka/requests.js';
 import { startReleaseNode, type ReleaseNode } from '../../releases/release-node.js';
@@ -83,7 +83,7 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
   await rest(port, 'PATCH', '/topics/stock', { retention: { ms: null } });
   const kafka = await RawKafka.connect(port + 5);
   const packed = await TopicRequests.create(kafka, 'packed', { 'cleanup.policy': 'compact' });
-  await packed.sendBatch(await gzipBatch(batchOf([record('squeeze me '.repeat(100))])));
+  await packed.sendBatch(await compressBatch(batchOf([record('squeeze me '.repeat(100))]), 'gzip'));
   kafka.close();
   const stockBefore = await entriesOf(port, 'stock');
   const first = await backUp(port, root);

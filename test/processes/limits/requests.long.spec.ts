@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { gzipBatch, produce } from '#kafka';
+import { compressBatch, produce } from '#kafka';
 import { FrameType, gatewayServiceV1 } from '#wire';
 import { RawKafka } from '../../e2e/kafka/raw-kafka.js';
 import { batchOf, record } from '../../e2e/kafka/requests.js';
@@ -138,7 +138,7 @@ const PARTITIONS = 16;
 
   test('takes or refuses a Kafka request that unpacks to 1.5 GB, and names the limit of one partition', async () => {
     await node.rest('/v1/topics', 'POST', { name: 'packed', partitions: 100, view: { kind: 'none' } });
-    const batch = await gzipBatch(batchOf(times(15, () => record(Buffer.alloc(1_000_000)))));
+    const batch = await compressBatch(batchOf(times(15, () => record(Buffer.alloc(1_000_000)))), 'gzip');
     const answers = await produceTo(
       'packed',
       times(100, () => batch),

@@ -1,6 +1,6 @@
 import { ConcurrencyLimit, type Offset } from '#kernel';
 import type { FetchResult, Target } from '#command-log';
-import { gzipBatch } from '#kafka';
+import { compressBatch } from '#kafka';
 import { endOfMarkers } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
@@ -58,6 +58,6 @@ export class PageSource {
   }
 
   private async compressed(batch: FetchedBatch): Promise<FetchedBatch> {
-    return { ...batch, bytes: await this.compressions.take(() => gzipBatch(batch.bytes)) };
+    return { ...batch, bytes: await this.compressions.take(() => compressBatch(batch.bytes, 'gzip')) };
   }
 }

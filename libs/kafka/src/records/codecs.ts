@@ -1,9 +1,16 @@
+import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { malformed } from '../message-bytes.js';
-import type { CodecName, KafkaBatch, KafkaRecord } from './record-batch.js';
+import {
+  BATCH_HEAD_BYTES,
+  withPackedRecords,
+  type CodecName,
+  type KafkaBatch,
+  type KafkaRecord,
+} from './record-batch.js';
 import { KafkaRecordCursor } from './record-cursor.js';
-import { unpackLz4 } from './lz4.js';
-import { unpackSnappy } from './snappy.js';
+import { packLz4, unpackLz4 } from './lz4.js';
+import { packSnappy, unpackSnappy } from './snappy.js';
 import { UNPACKED_BYTES_MAX, unpacksTooLarge } from './unpacked-bytes.js';
 import { loadPlainZstd } from './zstd.js';
 
@@ -42,4 +49,27 @@ export const recordsOf = async (batch: KafkaBatch): Promise<KafkaRecord[]> => {
   const records: KafkaRecord[] = [];
   for (const cursor = await openRecords(batch); cursor.next();) records.push(cursor.record);
   return records;
+};
+
+/** Smaller batches gain too little from compression. */
+const COMPRESSED_BYTES_MIN = 200;
+const gzip = promisify(zlib.gzip);
+const { zstdCompress } = zlib as { zstdCompress?: typeof zlib.gzip };
+
+const packers: Partial<Record<CodecName, (plain: Buffer) => Buffer | Promise<Buffer>>> = {
+  none: (plain) => plain,
+  gzip: (plain) => gzip(plain, { level: 1 }),
+  snappy: packSnappy,
+  lz4: packLz4,
+  ...(zstdCompress && { zstd: promisify(zstdCompress) }),
+};
+
+/** The codecs that `compressBatch` takes. Zstandard is among them from Node 22.15 on. */
+export const WRITTEN_CODECS = Object.keys(packers) as readonly CodecName[];
+
+/** Compresses the records of an uncompressed batch. Resolves with the batch itself if that would not be shorter. */
+export const compressBatch = async (plain: Buffer, codec: CodecName = 'none'): Promise<Buffer> => {
+  if (plain.length < COMPRESSED_BYTES_MIN) return plain;
+  const records = await packers[codec]!(plain.subarray(BATCH_HEAD_BYTES));
+  return BATCH_HEAD_BYTES + records.length < plain.length ? withPackedRecords(plain, codec, records) : plain;
 };

@@ -1,4 +1,5 @@
 import { malformed } from '../message-bytes.js';
+import { MATCH_MIN, blocksOf, forEachSequence } from './matches.js';
 import { UNPACKED_BYTES_MAX, UnpackedBytes } from './unpacked-bytes.js';
 
 /**
@@ -15,7 +16,6 @@ const HAS_DICTIONARY = 1;
 const HAS_CONTENT_SIZE = 8;
 const HAS_BLOCK_CHECKSUMS = 16;
 const NOT_COMPRESSED = 2 ** 31;
-const MATCH_MIN = 4;
 const LONGER = 15;
 
 export const unpackLz4 = (frame: Buffer, bytesMax = UNPACKED_BYTES_MAX): Buffer => {
@@ -62,4 +62,31 @@ const unpackBlock = (block: Buffer, out: UnpackedBytes): void => {
     at += 2;
     out.repeat(distance, lengthFrom(token & LONGER) + MATCH_MIN);
   }
+};
+
+/** The magic number, the flags and size of independent blocks of 64 KiB, and the checksum of those two bytes. */
+const FRAME_HEAD = Buffer.from('04224d18604082', 'hex');
+const FRAME_END = Buffer.alloc(4);
+
+export const packLz4 = (plain: Buffer): Buffer =>
+  Buffer.concat([FRAME_HEAD, ...blocksOf(plain).map(packBlock), FRAME_END]);
+
+const packBlock = (block: Buffer): Buffer => {
+  const out = Buffer.allocUnsafe(2 * block.length + 16);
+  let at = 4;
+  const writeRest = (length: number): void => {
+    for (let rest = length - LONGER; rest >= 0; rest -= 255) out[at++] = Math.min(rest, 255);
+  };
+  forEachSequence(block, (start, end, distance, length) => {
+    const extra = Math.max(0, length - MATCH_MIN);
+    out[at++] = (Math.min(end - start, LONGER) << 4) | Math.min(extra, LONGER);
+    writeRest(end - start);
+    for (let i = start; i < end; i++) out[at++] = block[i];
+    if (length > 0) at = out.writeUInt16LE(distance, at);
+    writeRest(extra);
+  });
+  // Readers refuse a block that has grown beyond the frame's block size.
+  const isShorter = at - 4 < block.length;
+  out.writeUInt32LE(isShorter ? at - 4 : NOT_COMPRESSED + block.length);
+  return out.subarray(0, isShorter ? at : 4 + block.copy(out, 4));
 };

@@ -1,5 +1,3 @@
-import { promisify } from 'node:util';
-import { gzip } from 'node:zlib';
 import { malformed } from '../message-bytes.js';
 import { crc32c } from './crc32c.js';
 
@@ -157,18 +155,11 @@ export const writeBatchHead = (
   bytes.writeUInt32BE(crc32c(bytes.subarray(CHECKED_FROM)), 17);
 };
 
-/** Smaller batches gain too little from compression. */
-const COMPRESSED_BYTES_MIN = 200;
-const gzipped = promisify(gzip);
-
-/** Compresses the records of an uncompressed batch in the thread pool. Resolves with the batch itself if that would not be shorter. */
-export const gzipBatch = async (plain: Buffer): Promise<Buffer> => {
-  if (plain.length < COMPRESSED_BYTES_MIN) return plain;
-  const records = await gzipped(plain.subarray(BATCH_HEAD_BYTES), { level: 1 });
-  if (BATCH_HEAD_BYTES + records.length >= plain.length) return plain;
+/** Returns a copy of an uncompressed batch that has these compressed records in place of its own. */
+export const withPackedRecords = (plain: Buffer, codec: CodecName, records: Buffer): Buffer => {
   const bytes = Buffer.concat([plain.subarray(0, BATCH_HEAD_BYTES), records]);
   bytes.writeInt32BE(bytes.length - BYTES_BEFORE_LENGTH, LENGTH_AT);
-  bytes.writeInt16BE(bytes.readInt16BE(21) | CODECS.indexOf('gzip'), 21);
+  bytes.writeInt16BE(bytes.readInt16BE(21) | CODECS.indexOf(codec), 21);
   bytes.writeUInt32BE(crc32c(bytes.subarray(CHECKED_FROM)), 17);
   return bytes;
 };

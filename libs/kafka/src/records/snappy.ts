@@ -1,4 +1,6 @@
+import { writeVarint } from '#kernel';
 import { malformed } from '../message-bytes.js';
+import { blocksOf, forEachSequence } from './matches.js';
 import { UNPACKED_BYTES_MAX, UnpackedBytes, unpacksTooLarge } from './unpacked-bytes.js';
 
 /**
@@ -56,4 +58,29 @@ const unpackBlock = (block: Buffer, out: UnpackedBytes): void => {
     else out.repeat(little(kind === 2 ? 2 : 4), upper + 1);
   }
   if (out.length - start !== promised) throw malformed('a Snappy block of another length than it says');
+};
+
+const FRAME_VERSIONS = Buffer.from([0, 0, 0, 1, 0, 0, 0, 1]);
+const MATCH_MAX = 64;
+
+/** Writes the frames of Java's clients. */
+export const packSnappy = (plain: Buffer): Buffer =>
+  Buffer.concat([FRAMED, FRAME_VERSIONS, ...blocksOf(plain).map(packBlock)]);
+
+const packBlock = (block: Buffer): Buffer => {
+  const out = Buffer.allocUnsafe(2 * block.length + 16);
+  let at = writeVarint(out, 4, block.length);
+  forEachSequence(block, (start, end, distance, length) => {
+    if (end - start > LONG_LITERALS) {
+      out[at] = (LONG_LITERALS + 1) << 2;
+      at = out.writeUInt16LE(end - start - 1, at + 1);
+    } else if (end > start) out[at++] = (end - start - 1) << 2;
+    for (let i = start; i < end; i++) out[at++] = block[i];
+    for (let rest = length; rest > 0; rest -= MATCH_MAX) {
+      out[at] = ((Math.min(rest, MATCH_MAX) - 1) << 2) | 2;
+      at = out.writeUInt16LE(distance, at + 1);
+    }
+  });
+  out.writeUInt32BE(at - 4);
+  return out.subarray(0, at);
 };
