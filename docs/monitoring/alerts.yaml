@@ -26,7 +26,7 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-stopped|slot-large"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-(stopped|skipped|throttled)|slot-large"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -200,7 +200,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
     const recordParts = { ...parts, streams: this.streams, recordsEnd: this.recordsEnd };
     this.compacted = new CompactedReads(recordParts);
     this.records = new RecordReader({ ...recordParts, compacted: this.compacted });
-    this.outletStates = new OutletStates(this, cluster);
+    this.outletStates = new OutletStates(this, cluster, log);
     this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
     this.intakes = new Intakes({ ...basics, cluster, declared, reads: this.reads, writes: this.writes });
     const systemParts = {

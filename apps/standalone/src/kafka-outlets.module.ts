@@ -19,8 +19,18 @@ export class KafkaOutletsModule {
   /** `imports` has the modules of the log and of the gateway. @throws TidelineError `bad-option` */
   static forRoot(platform: Platform, imports: DynamicModule[], sinks = brokerSinksOf(platform)): DynamicModule {
     const names = [...new Set(platform.options.kafkaPublish)];
+    const skipping = platform.options.kafkaSkipRefused;
     const useFactory = ({ log, cluster, beats }: LogPorts, services: GatewayServices): KafkaOutlets => {
-      const outlets = new KafkaOutlets({ names, services, log, cluster: cluster!, beats: beats!, sinks, warn });
+      const outlets = new KafkaOutlets({
+        names,
+        skipping,
+        services,
+        log,
+        cluster: cluster!,
+        beats: beats!,
+        sinks,
+        warn,
+      });
       platform.stop.at('services', reportOutletMetrics(platform.metrics, outlets));
       platform.stop.at('services', () => outlets.close());
       return outlets;

@@ -51,3 +51,16 @@ export interface Outlet {
 export interface AcceptedGaps {
   readonly gaps: readonly string[];
 }
+
+/** A record that Kafka has refused, by its place in our topic. */
+export interface SkippedRecord {
+  readonly partition: number;
+  readonly offset: number;
+  readonly reason: string;
+}
+
+/** The number of all records that an outlet to Kafka has skipped, and the latest 100 of them. */
+export interface SkippedRecords {
+  readonly count: number;
+  readonly records: readonly SkippedRecord[];
+}

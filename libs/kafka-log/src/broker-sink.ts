@@ -1,15 +1,20 @@
 import {
+  EARLIEST,
   GROUP_COORDINATOR,
   KafkaError,
+  LATEST,
   TOPIC_RESOURCE,
   TRANSACTION_COORDINATOR,
   addOffsetsToTxn,
   addPartitionsToTxn,
+  compressBatch,
   createTopics,
   describeConfigs,
   endTxn,
   findCoordinator,
   initProducerId,
+  listGroups,
+  listOffsets,
   offsetFetch,
   produce,
   txnOffsetCommit,
@@ -17,18 +22,26 @@ import {
   type BatchProperties,
   type ResponseOf,
 } from '#kafka';
-import { CLEANUP_POLICY, TidelineError, pause, policiesOf, retryDelayMs, type Scheduler } from '#kernel';
+import { TidelineError, pause, retryDelayMs, type Scheduler } from '#kernel';
 import type { BrokerAccess } from './broker-access.js';
 import type { RequestFor } from './broker-connection.js';
 import { Brokers } from './brokers.js';
-import type { BatchAnswer, SinkNames, SinkPosition, SinkTopic, SinkWriter, TopicSink } from './topic-sink.js';
+import { BATCH_BYTES_MAX, LIMIT_CONFIGS, limitsOf } from './sink-topic.js';
+import type {
+  BatchAnswer,
+  SinkNames,
+  SinkPosition,
+  SinkTopic,
+  SinkWriter,
+  TopicSink,
+  WriteAnswer,
+} from './topic-sink.js';
 
 const REQUEST_TIMEOUT_MS = 15_000;
 const TRANSACTION_TIMEOUT_MS = 60_000;
 const ALL_IN_SYNC = -1;
 const BROKERS_DEFAULT = -1;
 const SEQUENCES = 2 ** 31;
-const BATCH_BYTES_MAX = 'max.message.bytes';
 
 /** These answers say that the request had no effect, because the last transaction is still being completed. */
 const BUSY: readonly number[] = [KafkaError.concurrentTransactions, KafkaError.unstableOffsetCommit];
@@ -41,6 +54,19 @@ const REFUSALS: ReadonlyMap<number, string> = new Map([
   [KafkaError.invalidRecord, 'it is invalid there, as one without a key is in a compacted topic'],
   [KafkaError.invalidTimestamp, 'its timestamp is beyond message.timestamp.before.max.ms or .after.max.ms'],
 ]);
+
+/** A batch has one error number, although its records may be refused for different reasons. Only their messages tell them apart. */
+const refusalOfRecord = (message: string): string =>
+  REFUSALS.get(/^timestamp/i.test(message) ? KafkaError.invalidTimestamp : KafkaError.invalidRecord)!;
+
+/** A coordinator needs an internal topic, which Kafka does not create with fewer brokers than this setting asks for. */
+const COORDINATORS: Readonly<Record<number, { readonly of: string; readonly setting: string }>> = {
+  [TRANSACTION_COORDINATOR]: {
+    of: 'transactions',
+    setting: 'transaction.state.log.replication.factor and transaction.state.log.min.isr',
+  },
+  [GROUP_COORDINATOR]: { of: 'groups', setting: 'offsets.topic.replication.factor' },
+};
 
 const within = <A extends AnyApi>(api: A, first: number, last: number): A => ({ ...api, versions: [first, last] });
 
@@ -73,7 +99,7 @@ export class BrokerSink implements TopicSink {
 
   constructor(
     readonly names: SinkNames,
-    access: BrokerAccess,
+    readonly access: BrokerAccess,
     private readonly scheduler: Scheduler,
   ) {
     this.brokers = new Brokers(access, scheduler);
@@ -85,28 +111,24 @@ export class BrokerSink implements TopicSink {
     if (errorCode === KafkaError.unknownTopicOrPartition) return null;
     this.check(errorCode);
     this.leaders = new Map(partitions.map(({ partition, leaderId }) => [partition, leaderId]));
-    const configurationKeys = [CLEANUP_POLICY, BATCH_BYTES_MAX];
     const { results } = await this.brokers.askAny(describeConfigs, {
-      resources: [{ resourceType: TOPIC_RESOURCE, resourceName: topic, configurationKeys }],
+      resources: [{ resourceType: TOPIC_RESOURCE, resourceName: topic, configurationKeys: LIMIT_CONFIGS }],
     });
     this.check(results[0].errorCode);
-    const [policy, bytes] = configurationKeys.map((key) => results[0].configs.find(({ name }) => name === key)?.value);
-    return {
-      id: topicId.toString('base64url'),
-      partitions: partitions.length,
-      batchBytesMax: Number(bytes ?? Infinity),
-      isCompacted: policiesOf(policy ?? '').includes('compact'),
-    };
+    const configs = Object.fromEntries(results[0].configs.map(({ name, value }) => [name, value]));
+    return { id: topicId.toString('base64url'), partitions: partitions.length, ...limitsOf(configs) };
   }
 
   async create(partitions: number, given: Readonly<Record<string, string>>): Promise<void> {
     const configs = Object.entries(given).map(([name, value]) => ({ name, value }));
-    const { topics } = await this.brokers.askAny(createTopics, {
+    await this.brokers.metadata([]);
+    const { topics } = await this.ask(this.brokers.controller, createTopics, {
       topics: [{ name: this.names.topic, partitions, replicationFactor: BROKERS_DEFAULT, assignments: [], configs }],
       timeoutMs: REQUEST_TIMEOUT_MS,
     });
     const [{ errorCode, errorMessage }] = topics;
     if (errorCode === KafkaError.none || errorCode === KafkaError.topicAlreadyExists) return;
+    if (errorCode === KafkaError.notController || errorCode === KafkaError.requestTimedOut) this.check(errorCode);
     const way = `Create it there with ${partitions} partitions, or grant CREATE on it`;
     throw new TidelineError(
       'bad-request',
@@ -122,9 +144,36 @@ export class BrokerSink implements TopicSink {
     return new TransactionWriter(this, { transactionalId, producerId, epoch }, { transactions, group });
   }
 
-  async positions(count: number, { isStable }: { readonly isStable: boolean }): Promise<Map<number, SinkPosition>> {
-    const { topics } = await this.askCoordinator(await this.find(GROUP_COORDINATOR), FETCH_OFFSETS, {
-      groupId: this.names.id,
+  positions(count: number, { isStable }: { readonly isStable: boolean }): Promise<Map<number, SinkPosition>> {
+    return this.positionsOf(this.names.id, count, isStable);
+  }
+
+  async hasRecords(): Promise<boolean> {
+    const sumOfOffsets = async (broker: number, timestamp: number): Promise<number> => {
+      const partitions = [...this.leaders].flatMap(([partition, leader]) =>
+        leader === broker ? { partition, timestamp } : [],
+      );
+      const answer = await this.ask(broker, listOffsets, { topics: [{ name: this.names.topic, partitions }] });
+      this.check(errorIn(answer));
+      return answer.topics[0].partitions.reduce((sum, { offset }) => sum + offset, 0);
+    };
+    for (const broker of new Set(this.leaders.values()))
+      if ((await sumOfOffsets(broker, LATEST)) > (await sumOfOffsets(broker, EARLIEST))) return true;
+    return false;
+  }
+
+  async positionsOfOthers(matches: (id: string) => boolean): Promise<SinkPosition[]> {
+    const lists = await Promise.all(this.brokers.ids.map((broker) => this.askCoordinator(broker, listGroups, {})));
+    const found: SinkPosition[] = [];
+    for (const { groupId } of lists.flatMap(({ groups }) => groups))
+      if (groupId !== this.names.id && matches(groupId))
+        found.push(...(await this.positionsOf(groupId, 1, false)).values());
+    return found;
+  }
+
+  private async positionsOf(groupId: string, count: number, isStable: boolean): Promise<Map<number, SinkPosition>> {
+    const { topics } = await this.askCoordinator(await this.find(GROUP_COORDINATOR, groupId), FETCH_OFFSETS, {
+      groupId,
       topics: [{ name: this.names.topic, partitions: Array.from({ length: count }, (_, partition) => partition) }],
       requireStable: isStable,
     });
@@ -137,7 +186,8 @@ export class BrokerSink implements TopicSink {
   }
 
   async ask<A extends AnyApi>(broker: number, api: A, request: RequestFor<A>): Promise<ResponseOf<A>> {
-    const connection = await this.brokers.connection(broker, 'writes');
+    // Over a quota, a broker mutes the connection that has brought the records. A commit must not wait there until it expires.
+    const connection = await this.brokers.connection(broker, api.key === produce.key ? 'writes' : 'immediate');
     return connection.ask(api, request, { timeoutMs: REQUEST_TIMEOUT_MS });
   }
 
@@ -168,8 +218,13 @@ export class BrokerSink implements TopicSink {
     throw new TidelineError('not-ready', `Kafka answers with error ${error}${name ? ` (${name})` : ''}`);
   }
 
-  private async find(keyType: number): Promise<number> {
-    const { errorCode, nodeId } = await this.brokers.askAny(FIND, { key: this.names.id, keyType });
+  private async find(keyType: number, key: string = this.names.id): Promise<number> {
+    const { errorCode, nodeId } = await this.brokers.askAny(FIND, { key, keyType });
+    if (errorCode === KafkaError.coordinatorNotAvailable) {
+      const { of, setting } = COORDINATORS[keyType];
+      const way = `Start its missing brokers, or lower its ${setting} to the number of brokers, which is ${this.brokers.ids.length}`;
+      throw new TidelineError('not-ready', `Kafka has no coordinator of ${of}. ${way}`);
+    }
     this.check(errorCode);
     return nodeId;
   }
@@ -177,6 +232,8 @@ export class BrokerSink implements TopicSink {
 
 class TransactionWriter implements SinkWriter {
   private readonly sequences = new Map<number, number>();
+  /** The sequence numbers after the stamped batches. They count once Kafka has taken those. */
+  private readonly stamped = new Map<number, number>();
   /** The partitions of the open transaction. */
   private readonly added = new Set<number>();
 
@@ -193,30 +250,43 @@ class TransactionWriter implements SinkWriter {
   stamp(partition: number, count: number): BatchProperties {
     const { producerId, epoch: producerEpoch } = this.producer;
     const baseSequence = this.sequences.get(partition) ?? 0;
-    this.sequences.set(partition, (baseSequence + count) % SEQUENCES);
+    this.stamped.set(partition, (baseSequence + count) % SEQUENCES);
     return { producerId, producerEpoch, baseSequence, isTransactional: true };
   }
 
-  async write(batches: ReadonlyMap<number, Buffer>): Promise<ReadonlyMap<number, BatchAnswer>> {
+  async write(batches: ReadonlyMap<number, Buffer>): Promise<WriteAnswer> {
     const { sink, producer } = this;
     await this.add([...batches.keys()].filter((partition) => !this.added.has(partition)));
-    const all = Array.from(batches, ([index, records]) => ({ index, records, leader: sink.leaders.get(index) ?? -1 }));
+    const all = await Promise.all(
+      Array.from(batches, async ([index, plain]) => {
+        return { index, records: await compressBatch(plain, sink.access.codec), leader: sink.leaders.get(index) ?? -1 };
+      }),
+    );
     const answers = new Map<number, BatchAnswer>();
-    const writeTo = async (broker: number): Promise<void> => {
-      const { topics } = await sink.ask(broker, PRODUCE, {
+    const writeTo = async (broker: number): Promise<number> => {
+      const { topics, throttleTimeMs } = await sink.ask(broker, PRODUCE, {
         transactionalId: producer.transactionalId,
         acks: ALL_IN_SYNC,
         timeoutMs: REQUEST_TIMEOUT_MS,
         topics: [{ name: sink.names.topic, partitions: all.filter(({ leader }) => leader === broker) }],
       });
-      for (const { index, errorCode, baseOffset } of topics[0].partitions) {
+      for (const { index, errorCode, baseOffset, recordErrors } of topics[0].partitions) {
         const refusal = REFUSALS.get(errorCode);
-        if (refusal === undefined) sink.check(errorCode);
-        answers.set(index, refusal === undefined ? { offset: baseOffset } : { refusal });
+        if (refusal === undefined) {
+          sink.check(errorCode);
+          this.sequences.set(index, this.stamped.get(index)!);
+          answers.set(index, { offset: baseOffset });
+        } else {
+          const culprits = new Map(
+            recordErrors.map(({ batchIndex, message }) => [batchIndex, message ? refusalOfRecord(message) : refusal]),
+          );
+          answers.set(index, { refusal, culprits });
+        }
       }
+      return throttleTimeMs;
     };
-    await Promise.all(Array.from(new Set(all.map(({ leader }) => leader)), writeTo));
-    return answers;
+    const throttlesMs = await Promise.all(Array.from(new Set(all.map(({ leader }) => leader)), writeTo));
+    return { answers, throttleMs: Math.max(0, ...throttlesMs) };
   }
 
   async commit(positions: ReadonlyMap<number, SinkPosition>): Promise<void> {

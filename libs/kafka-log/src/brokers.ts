@@ -24,6 +24,7 @@ export class Brokers {
   private addresses: ReadonlyMap<number, BrokerAddress> = new Map();
   /** Connections by broker and purpose. */
   private readonly connections = new Map<string, Promise<BrokerConnection>>();
+  private controllerId = -1;
   private closed = false;
   private cancelThrottled: (() => void) | null = null;
 
@@ -32,8 +33,13 @@ export class Brokers {
     private readonly scheduler: Scheduler,
   ) {}
 
-  get ids(): readonly number[] {
+  get ids(): number[] {
     return [...this.addresses.keys()];
+  }
+
+  /** The broker that creates topics. With ZooKeeper no other one does, and while none is elected, any broker says so. */
+  get controller(): number {
+    return this.addresses.has(this.controllerId) ? this.controllerId : this.ids[0];
   }
 
   get isThrottled(): boolean {
@@ -48,8 +54,9 @@ export class Brokers {
   /** Describes topics, and learns where the brokers are. */
   async metadata(names: readonly string[]): Promise<readonly TopicMetadata[]> {
     const request = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: false };
-    const { topics, brokers } = await this.askAny(metadata, request, METADATA_VERSION_MIN);
+    const { topics, brokers, controllerId } = await this.askAny(metadata, request, METADATA_VERSION_MIN);
     this.addresses = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]));
+    this.controllerId = controllerId;
     return topics;
   }
 

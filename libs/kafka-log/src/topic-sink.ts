@@ -17,6 +17,8 @@ export interface SinkTopic {
   readonly partitions: number;
   readonly batchBytesMax: number;
   readonly isCompacted: boolean;
+  /** Kafka deletes a record this long after the timestamp that its producer gave it; Infinity if that timestamp deletes nothing. */
+  readonly retentionMs: number;
 }
 
 /** A group's offset in one partition, with its metadata. */
@@ -25,15 +27,28 @@ export interface SinkPosition {
   readonly text: string;
 }
 
-/** Kafka's offset of a batch's first record, or the reason why Kafka takes no batch with these records. */
-export type BatchAnswer = { readonly offset: number } | { readonly refusal: string };
+/** The reason why Kafka takes no batch with these records. */
+export interface BatchRefusal {
+  readonly refusal: string;
+  /** The records at fault with their own reasons, by their index in the batch. It is empty if Kafka does not name them. */
+  readonly culprits: ReadonlyMap<number, string>;
+}
 
-/** One producer epoch. It must not be used after an error or a refusal, so no request in doubt is ever repeated. Maps are by partition. */
+/** Kafka's offset of a batch's first record, or its refusal. */
+export type BatchAnswer = { readonly offset: number } | BatchRefusal;
+
+export interface WriteAnswer {
+  readonly answers: ReadonlyMap<number, BatchAnswer>;
+  /** A quota holds the next write back for this long. It does not delay a commit. */
+  readonly throttleMs: number;
+}
+
+/** One producer epoch. It must not be used after an error, so no request in doubt is ever repeated. Maps are by partition. */
 export interface SinkWriter {
   /** Returns the head of the partition's next batch, which has this many records. */
   stamp(partition: number, count: number): BatchProperties;
-  /** Adds batches to the open transaction, or begins one. */
-  write(batches: ReadonlyMap<number, Buffer>): Promise<ReadonlyMap<number, BatchAnswer>>;
+  /** Adds batches to the open transaction, or begins one. A refused batch has no effect, and the transaction goes on. */
+  write(batches: ReadonlyMap<number, Buffer>): Promise<WriteAnswer>;
   /** Commits the written batches together with the positions. */
   commit(positions: ReadonlyMap<number, SinkPosition>): Promise<void>;
 }
@@ -47,6 +62,10 @@ export interface TopicSink {
   claim(): Promise<SinkWriter>;
   /** Returns the positions of the first partitions. Only stable ones are sure to have the last commit. */
   positions(partitions: number, options: { readonly isStable: boolean }): Promise<ReadonlyMap<number, SinkPosition>>;
+  /** Whether any partition of the described topic has records. */
+  hasRecords(): Promise<boolean>;
+  /** Returns the positions in the first partition of those other groups whose ids match, as far as Kafka shows them to this node. */
+  positionsOfOthers(matches: (id: string) => boolean): Promise<SinkPosition[]>;
   close(): void;
 }
 

@@ -139,6 +139,8 @@ export const LEVEL_OF = {
   publishedTopics: 7,
   /** 0.5.0: transactions of one partition that ask for a round. */
   joinedRounds: 7,
+  /** 0.6.0: the state of an outlet to Kafka has its skipped records and its other reports. */
+  outletReports: 8,
   /** 0.6.0: followed tables with `where` or `keys`. */
   tableOptions: 8,
   /** 0.6.0: streams count only healthy time: the records of outages, and time notes with settings such as `delayMs`. */

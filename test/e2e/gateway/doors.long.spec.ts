@@ -59,6 +59,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'POST /v1/topics/:topic/erase': { needs: ADMIN, body: { key: 'absent' } },
   'POST /v1/topics/:topic/intake/accept-gap': ADMIN,
   'POST /v1/topics/:topic/outlet/accept-gap': ADMIN,
+  'GET /v1/topics/:topic/outlet/skipped': READ,
   'DELETE /v1/topics/:topic/intake': MANAGE,
   'DELETE /v1/cluster/intake': MANAGE,
   'DELETE /v1/topics/:topic': { needs: 'admin absent', path: '/v1/topics/absent' },

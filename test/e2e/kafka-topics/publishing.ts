@@ -11,14 +11,14 @@ const write = async (writer: SinkWriter, bytes: number): Promise<unknown> => {
   const records = [
     { offset: 0, timestamp: Date.now(), key: Buffer.from('k'), value: Buffer.alloc(bytes), headers: [] },
   ];
-  return (await writer.write(new Map([[1, writeBatch({ records, ...writer.stamp(1, 1) })]]))).get(1);
+  return (await writer.write(new Map([[1, writeBatch({ records, ...writer.stamp(1, 1) })]]))).answers.get(1);
 };
 
 const at = (text: string) => new Map([[1, { offset: 7, text }]]);
 
 /** The contract of a `TopicSink`. */
 export const topicSinkConformance = (sinks: TopicSinks): void =>
-  test('a sink creates its topic, commits positions, fences an earlier writer, and names a refusal', async () => {
+  test('a sink creates its topic, commits positions, fences an earlier writer, and goes on after a refusal', async () => {
     const sink = sinks({ topic: 'sunk', id: 'sinker' });
     try {
       expect(await sink.describe()).toBeNull();
@@ -32,7 +32,13 @@ export const topicSinkConformance = (sinks: TopicSinks): void =>
           () => false,
         );
       });
-      expect(await sink.describe()).toMatchObject({ partitions: 2, batchBytesMax: 2000, isCompacted: true });
+      expect(await sink.describe()).toMatchObject({
+        partitions: 2,
+        batchBytesMax: 2000,
+        isCompacted: true,
+        retentionMs: Infinity,
+      });
+      expect(await sink.hasRecords()).toBe(false);
       const first = await sink.claim();
       expect(await write(first, 1)).toEqual({ offset: expect.any(Number) });
       await first.commit(at('committed'));
@@ -40,7 +46,14 @@ export const topicSinkConformance = (sinks: TopicSinks): void =>
       const second = await sink.claim();
       await expect(first.commit(at('fenced'))).rejects.toThrow(/fenced|epoch/i);
       expect(await sink.positions(2, { isStable: true })).toEqual(at('committed'));
-      expect(await write(second, 3000)).toEqual({ refusal: 'it is larger than max.message.bytes' });
+      expect(await write(second, 3000)).toEqual({
+        refusal: 'it is larger than max.message.bytes',
+        culprits: new Map(),
+      });
+      expect(await write(second, 3)).toEqual({ offset: expect.any(Number) });
+      await second.commit(at('after a refusal'));
+      expect(await sink.positions(2, { isStable: true })).toEqual(at('after a refusal'));
+      expect(await sink.hasRecords()).toBe(true);
     } finally {
       sink.close();
     }

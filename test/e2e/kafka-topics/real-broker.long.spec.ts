@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { WRITTEN_CODECS, writeBatch } from '#kafka';
 import { BrokerSink, KafkaCommandLog } from '#kafka-log';
 import { asOffset, systemClock, systemScheduler } from '#kernel';
 import { batchIsControl, decodeRecords, forEachBatch } from '#wire';
@@ -51,6 +53,45 @@ if (hasKafkaBroker) {
       (names) => new BrokerSink(names, { seeds: [address], tls: null, sasl: null }, systemScheduler),
     );
     publishingTest(() => address);
+
+    test.each(WRITTEN_CODECS.slice(1))(
+      'it unpacks %s, names the refused records, and shows the position to other writers',
+      async (codec) => {
+        const topic = `packed-${codec}`;
+        // Only a compressed batch fits.
+        await createAnew(address, topic, 1, { 'cleanup.policy': 'compact', 'max.message.bytes': '200000' });
+        const access = { seeds: [address], tls: null, sasl: null, codec };
+        const [sink, other] = [topic, 'other'].map((id) => new BrokerSink({ topic, id }, access, systemScheduler));
+        try {
+          await Promise.all([sink.describe(), other.describe()]);
+          const writer = await sink.claim();
+          const records = Array.from({ length: 1000 }, (_, offset) => {
+            const value = offset === 9 ? randomBytes(140_000) : Buffer.alloc(offset, 'tide');
+            return { offset, timestamp: Date.now(), key: Buffer.from('k') as Buffer | null, value, headers: [] };
+          });
+          const write = async (all: typeof records): Promise<unknown> =>
+            (
+              await writer.write(new Map([[0, writeBatch({ records: all, ...writer.stamp(0, all.length) })]]))
+            ).answers.get(0);
+          const spoilt = records
+            .with(3, { ...records[3], key: null })
+            .with(5, { ...records[5], timestamp: 2 * Date.now() });
+          expect(await write(spoilt)).toMatchObject({
+            culprits: new Map([
+              [3, expect.stringContaining('key')],
+              [5, expect.stringContaining('timestamp')],
+            ]),
+          });
+          expect(await write(records)).toEqual({ offset: 0 });
+          await writer.commit(new Map([[0, { offset: 1000, text: codec }]]));
+          const committed = await sink.positions(1, { isStable: true });
+          expect(await other.positionsOfOthers((id) => id === topic)).toEqual([committed.get(0)]);
+        } finally {
+          sink.close();
+          other.close();
+        }
+      },
+    );
   });
 
   describe('a real broker', () => {

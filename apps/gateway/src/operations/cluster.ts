@@ -25,6 +25,8 @@ const WARNINGS: ReadonlySet<string> = new Set([
   'postgres-outdated',
   'intake-filter',
   'kafka-no-timestamps',
+  'outlet-skipped',
+  'outlet-throttled',
 ]);
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };

@@ -1,5 +1,5 @@
 import type { AcceptedGaps, IntakeChange } from '#api';
-import { array, json, object, string } from '../json/answer-schemas.js';
+import { array, integer, json, object, string } from '../json/answer-schemas.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
@@ -25,11 +25,26 @@ export const intakeOperations = ({ intakes, outletStates }: ProtocolServices) =>
     id: 'acceptOutletGap',
     route: 'POST /v1/topics/:topic/outlet/accept-gap',
     summary: 'Lets a topic that is published to Kafka go on after the gaps that `outlet-stopped` reports',
-    description: 'It needs the right `admin` on the topic.',
+    description:
+      'If Kafka refuses a record, the outlet skips all refused records that the topic has by now. ' +
+      'The call also ends `outlet-skipped`, `outlet-retention` and `outlet-other-writer`. It needs the right `admin` on the topic.',
     answers: { 200: json('The reasons of the accepted gaps', object({ gaps: array(string) })) },
     run: async ({ topic }, { user }) => ({
       json: { gaps: await outletStates.acceptGaps(user, topic) } satisfies AcceptedGaps,
     }),
+  }),
+  operation({
+    id: 'listOutletSkipped',
+    route: 'GET /v1/topics/:topic/outlet/skipped',
+    summary: 'Lists the records of a published topic that Kafka has refused and the outlet has skipped',
+    description: 'A record is listed some seconds after it was skipped. It needs the right `read` on the topic.',
+    answers: {
+      200: json(
+        'The number of all skipped records, and the latest 100',
+        object({ count: integer, records: array(object({ partition: integer, offset: integer, reason: string })) }),
+      ),
+    },
+    run: async ({ topic }, { user }) => ({ json: await outletStates.skipped(user, topic) }),
   }),
   operation({
     id: 'unbindTopic',

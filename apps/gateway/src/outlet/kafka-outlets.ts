@@ -26,11 +26,15 @@ export class KafkaOutlets {
     const { beats } = parts;
     const problemLog = new ProblemLog(parts.warn);
     beats.publisher = this;
-    beats.problemSources.add(() => this.problems);
+    beats.problemSources.add(() => [...this.problems, ...this.reports]);
     this.stopListening = beats.onAnswer(({ sends = [] }) => {
       this.answers++;
       this.send(sends);
-      problemLog.update(this.problems.map(({ detail }) => detail));
+      // The counts in a report change all the time, and each change would be a new line.
+      const reported = [...this.senders].flatMap(([name, { reports }]) =>
+        reports.map(({ code }) => `topic ${name} has the problem ${code}, which tideline cluster status describes`),
+      );
+      problemLog.update([...this.problems.map(({ detail }) => detail), ...reported]);
     });
   }
 
@@ -53,6 +57,10 @@ export class KafkaOutlets {
       if (reason === null) return [];
       return { code: 'outlet-stopped', view: '', detail: `topic ${name} is not published: ${reason}` };
     });
+  }
+
+  private get reports(): NodeProblem[] {
+    return [...this.senders.values()].flatMap(({ reports }) => reports);
   }
 
   private obstacleTo(name: string): string | null {

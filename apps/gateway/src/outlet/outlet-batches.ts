@@ -1,7 +1,8 @@
 import { BATCH_HEAD_BYTES, BatchWriter, type BatchProperties } from '#kafka';
-import { asOffset, wordsOf, type Offset } from '#kernel';
-import { RecordCursor, batchIsControl, forEachBatch } from '#wire';
+import { wordsOf, type Offset } from '#kernel';
+import { RecordCursor, forEachBatch } from '#wire';
 import { ShownHeaders, addShown } from '../kafka/records.js';
+import { batchConcerns } from '../service/records/record-reader.js';
 
 /** Batches of our log, whose records from `from` on are unpublished. */
 export interface OutletPage {
@@ -12,54 +13,64 @@ export interface OutletPage {
 /** One of Kafka's record batches. */
 export interface OutletBatch {
   readonly bytes: Buffer;
-  readonly count: number;
-  /** Our offset after its last record. */
-  readonly next: Offset;
+  /** Our offsets of its records. */
+  readonly offsets: readonly number[];
+  /** The number of its records with a timestamp before `expiringBefore`. */
+  readonly expiring: number;
 }
 
 export interface BatchRules {
   /** Only a batch of one record exceeds this size. */
   readonly bytesMax: number;
-  /** If it is given, there is one batch with at most this many records. */
-  readonly recordsMax?: number | undefined;
-  readonly batchesMax?: number;
   readonly isAppendTime: boolean;
+  readonly expiringBefore: number;
   stamp(count: number): BatchProperties;
 }
 
-/** Converts pages to a producer's batches, with the records that Kafka's consumers get from our own port. */
-export const outletBatches = (pages: readonly OutletPage[], rules: BatchRules): OutletBatch[] => {
-  const { bytesMax, recordsMax = Infinity, batchesMax = Infinity, isAppendTime } = rules;
-  const made: OutletBatch[] = [];
-  const size = pages.reduce((sum, { batches }) => sum + batches.length, BATCH_HEAD_BYTES);
+/** The records that a batch may have, by our offsets. */
+interface RecordChoice {
+  readonly from: Offset;
+  readonly below: number;
+  readonly except: { has(offset: number): boolean };
+  readonly recordsMax: number;
+}
+
+/** Returns a producer's batch of the first chosen records, as Kafka's consumers get them from our own port; null if there are none. */
+export const outletBatch = (
+  pages: readonly OutletPage[],
+  choice: RecordChoice,
+  rules: BatchRules,
+): OutletBatch | null => {
+  const { below, except, recordsMax } = choice;
+  const { bytesMax, isAppendTime, expiringBefore } = rules;
+  const size = Math.min(
+    bytesMax,
+    pages.reduce((sum, { batches }) => sum + batches.length, BATCH_HEAD_BYTES),
+  );
   const writer = new BatchWriter(size + (size >> 2), { isProducer: true });
   const [cursor, headers] = [new RecordCursor({ passesBadTimestamps: true }), new ShownHeaders()];
-  let [next, isDone] = [0, false];
-  const finish = (): void => {
-    const { count } = writer;
-    if (count > 0) made.push({ bytes: writer.finish(rules.stamp(count)), count, next: asOffset(next) });
-    isDone = recordsMax < Infinity || made.length >= batchesMax;
-  };
-  for (const { batches: bytes, from } of pages) {
+  const offsets: number[] = [];
+  let [expiring, isFull] = [0, false];
+  for (const page of pages) {
+    const [bytes, from] = [page.batches, page.from > choice.from ? page.from : choice.from];
     const source = { bytes, words: wordsOf(bytes) };
     forEachBatch(bytes, (at) => {
-      if (isDone || batchIsControl(bytes, at)) return;
+      if (isFull || !batchConcerns(bytes, at, from)) return;
       for (cursor.reset(bytes, at); cursor.next();) {
         const { offset } = cursor;
-        if (offset < from) continue;
+        isFull = offset >= below || writer.count >= recordsMax;
+        if (isFull) return;
+        if (offset < from || except.has(offset)) continue;
         if (isAppendTime) cursor.timestamp = cursor.logTime;
         const { batchBytes, largestTimestamp } = writer;
         addShown(writer, source, cursor, headers);
-        if (writer.count > 1 && (writer.batchBytes > bytesMax || writer.count > recordsMax)) {
-          writer.dropLast(batchBytes, largestTimestamp);
-          finish();
-          if (isDone) return;
-          addShown(writer, source, cursor, headers);
-        }
-        next = offset + 1;
+        isFull = writer.count > 1 && writer.batchBytes > bytesMax;
+        if (isFull) return writer.dropLast(batchBytes, largestTimestamp);
+        offsets.push(offset);
+        if (cursor.timestamp < expiringBefore) expiring++;
       }
     });
+    if (isFull) break;
   }
-  finish();
-  return made;
+  return offsets.length === 0 ? null : { bytes: writer.finish(rules.stamp(offsets.length)), offsets, expiring };
 };

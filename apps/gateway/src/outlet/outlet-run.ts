@@ -1,29 +1,27 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CommandLog, Target } from '#command-log';
 import type { SinkTopic, SinkWriter, TopicSink } from '#kafka-log';
-import { TidelineError, asOffset, isTidelineError, pause, waitAtMost, type Offset } from '#kernel';
+import { LEVEL_OF, TidelineError, asOffset, isTidelineError, pause, waitAtMost } from '#kernel';
 import type { OutletServices } from './outlet-services.js';
-import type { OutletGap, OutletPosition, OutletState, StoredState } from './outlet-states.js';
+import { isRefusal, type OutletGap, type OutletPosition, type OutletState, type StoredState } from './outlet-states.js';
 import { usesAppendTime } from '../kafka/config-table.js';
-import { outletBatches, type OutletBatch } from './outlet-batches.js';
+import type { OutletBatch } from './outlet-batches.js';
+import type { OutletPace } from './outlet-pace.js';
+import { NO_REPORTS, openReports, settled, withPending, withWriters } from './outlet-reports.js';
 import { PartitionBacklog } from './partition-backlog.js';
-import { firstPosition, gapsOfOwner, isAhead, resumption, sinkPositionOf } from './resumption.js';
-import { checkTarget, targetConfigsOf, type PublishedTopic } from './target-topic.js';
+import { PartitionProgress } from './partition-progress.js';
+import { clustersOf, firstPosition, gapsOfOwner, isAhead, resumption, sinkPositionOf } from './resumption.js';
+import { checkTarget, expiringBefore, targetConfigsOf, type PublishedTopic } from './target-topic.js';
 
 const COMMIT_EVERY_MS = 100;
 /** While records flow, the positions are copied and Kafka's topic is looked at this often. */
 const UPKEEP_EVERY_MS = 5_000;
 /** Each run commits all positions, since Kafka forgets those of an idle group after some days. */
 const RUN_MS_MAX = 3_600_000;
-const BATCH_BYTES_MAX = 1_000_000;
+/** A transaction begins no write after this time, so that it commits long before Kafka lets it expire. */
+const WRITING_MS_MAX = 5_000;
+const BATCH_BYTES = { min: 1024, max: 1_000_000 };
 const REASONS_SHOWN_MAX = 3;
-
-/** A batch that Kafka has refused. Its records are sent in ever smaller transactions, until the one at fault is alone. */
-export interface Suspect {
-  readonly partition: number;
-  readonly below: Offset;
-  readonly recordsMax: number;
-}
 
 /** The owner starts an outlet's runs on one node, and keeps their state between them. */
 export interface RunOwner {
@@ -32,9 +30,11 @@ export interface RunOwner {
   readonly clusterId: string;
   readonly sink: TopicSink;
   stored: StoredState | null;
-  suspect: Suspect | null;
-  /** The most batches of a partition in the next transaction. Each takes a request, so a long transaction may never commit on a bad network. */
-  batchesMax: number;
+  readonly pace: OutletPace;
+  /** Whether `--kafka-skip-refused` names the topic. */
+  readonly skipsRefused: boolean;
+  /** When a run has last looked for other clusters that publish to Kafka's topic. */
+  searchedAtMs: number;
   /** Called after a commit of records, and when none is waiting. */
   succeeded(): void;
 }
@@ -54,7 +54,8 @@ export class OutletRun {
   /** The positions of the last commit; empty before the first. */
   positions: OutletPosition[] = [];
   private isClosed = false;
-  private describedAtMs = 0;
+  private progress: readonly PartitionProgress[] = [];
+  private described!: { readonly target: SinkTopic; readonly atMs: number };
   private wake: () => void = () => undefined;
 
   constructor(
@@ -66,22 +67,22 @@ export class OutletRun {
   async run(): Promise<void> {
     const { owner, topic } = this;
     const { scheduler } = owner.services.time;
-    const { writer, target } = await this.claim();
+    const writer = await this.claim();
     if (this.isClosed) return;
     this.backlogs = this.positions.map(
       (start, partition) => new PartitionBacklog(owner.services, { topic, partition }, start, () => this.wake()),
     );
+    this.progress = this.positions.map((start, partition) => new PartitionProgress(partition, start, owner.pace));
     const endMs = this.nowMs + RUN_MS_MAX;
     for (let savedAtMs = this.nowMs; !this.isClosed && this.nowMs < endMs;) {
       const beganMs = this.nowMs;
       if (this.backlogs.some(({ failure }) => failure?.error.code === 'offset-out-of-range')) await this.stopAtHoles();
-      const batches = this.nextBatches(writer, target);
-      if (batches.size > 0) {
-        const { batchesMax } = owner;
-        // This lower limit stays if the transaction fails.
-        owner.batchesMax = Math.ceil(Math.max(1, ...Array.from(batches.values(), ({ length }) => length)) / 2);
-        if (!(await this.send(writer, target, batches))) return;
-        owner.batchesMax = 2 * batchesMax;
+      // The quota is waited for between transactions, where nothing can expire.
+      if (owner.pace.waitMs > 0) await pause(scheduler, Math.min(owner.pace.waitMs, UPKEEP_EVERY_MS));
+      else if (this.backlogs.some(({ pages }) => pages.length > 0)) {
+        await this.send(writer);
+        const gaps = this.progress.flatMap(({ gap }) => gap ?? []);
+        if (gaps.length > 0) return this.pass(gaps);
         owner.succeeded();
         await pause(scheduler, Math.max(0, Math.ceil(beganMs + COMMIT_EVERY_MS - this.nowMs)));
       } else {
@@ -90,6 +91,7 @@ export class OutletRun {
       }
       if (this.isClosed || this.nowMs < savedAtMs + UPKEEP_EVERY_MS) continue;
       savedAtMs = this.nowMs;
+      if (await this.isReportOutdated()) return;
       const positions = this.reached;
       await this.save({ positions, gaps: this.state.gaps.filter((gap) => isAhead(gap, positions)) });
     }
@@ -109,6 +111,17 @@ export class OutletRun {
     return this.owner.stored!.state;
   }
 
+  private get keepsReports(): boolean {
+    return this.owner.services.level.has(LEVEL_OF.outletReports);
+  }
+
+  /** An operator accepts a report by changing the stored state, which an idle run would not notice. */
+  private async isReportOutdated(): Promise<boolean> {
+    const [{ services, stored }, { name }] = [this.owner, this.topic];
+    if (openReports(name, this.state.reports).length === 0) return false;
+    return (await services.outletStates.read(name))?.offset !== stored!.offset;
+  }
+
   /** The positions, moved over the offsets without records that follow them. */
   private get reached(): OutletPosition[] {
     return this.positions.map((position, partition) => ({ ...position, next: this.backlogs[partition].next }));
@@ -123,20 +136,23 @@ export class OutletRun {
     return Promise.all(this.targets.map(async (each) => firstPosition(this.topic, await this.owner.log.extent(each))));
   }
 
-  private async claim(): Promise<{ readonly writer: SinkWriter; readonly target: SinkTopic }> {
+  private async claim(): Promise<SinkWriter> {
     const { owner, topic } = this;
     const { sink, clusterId, services } = owner;
     owner.stored = await services.outletStates.read(topic.name);
     const firsts = await this.firstPositions();
     if (owner.stored?.state.topicId !== topic.id)
-      await this.save({ clusterId, topicId: topic.id, targetId: null, positions: firsts, gaps: [] });
+      await this.store({ clusterId, topicId: topic.id, targetId: null, positions: firsts, gaps: [] });
     const known = { clusterId, topic, state: this.state };
     let target = await sink.describe();
     if (target !== null) checkTarget(topic, target);
     const seen = target === null ? new Map() : await sink.positions(topic.partitions, { isStable: false });
     await this.pass(gapsOfOwner({ ...known, targetId: target?.id ?? null, inKafka: seen }));
     if (target === null) await sink.create(topic.partitions, targetConfigsOf(topic));
+    else if (this.state.targetId === null && seen.size === 0 && (await sink.hasRecords()))
+      await this.reportWriters(["Kafka's topic had records before this cluster published any"]);
     target ??= await this.describe();
+    this.described = { target, atMs: this.nowMs };
     const writer = await sink.claim();
     const inKafka = await sink.positions(topic.partitions, { isStable: true });
     const { positions, gaps } = resumption({ ...known, targetId: target.id, inKafka }, firsts);
@@ -144,24 +160,61 @@ export class OutletRun {
     const ids = { clusterId, topicId: topic.id, targetId: target.id };
     await writer.commit(new Map(positions.map((position, partition) => [partition, sinkPositionOf(ids, position)])));
     const refused = this.state.targetId === target.id ? this.state.gaps.filter((gap) => isAhead(gap, positions)) : [];
-    await this.save({ ...ids, positions, gaps: refused });
+    // An acceptance holds only for the records and the target that it was given for.
+    const isSame = this.state.targetId === target.id && this.state.clusterId === clusterId;
+    await this.save({ ...ids, positions, gaps: refused, ...(!isSame && this.state.skipsBelow && { skipsBelow: [] }) });
     this.positions = [...positions];
     // A log that has lost its end would soon have other records at the published offsets.
     await this.pass((await Promise.all(this.targets.map((each) => this.lostEnd(each)))).flat());
-    return { writer, target };
+    await this.searchOtherClusters();
+    return writer;
+  }
+
+  /** This follows the commit of our own positions, so that at least one of two clusters that begin together finds the other. */
+  private async searchOtherClusters(): Promise<void> {
+    const { owner, topic } = this;
+    if (this.nowMs < owner.searchedAtMs + RUN_MS_MAX) return;
+    const matches = (id: string): boolean => id.startsWith('tideline-') && id.endsWith(`-${topic.name}`);
+    // Publishing needs neither every broker nor a right on other groups, so a failed search is left to the next run.
+    const found = await owner.sink.positionsOfOthers(matches).catch(() => null);
+    if (found === null) return;
+    await this.reportWriters(
+      clustersOf(found, this.described.target.id).map((id) => `the cluster ${id} has also published to Kafka's topic`),
+    );
+    owner.searchedAtMs = this.nowMs;
+  }
+
+  private async reportWriters(signs: readonly string[]): Promise<void> {
+    if (signs.length > 0 && this.keepsReports)
+      await this.save({ reports: withWriters(this.state.reports ?? NO_REPORTS, signs) });
   }
 
   private async describe(): Promise<SinkTopic> {
     const target = await this.owner.sink.describe();
     if (target === null) throw new TidelineError('not-ready', 'Kafka does not have the topic');
     checkTarget(this.topic, target);
-    this.describedAtMs = this.nowMs;
     return target;
   }
 
-  private async save(changes: Partial<OutletState>): Promise<void> {
+  /** Kafka is written by the topic's name, which another topic may have taken. */
+  private async checkSameTarget(): Promise<void> {
+    const target = await this.describe();
+    if (target.id !== this.state.targetId) throw new TidelineError('not-ready', "Kafka's topic was replaced");
+    this.described = { target, atMs: this.nowMs };
+  }
+
+  /** Changes the stored state. Positions must be committed ones, since they settle the pending losses. */
+  private save(changes: Partial<OutletState>): Promise<void> {
+    const [{ reports }, { positions }] = [this.state, changes];
+    return this.store({
+      ...this.state,
+      ...(reports && positions && { reports: settled(reports, positions) }),
+      ...changes,
+    });
+  }
+
+  private async store(state: OutletState): Promise<void> {
     const { owner } = this;
-    const state = { ...owner.stored?.state, ...changes } as OutletState;
     if (!isDeepStrictEqual(state, owner.stored?.state))
       owner.stored = await owner.services.outletStates.write(this.topic.name, state, owner.stored);
   }
@@ -174,7 +227,10 @@ export class OutletRun {
     await this.save({ gaps: [...accepted, ...open], ...(this.backlogs.length > 0 && { positions: this.reached }) });
     const reasons = open.slice(0, REASONS_SHOWN_MAX).map(({ reason }) => reason);
     if (open.length > reasons.length) reasons.push(`${open.length - reasons.length} more`);
-    const way = `To go on: tideline outlet accept-gap ${this.topic.name}`;
+    const skipping = this.keepsReports
+      ? "Change Kafka's topic, or have such records always skipped with --kafka-skip-refused. To skip all that the topic has by now"
+      : "Change Kafka's topic. Until all nodes run 0.6.0 or later, each such record is skipped by hand";
+    const way = `${open.some(isRefusal) ? skipping : 'To go on'}: tideline outlet accept-gap ${this.topic.name}`;
     throw new TidelineError('bad-request', `${reasons.join('; and ')}. ${way}`);
   }
 
@@ -200,61 +256,78 @@ export class OutletRun {
     throw new TidelineError('not-ready', 'a replica lacks unpublished records');
   }
 
-  /** Returns the batches of the next transaction, by partition. */
-  private nextBatches(writer: SinkWriter, { batchBytesMax }: SinkTopic): Map<number, OutletBatch[]> {
-    const { owner, backlogs, topic } = this;
-    if (owner.suspect !== null && backlogs[owner.suspect.partition].next >= owner.suspect.below) owner.suspect = null;
-    const { suspect } = owner;
+  /** Sends one transaction. It ends early if Kafka throttles a write. */
+  private async send(writer: SinkWriter): Promise<void> {
+    const { pace, skipsRefused } = this.owner;
+    if (this.nowMs >= this.described.atMs + UPKEEP_EVERY_MS) await this.checkSameTarget();
+    const members = this.progress.filter(({ partition }) => this.backlogs[partition].pages.length > 0);
+    // Another topic of the same name shows in its offsets, unless none is known yet.
+    const isFirst = members.some(({ position }) => position.end === 0);
+    for (const member of members) {
+      const skipsBelow = skipsRefused ? Infinity : (this.state.skipsBelow?.[member.partition] ?? 0);
+      member.begin(this.backlogs[member.partition].pages, this.keepsReports ? skipsBelow : 0);
+    }
+    const [{ writesMax }, endMs] = [pace, this.nowMs + WRITING_MS_MAX];
+    let batches = this.nextBatches(writer, members);
+    for (let writes = 1; batches.size > 0 && writes <= writesMax && pace.waitMs === 0 && this.nowMs < endMs; writes++) {
+      // This lower limit stays if the transaction fails.
+      pace.writesMax = Math.ceil(writes / 2);
+      await this.write(writer, batches);
+      batches = this.nextBatches(writer, [...batches.keys()]);
+    }
+    if (isFirst) await this.checkSameTarget();
+    await this.storeLosses(members);
+    await writer.commit(
+      new Map(members.map(({ partition, position }) => [partition, sinkPositionOf(this.state, position)])),
+    );
+    pace.writesMax = 2 * writesMax;
+    for (const { partition, position } of members) {
+      this.positions[partition] = position;
+      this.backlogs[partition].dropBefore(position.next);
+    }
+  }
+
+  private nextBatches(writer: SinkWriter, members: readonly PartitionProgress[]): Map<PartitionProgress, OutletBatch> {
+    const [{ services, pace }, { target }] = [this.owner, this.described];
+    const share = Math.max(BATCH_BYTES.min, Math.floor(pace.writeBytesMax / members.length));
     const rules = {
-      bytesMax: Math.min(batchBytesMax, BATCH_BYTES_MAX),
-      recordsMax: suspect?.recordsMax,
-      batchesMax: owner.batchesMax,
-      isAppendTime: usesAppendTime(owner.services.topics.known(topic.name) ?? topic),
+      bytesMax: Math.min(target.batchBytesMax, BATCH_BYTES.max, share),
+      isAppendTime: usesAppendTime(services.topics.known(this.topic.name) ?? this.topic),
+      expiringBefore: expiringBefore(target, services.time.clock.wallMs()),
     };
-    const batches = new Map<number, OutletBatch[]>();
-    for (const [partition, { pages }] of backlogs.entries()) {
-      if (pages.length === 0 || (suspect !== null && suspect.partition !== partition)) continue;
-      batches.set(partition, outletBatches(pages, { ...rules, stamp: (count) => writer.stamp(partition, count) }));
+    const batches = new Map<PartitionProgress, OutletBatch>();
+    for (const member of members) {
+      const batch = member.nextBatch({ ...rules, stamp: (count) => writer.stamp(member.partition, count) });
+      if (batch !== null) batches.set(member, batch);
     }
     return batches;
   }
 
-  /** Sends one transaction. Returns false if Kafka has refused a batch, whose records are then suspect. */
-  private async send(writer: SinkWriter, target: SinkTopic, all: Map<number, OutletBatch[]>): Promise<boolean> {
-    const moved = new Map<number, OutletPosition>();
-    // Kafka is written by the topic's name. Another topic of that name shows in its offsets, unless none is known yet.
-    const isFirst = [...all.keys()].some((partition) => this.positions[partition].end === 0);
-    const checkSameTarget = async (): Promise<void> => {
-      if ((await this.describe()).id !== target.id) throw new TidelineError('not-ready', "Kafka's topic was replaced");
-    };
-    for (let turn = 0; ; turn++) {
-      const due = [...all].flatMap(([partition, batches]) => (batches[turn] ? { partition, ...batches[turn] } : []));
-      if (due.length === 0) break;
-      const answers = await writer.write(new Map(due.map(({ partition, bytes }) => [partition, bytes])));
-      for (const { partition, count, next } of due) {
-        const [answer, before] = [answers.get(partition)!, moved.get(partition) ?? this.positions[partition]];
-        if ('refusal' in answer) {
-          // The batches before the refused one are sent first, each as a whole.
-          const [{ count: firstCount }] = all.get(partition)!;
-          this.owner.suspect = { partition, below: next, recordsMax: turn > 0 ? firstCount : Math.ceil(count / 2) };
-          const reason = `Kafka refuses the record at offset ${next - 1} of partition ${partition}: ${answer.refusal}. Change Kafka's topic, or go on without the record`;
-          if (turn === 0 && count === 1) await this.pass([{ reason, remedy: { partition, next } }]);
-          return false;
-        }
-        if (answer.offset < before.end) {
-          await checkSameTarget();
-          const reason = `Kafka has lost published records of partition ${partition}, which are not sent again`;
-          await this.pass([{ reason, isLasting: true, remedy: { partition, end: 0 } }]);
-        }
-        moved.set(partition, { ...before, next, count: before.count + count, end: answer.offset + count });
+  private async write(writer: SinkWriter, batches: ReadonlyMap<PartitionProgress, OutletBatch>): Promise<void> {
+    const request = new Map(Array.from(batches, ([{ partition }, { bytes }]) => [partition, bytes]));
+    const { answers, throttleMs } = await writer.write(request);
+    this.owner.pace.noteWrite({
+      bytes: [...request.values()].reduce((sum, { length }) => sum + length, 0),
+      throttleMs,
+    });
+    for (const [member, batch] of batches) {
+      const { partition, position } = member;
+      const answer = answers.get(partition)!;
+      if ('offset' in answer && answer.offset < position.end) {
+        await this.checkSameTarget();
+        const reason = `Kafka has lost published records of partition ${partition}, which are not sent again`;
+        await this.pass([{ reason, isLasting: true, remedy: { partition, end: 0 } }]);
       }
+      member.noteAnswer(batch, answer);
     }
-    if (isFirst || this.nowMs >= this.describedAtMs + UPKEEP_EVERY_MS) await checkSameTarget();
-    await writer.commit(new Map(Array.from(moved, ([partition, to]) => [partition, sinkPositionOf(this.state, to)])));
-    for (const [partition, position] of moved) {
-      this.positions[partition] = position;
-      this.backlogs[partition].dropBefore(position.next);
-    }
-    return true;
+  }
+
+  private async storeLosses(members: readonly PartitionProgress[]): Promise<void> {
+    const skipped = members.flatMap((member) => member.skipped);
+    const expiring = members.reduce((sum, member) => sum + member.expiring, 0);
+    if (skipped.length + expiring === 0 || !this.keepsReports) return;
+    const before = settled(this.state.reports ?? NO_REPORTS, this.positions);
+    const after = this.progress.map(({ position }) => position);
+    await this.save({ positions: this.reached, reports: withPending(before, skipped, expiring, after) });
   }
 }

@@ -1,9 +1,20 @@
-import { INTAKE_TOPIC, isTidelineError, topicSettingsOf, type Offset, type TopicSettings } from '#kernel';
-import type { ClusterAdmin } from '#command-log';
+import type { SkippedRecords } from '#api';
+import {
+  INTAKE_TOPIC,
+  LEVEL_OF,
+  asOffset,
+  isTidelineError,
+  topicSettingsOf,
+  type Offset,
+  type TopicSettings,
+} from '#kernel';
+import type { ClusterAdmin, CommandLog, LogTopic } from '#command-log';
 import { LINEARIZABLE } from '#view-reads';
 import { SYSTEM_USER, type User } from '../access/user.js';
+import type { ClusterLevel } from '../service/cluster-level.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
+import { NO_REPORTS, asAccepted, openReports, type OutletReports } from './outlet-reports.js';
 
 /* The state of a topic's outlet to Kafka is the JSON of an OutletState, in the entry `outlet/TOPIC` of INTAKE_TOPIC. */
 
@@ -13,7 +24,7 @@ export interface OutletPosition {
   readonly next: Offset;
   /** The offset below which a compacted log was trimmed before it was published, so that the view stands in for it. */
   readonly viewBelow: Offset;
-  /** The number of published records. It orders two positions, whereas `next` also moves over offsets without records. */
+  /** The number of published and skipped records. It orders two positions, whereas `next` also moves over offsets without records. */
   readonly count: number;
   /** Kafka's offset after the last published record; 0 if none is known. */
   readonly end: number;
@@ -38,7 +49,14 @@ export interface OutletState {
   /** A copy of the positions in Kafka, which may be some seconds old. The logs are kept from here on. */
   readonly positions: readonly OutletPosition[];
   readonly gaps: readonly OutletGap[];
+  /** For each partition, the offset before which an operator has accepted all refusals. Since `LEVEL_OF.outletReports`. */
+  readonly skipsBelow?: readonly Offset[];
+  /** Since `LEVEL_OF.outletReports`. */
+  readonly reports?: OutletReports;
 }
+
+/** Whether the gap is a record that Kafka refuses. */
+export const isRefusal = ({ remedy, isLasting }: OutletGap): boolean => !isLasting && remedy?.next !== undefined;
 
 export interface StoredState {
   readonly state: OutletState;
@@ -46,19 +64,22 @@ export interface StoredState {
 }
 
 const SETTINGS = topicSettingsOf({ retention: 'state' }) as TopicSettings;
-const ACCEPT_ATTEMPTS_MAX = 3;
+/** A sender that skips records writes the state with each transaction. */
+const ACCEPT_ATTEMPTS_MAX = 20;
 
 const keyOf = (topic: string): Buffer => Buffer.from(`outlet/${topic}`);
 
 interface OutletStatesParts {
   readonly system: SystemServices;
   readonly topics: TopicDirectory;
+  readonly level: ClusterLevel;
 }
 
 export class OutletStates {
   constructor(
     private readonly services: OutletStatesParts,
     private readonly cluster: ClusterAdmin | null,
+    private readonly log: CommandLog,
   ) {}
 
   async read(topic: string): Promise<StoredState | null> {
@@ -89,20 +110,47 @@ export class OutletStates {
     return { state, offset };
   }
 
-  /** Lets the outlet pass the gaps that it has reported, and returns their reasons. @throws (rejects) `forbidden` · `unknown-topic` … */
+  /** @throws (rejects) `forbidden` · `unknown-topic` … */
+  async skipped(user: User, topic: string): Promise<SkippedRecords> {
+    user.allowAll('read', topic);
+    const { id } = await this.services.topics.topic(topic);
+    const state = (await this.read(topic))?.state;
+    const { skipped, listed } = (state?.topicId === id ? state.reports : undefined) ?? NO_REPORTS;
+    return { count: skipped, records: listed };
+  }
+
+  /** Accepts the gaps and findings that the outlet has reported, and returns their reasons. @throws (rejects) `forbidden` · `unknown-topic` … */
   async acceptGaps(user: User, topic: string): Promise<string[]> {
     user.allowAll('admin', topic);
-    await this.services.topics.topic(topic);
+    const published = await this.services.topics.topic(topic);
     for (let attempt = 1; ; attempt++) {
       const stored = await this.read(topic);
-      if (!stored?.state.gaps.length) return [];
-      const gaps = stored.state.gaps.map((gap): OutletGap => ({ ...gap, isAccepted: true }));
+      if (stored === null) return [];
+      const { gaps, reports } = stored.state;
+      const reasons = [
+        ...gaps.map(({ reason }) => reason),
+        ...openReports(topic, reports).map(({ finding }) => finding),
+      ];
+      if (reasons.length === 0) return [];
+      const skipsAll = gaps.some(isRefusal) && this.services.level.has(LEVEL_OF.outletReports);
+      const state: OutletState = {
+        ...stored.state,
+        gaps: gaps.filter((gap) => !(skipsAll && isRefusal(gap))).map((gap) => ({ ...gap, isAccepted: true })),
+        ...(skipsAll && { skipsBelow: await this.endsOf(published) }),
+        ...(reports && { reports: asAccepted(reports) }),
+      };
       try {
-        await this.write(topic, { ...stored.state, gaps }, stored);
-        return gaps.map(({ reason }) => reason);
+        await this.write(topic, state, stored);
+        return skipsAll ? [...reasons, 'every other record that the topic has by now and that Kafka refuses'] : reasons;
       } catch (error) {
         if (!isTidelineError(error, 'condition-failed') || attempt >= ACCEPT_ATTEMPTS_MAX) throw error;
       }
     }
+  }
+
+  private endsOf({ name: topic, id, partitions }: LogTopic): Promise<Offset[]> {
+    const endOf = async (partition: number): Promise<Offset> =>
+      asOffset((await this.log.barrier({ topic, id, partition }, { isUntimed: true })).offset + 1);
+    return Promise.all(Array.from({ length: partitions }, (_, partition) => endOf(partition)));
   }
 }

@@ -24,6 +24,10 @@ const parse = ({ offset: end, text }: SinkPosition): (Owner & { readonly positio
   return { clusterId, topicId, targetId, position: { next, viewBelow, count, end } };
 };
 
+/** Returns the ids of the clusters that have stored these positions for this topic of Kafka. */
+export const clustersOf = (positions: readonly SinkPosition[], targetId: string): string[] =>
+  positions.map(parse).flatMap((owner) => (owner?.targetId === targetId ? owner.clusterId : []));
+
 /** Returns the position before all that a reader of the partition gets. */
 export const firstPosition = ({ compaction }: LogTopic, extent: LogExtent): OutletPosition => {
   const { firstOffset, trimmedRecordsEnd = firstOffset, deletedBefore = asOffset(1) } = extent;

@@ -5,6 +5,8 @@ import { CLEANUP_POLICY, RETENTION_MS, TidelineError, type Retention } from '#ke
 /** Kafka deletes by the records' timestamps, so a short retention would take a backlog as it arrives. This is Kafka's default. */
 const RETENTION_MS_MIN = 7 * 24 * 3_600_000;
 
+const DAY_MS = 24 * 3_600_000;
+
 export interface PublishedTopic extends LogTopic {
   readonly retention: Retention;
   readonly hasEvents: boolean;
@@ -30,3 +32,7 @@ export const checkTarget = ({ partitions, hasEvents }: PublishedTopic, target: S
   if (hasEvents && target.isCompacted)
     throw new TidelineError('bad-request', `Kafka would compact its events. Set ${CLEANUP_POLICY}=delete there`);
 };
+
+/** Returns the timestamp before which a record has less than a day left in Kafka, and less than half of the retention. */
+export const expiringBefore = ({ retentionMs }: SinkTopic, wallMs: number): number =>
+  wallMs - retentionMs + Math.min(DAY_MS, retentionMs / 2);

@@ -1,16 +1,20 @@
 import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#command-log';
 import type { TopicSink, TopicSinks } from '#kafka-log';
 import { RestartLoop, type AttemptEnd, type ErrorCode, type GroupId, type LoopAttempt, type Offset } from '#kernel';
-import type { OutletStatus } from '#wire';
+import type { NodeProblem, OutletStatus } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { OutletServices } from './outlet-services.js';
 import type { OutletPosition, StoredState } from './outlet-states.js';
-import { OutletRun, type RunOwner, type Suspect } from './outlet-run.js';
+import { OutletPace } from './outlet-pace.js';
+import { openReports } from './outlet-reports.js';
+import { OutletRun, type RunOwner } from './outlet-run.js';
 
 const RETRY = { minMs: 100, maxMs: 5_000 };
 /** These errors need an operator. Others count as a problem once they have outlasted an election. */
 const LASTING: readonly ErrorCode[] = ['bad-request', 'forbidden', 'unauthorized', 'unsupported-version'];
 const PASSING_MS_MAX = 10_000;
+const THROTTLED =
+  "a quota of Kafka slows its publication. If the lag grows, raise producer_byte_rate or request_percentage for this node's user or the client id tideline, or set compression.type in --kafka-config";
 const FIRST_RECORD = { limit: 1, maxBytes: 64 * 1024, waitMs: 0 };
 
 export interface SenderParts {
@@ -18,6 +22,8 @@ export interface SenderParts {
   readonly log: CommandLog;
   readonly cluster: ClusterAdmin;
   readonly sinks: TopicSinks;
+  /** The topics of `--kafka-skip-refused`. */
+  readonly skipping: readonly string[];
 }
 
 /** Begins one run of a topic's outlet after the other, and tells how they fare. */
@@ -27,8 +33,9 @@ export class TopicSender implements RunOwner {
   readonly clusterId: string;
   readonly sink: TopicSink;
   stored: StoredState | null = null;
-  suspect: Suspect | null = null;
-  batchesMax = Infinity;
+  readonly pace: OutletPace;
+  readonly skipsRefused: boolean;
+  searchedAtMs = -Infinity;
   private readonly cluster: ClusterAdmin;
   private readonly groups: readonly GroupId[];
   private readonly loop: RestartLoop<OutletRun>;
@@ -39,10 +46,12 @@ export class TopicSender implements RunOwner {
 
   constructor(
     readonly topic: LogTopic,
-    { services, log, cluster, sinks }: SenderParts,
+    { services, log, cluster, sinks, skipping }: SenderParts,
   ) {
     const { clusterId, topics } = cluster.describe();
     [this.services, this.log, this.cluster, this.clusterId] = [services, log, cluster, clusterId];
+    this.pace = new OutletPace(services.time.clock);
+    this.skipsRefused = skipping.includes(topic.name);
     this.groups = topics.find(({ name }) => name === topic.name)?.partitions.map(({ group }) => group) ?? [];
     // A restored cluster has the same id there, so it finds the positions of the one that it continues.
     this.sink = sinks({ topic: topic.name, id: `tideline-${originOf(clusterId)}-${topic.name}` });
@@ -63,6 +72,22 @@ export class TopicSender implements RunOwner {
     const failures = (this.loop.run?.backlogs ?? []).flatMap(({ failure }) => failure ?? []);
     const ofPartition = failures.find((each) => this.isOverdue(each) || LASTING.includes(each.error.code));
     return (this.loop.problem ?? ofPartition?.error)?.message ?? null;
+  }
+
+  /** The problems that do not stop the outlet. */
+  get reports(): NodeProblem[] {
+    const { name, id } = this.topic;
+    const open = this.stored?.state.topicId === id ? openReports(name, this.stored.state.reports) : [];
+    const problems = open.map(({ code, finding, advice }) => {
+      return {
+        code,
+        view: '',
+        detail: `topic ${name}: ${finding}. ${advice}. To end this report: tideline outlet accept-gap ${name}`,
+      };
+    });
+    if (this.pace.isThrottled)
+      problems.push({ code: 'outlet-throttled', view: '', detail: `topic ${name}: ${THROTTLED}` });
+    return problems;
   }
 
   get status(): OutletStatus {

@@ -1,3 +1,4 @@
+import type { SkippedRecords } from '#api';
 import type { Beats, ChannelCalls, LogPorts } from '#command-log';
 import type { NodeId, Rng } from '#kernel';
 import type { Consistency } from '#view-reads';
@@ -47,6 +48,7 @@ export interface CommandOptions {
 interface OutletGaps {
   /** Lets the topic's outlet to Kafka pass the gaps that it has reported, and returns their reasons. */
   acceptGaps(user: User, topic: string): Promise<string[]>;
+  skipped(user: User, topic: string): Promise<SkippedRecords>;
 }
 
 /** The services that a protocol may call to answer its clients. `GatewayServices` builds them, and closes them when the gateway stops. */

@@ -1,5 +1,6 @@
 import { readBatches, recordsOf, type KafkaRecord } from '#kafka';
 import { TidelineError, type Scheduler } from '#kernel';
+import { limitsOf } from '../sink-topic.js';
 import type { BatchAnswer, SinkNames, SinkPosition, SinkWriter, TopicSink } from '../topic-sink.js';
 
 export interface MemoryTopic {
@@ -7,8 +8,10 @@ export interface MemoryTopic {
   readonly configs: Record<string, string>;
   /** The committed records of each partition, and its next offset. */
   readonly partitions: { records: KafkaRecord[]; end: number }[];
-  /** The offsets of the one group that it has. */
+  /** The offsets of the sink's group. */
   positions: Map<number, SinkPosition>;
+  /** The offsets of other groups in the first partition, by their ids. */
+  readonly others: Map<string, SinkPosition>;
 }
 
 /** A call takes effect on the server's scheduler, so it outlives a caller that dies. */
@@ -19,8 +22,14 @@ interface Schedulers {
 
 type Call = <T>(name: string, work: () => T) => Promise<T>;
 
-const batchBytesMaxOf = ({ configs }: MemoryTopic): number => Number(configs['max.message.bytes'] ?? 1_048_588);
-const isCompacted = ({ configs }: MemoryTopic): boolean => /compact/.test(configs['cleanup.policy'] ?? '');
+const DEFAULTS = { 'max.message.bytes': '1048588' };
+
+/** Returns why the topic refuses the record at this index of its batch, or null. */
+const faultOf = ({ configs }: MemoryTopic, { key, offset, timestamp }: KafkaRecord, index: number): string | null => {
+  if (offset !== index || (key === null && limitsOf(configs).isCompacted)) return 'it is invalid there';
+  const aheadMsMax = Number(configs['message.timestamp.after.max.ms'] ?? Infinity);
+  return timestamp > Date.now() + aheadMsMax ? 'its timestamp is beyond message.timestamp.after.max.ms' : null;
+};
 
 /** A Kafka cluster in memory, as far as a `TopicSink` can tell. */
 export class MemoryKafka {
@@ -32,6 +41,10 @@ export class MemoryKafka {
   latencyMs: () => number = () => 1;
   /** Whether the caller gets an error at once, while its request is still on the way. */
   losesAnswer: () => boolean = () => false;
+  /** Whether a refusal names the records at fault. */
+  namesCulprits = true;
+  /** Returns the throttle time of a write of this size. */
+  throttleMs: (bytes: number) => number = () => 0;
   onCommitted: (record: KafkaRecord, partition: number) => void = () => undefined;
   private readonly epochs = new Map<string, number>();
   private topicsMade = 0;
@@ -39,7 +52,13 @@ export class MemoryKafka {
   /** Replaces any topic of that name. */
   create(name: string, count: number, configs: Readonly<Record<string, string>> = {}): MemoryTopic {
     const partitions = Array.from({ length: count }, () => ({ records: [], end: 0 }));
-    const topic = { id: `topic-${++this.topicsMade}`, configs: { ...configs }, partitions, positions: new Map() };
+    const topic = {
+      id: `topic-${++this.topicsMade}`,
+      configs: { ...configs },
+      partitions,
+      positions: new Map(),
+      others: new Map(),
+    };
     this.topics.set(name, topic);
     return topic;
   }
@@ -54,7 +73,7 @@ export class MemoryKafka {
         call('describe', () => {
           const topic = this.topics.get(name);
           if (topic === undefined) return null;
-          const limits = { batchBytesMax: batchBytesMaxOf(topic), isCompacted: isCompacted(topic) };
+          const limits = limitsOf({ ...DEFAULTS, ...topic.configs });
           return { id: topic.id, partitions: topic.partitions.length, ...limits };
         }),
       create: (count, configs) =>
@@ -62,6 +81,11 @@ export class MemoryKafka {
       claim: () => call('claim', () => this.writer(names, call)),
       positions: (count) =>
         call('positions', () => new Map([...(this.topics.get(name)?.positions ?? [])].filter(([i]) => i < count))),
+      hasRecords: () => call('hasRecords', () => this.topics.get(name)?.partitions.some(({ end }) => end > 0) ?? false),
+      positionsOfOthers: (matches) =>
+        call('positionsOfOthers', () =>
+          [...(this.topics.get(name)?.others ?? [])].flatMap(([id, position]) => (matches(id) ? position : [])),
+        ),
       close: () => void (isClosed = true),
     };
   }
@@ -77,9 +101,13 @@ export class MemoryKafka {
     };
     const append = (partition: number, bytes: Buffer, records: KafkaRecord[]): BatchAnswer => {
       const topic = claimed();
-      if (bytes.length > batchBytesMaxOf(topic)) return { refusal: 'it is larger than max.message.bytes' };
-      if (records.some(({ key, offset }, i) => offset !== i || (key === null && isCompacted(topic))))
-        return { refusal: 'it is invalid there' };
+      if (bytes.length > limitsOf({ ...DEFAULTS, ...topic.configs }).batchBytesMax)
+        return { refusal: 'it is larger than max.message.bytes', culprits: new Map() };
+      const faults = records.flatMap((record, i) => {
+        const fault = faultOf(topic, record, i);
+        return fault === null ? [] : [[i, fault] as const];
+      });
+      if (faults.length > 0) return { refusal: faults[0][1], culprits: new Map(this.namesCulprits ? faults : []) };
       open.push({ topic, partition, records });
       return { offset: (topic.partitions[partition].end += records.length) - records.length };
     };
@@ -98,10 +126,10 @@ export class MemoryKafka {
         const records = await Promise.all(
           Array.from(batches.values(), (bytes) => recordsOf([...readBatches(bytes)][0])),
         );
-        return call(
-          'write',
-          () => new Map(Array.from(batches, ([to, bytes], i) => [to, append(to, bytes, records[i])])),
-        );
+        return call('write', () => ({
+          answers: new Map(Array.from(batches, ([to, bytes], i) => [to, append(to, bytes, records[i])])),
+          throttleMs: this.throttleMs([...batches.values()].reduce((sum, { length }) => sum + length, 0)),
+        }));
       },
       commit: (moved) => call('commit', () => commit(moved)),
     };

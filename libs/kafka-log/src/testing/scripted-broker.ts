@@ -83,7 +83,7 @@ interface ScriptedTopic {
 }
 
 type Answer<A extends AnyApi> = WrittenResponseOf<A>;
-type Answers = ReadonlyMap<AnyApi, (request: never) => object | Promise<object>>;
+type Answers = Map<AnyApi, (request: never) => object | Promise<object>>;
 
 /** A Kafka of one broker whose topics a test writes and changes, over a real socket. It answers readers, and takes plain records. */
 export class ScriptedBroker {
@@ -156,7 +156,8 @@ export class ScriptedBroker {
     return Buffer.concat(writeResponse(api, header, await answer(readRequest(api, header.version, body) as never)));
   }
 
-  private readonly answers: Answers = new Map<AnyApi, (request: never) => object | Promise<object>>([
+  /** A test may add or replace the answer to a kind of request, before a client connects. */
+  readonly answers: Answers = new Map<AnyApi, (request: never) => object | Promise<object>>([
     [apiVersions, () => this.versions()],
     [metadata, (request: RequestOf<typeof metadata>) => this.describe(request)],
     [describeConfigs, (request: RequestOf<typeof describeConfigs>) => this.describeConfigs(request)],

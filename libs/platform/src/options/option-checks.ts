@@ -52,6 +52,8 @@ export function checkTogether(options: TidelineOptions): Conflict[] {
       options.kafkaPublish.includes(twice) ? 'kafka-publish' : 'kafka-follow',
       `names ${twice}, which can be in only one of kafka-topics, kafka-follow and kafka-publish`,
     );
+  const unpublished = options.kafkaSkipRefused.find((name) => !options.kafkaPublish.includes(name));
+  if (unpublished !== undefined) reject('kafka-skip-refused', `names ${unpublished}, which is not in kafka-publish`);
   checkPorts(options, reject);
   checkSizes(options, reject);
   if (needsLog(options.app) && options.join.length === 0) {

@@ -139,11 +139,18 @@ export const OPTION_TABLE = {
     'topics whose records are written to the external Kafka topics of their names, exactly once',
     { fallbackText: 'none' },
   ),
+  'kafka-skip-refused': shared(
+    ['standalone'],
+    kind.viewNames,
+    [],
+    'topics of --kafka-publish that skip and list a record which Kafka refuses, as for its size or timestamp, instead of stopping at it',
+    { fallbackText: 'none' },
+  ),
   'kafka-config': shared(
     ['standalone'],
     kind.optionalPath,
     null,
-    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS and schema registry',
+    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS, compression and schema registry',
     { fallbackText: 'none' },
   ),
   'kafka-token': shared(

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Cluster } from '#api';
+import type { Cluster, SkippedRecords } from '#api';
 import { TidelineClient } from '#client';
 import { TidelineError } from '#kernel';
 import type { MemoryKafka, MemoryTopic } from '../../../../libs/kafka-log/src/testing/index.js';
@@ -11,6 +11,9 @@ import { SeededSite } from '../seeded-site.js';
 
 /** Nothing connects to this address: seeded nodes write to the simulation's `kafkaTarget`. */
 export const PUBLISH = ['--kafka=127.0.0.1:9092', '--kafka-publish=out'];
+export const SKIPPING = [...PUBLISH, '--kafka-skip-refused=out'];
+/** Kafka 4 has this config by default. */
+export const CHECKED_TIME = { 'message.timestamp.after.max.ms': '3600000' };
 export const DOWN = new TidelineError('connection-lost', 'no broker answers');
 const SNAPSHOTS = '--snapshot-interval-ms=1000';
 const WAIT_MS_MAX = 90_000;
@@ -83,9 +86,15 @@ export class PublishedTopic {
     return stdout;
   }
 
-  /** Appends records that are given as `key=value`. */
+  /** Appends records that are given as `key=value`. A value that ends in `!` comes from a clock that is two hours ahead. */
   async write(...texts: string[]): Promise<void> {
-    const records = texts.map((text) => text.split('=')).map(([key, value]) => ({ key: key || null, value }));
+    const records = texts
+      .map((text) => text.split('='))
+      .map(([key, value]) => ({
+        key: key || null,
+        value,
+        ...(value.endsWith('!') && { timestamp: Date.now() + 7_200_000 }),
+      }));
     this.lastWritten = (await this.client.append('out', records)).at(-1)!.lastOffset;
   }
 
@@ -93,13 +102,17 @@ export class PublishedTopic {
     return call<Cluster>(this.node, '/v1/cluster');
   }
 
-  async problems(): Promise<string> {
-    const { problems } = await this.status();
-    return problems.flatMap(({ code, detail }) => (code === 'outlet-stopped' ? detail : [])).join('\n');
+  skipped(): Promise<SkippedRecords> {
+    return call<SkippedRecords>(this.node, '/v1/topics/out/outlet/skipped');
   }
 
-  untilProblem(pattern: RegExp): Promise<void> {
-    return this.until(`the problem ${pattern}`, async () => pattern.test(await this.problems()));
+  async problems(ofCode = 'outlet-stopped'): Promise<string> {
+    const { problems } = await this.status();
+    return problems.flatMap(({ code, detail }) => (code === ofCode ? detail : [])).join('\n');
+  }
+
+  untilProblem(pattern: RegExp, code?: string): Promise<void> {
+    return this.until(`the problem ${pattern}`, async () => pattern.test(await this.problems(code)));
   }
 
   /** Waits until Kafka has as many records and the status is clean, and then expects exactly these. */

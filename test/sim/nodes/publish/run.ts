@@ -6,12 +6,16 @@ import type { LifeOptions } from '../run.js';
 import { SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import { Simulation } from '../simulation.js';
-import { DOWN, PUBLISH, PublishedTopic } from './published-topic.js';
+import { CHECKED_TIME, DOWN, PublishedTopic, SKIPPING } from './published-topic.js';
 
 const KEYS = 12;
 const PARTITIONS = 2;
 const FAULTS_PER_RUN = 3;
 const NOTES_SHOWN = 60;
+
+/** Kafka refuses a value with one of these endings, for its timestamp or its size. */
+const FLAWS = ['!', 'x'.repeat(200)];
+const isRefused = (text: string): boolean => FLAWS.some((flaw) => text.endsWith(flaw));
 
 const restart = async (cluster: SeededCluster, nodes: readonly SeededNode[], signal: 'SIGKILL' | 'SIGTERM') => {
   await Promise.all(nodes.map((node) => node.stop(signal)));
@@ -37,7 +41,7 @@ const FAULTS: Readonly<Record<string, (topic: PublishedTopic, sender: SeededNode
   'sender without the option': async (topic, sender) => {
     if (topic.cluster.processes.length > 1) await topic.relaunch(sender, []);
     await pause(3_000);
-    await topic.relaunch(sender, PUBLISH);
+    await topic.relaunch(sender, SKIPPING);
   },
   'Kafka away': async ({ kafka }) => {
     kafka.failure = DOWN;
@@ -51,6 +55,11 @@ const FAULTS: Readonly<Record<string, (topic: PublishedTopic, sender: SeededNode
     kafka.latencyMs = () => simulation.upTo(isLate ? 400 : 40);
     await pause(8_000);
     Object.assign(kafka, { latencyMs, losesAnswer });
+  },
+  quota: async ({ kafka, cluster: { simulation } }) => {
+    kafka.throttleMs = () => simulation.upTo(3_000);
+    await pause(8_000);
+    kafka.throttleMs = () => 0;
   },
   'added partition': async ({ target }) => target.partitions.push({ records: [], end: 0 }),
 };
@@ -73,21 +82,26 @@ const play = async (
     if (partition !== partitionOf(key!, PARTITIONS)) simulation.fail(`key ${key} is in partition ${partition}`);
     lastOfKey.set(String(key), n);
   };
-  if (randomChance(simulation.rng, 0.5)) kafka.create('out', PARTITIONS, { 'max.message.bytes': '200' });
+  const refuses = randomChance(simulation.rng, 0.5);
+  if (refuses) kafka.create('out', PARTITIONS, { 'max.message.bytes': '200', ...CHECKED_TIME });
+  kafka.namesCulprits = randomChance(simulation.rng, 0.5);
+  const flaw = (): string => (refuses && randomChance(simulation.rng, 0.02) ? simulation.pick(FLAWS) : '');
+  let refusedInDoubt = 0;
   const create = `-p ${PARTITIONS} --retention ${simulation.pick(['1s', '1s --compact', 'state'])}`;
-  await topic.start({ nodes: simulation.pick([1, 3, 3]), create });
+  await topic.start({ nodes: simulation.pick([1, 3, 3]), args: SKIPPING, create });
   const keys = Array.from({ length: KEYS }, (_, i) => `k${i}`);
   const acknowledged: string[] = [];
   let [n, isWriting] = [0, true];
   const write = async (): Promise<void> => {
     const [{ client }, key] = [topic, simulation.pick(keys)];
-    const texts = Array.from({ length: simulation.pick([1, 1, 20]) }, () => `${key}=${++n}`);
+    const texts = Array.from({ length: simulation.pick([1, 1, 20]) }, () => `${key}=${++n}${flaw()}`);
     try {
       await topic.write(...texts);
       acknowledged.push(...texts);
     } catch {
       // A write that has failed may still take effect, so its key gets no later one.
       keys[keys.indexOf(key)] = `after${n}`;
+      refusedInDoubt += texts.filter(isRefused).length;
       return;
     }
     if (n % 7 === 0) await client.set('out', key, 'rejected', { ifAbsent: true }).catch(() => undefined);
@@ -112,13 +126,19 @@ const play = async (
   await topic.until('all acknowledged records', async () => {
     assert.doesNotMatch(await topic.problems(), /accept-gap/);
     const arrived = new Set(topic.arrived);
-    return acknowledged.every((text) => arrived.has(text));
+    return acknowledged.every((text) => isRefused(text) || arrived.has(text));
   });
   await topic.untilFollowing();
+  const refused = acknowledged.filter(isRefused).length;
+  await topic.until('all skipped records', async () => (await topic.skipped()).count >= refused);
+  const { count, records } = await topic.skipped();
+  assert(count <= refused + refusedInDoubt, `${count} records count as skipped, and ${refused} were refused`);
+  assert.equal(new Set(records.map(({ partition, offset }) => `${partition}/${offset}`)).size, records.length);
+  assert.equal(await topic.problems('outlet-other-writer'), '');
   return n;
 };
 
-/** Runs whole nodes that publish a topic with a short retention, through faults of both sides. Each record must arrive once, in its key's order. */
+/** Runs whole nodes that publish a topic with a short retention, through faults of both sides. Each record must arrive once, in its key's order, or be listed once as skipped. */
 export const runPublish = async (seed: number, { only, onNote }: LifeOptions = {}): Promise<RunResult> => {
   const simulation = new Simulation(seed, onNote);
   const { queue, trace, kafkaTarget } = simulation;

@@ -1,0 +1,76 @@
+import type { SkippedRecord } from '#api';
+import type { BatchAnswer } from '#kafka-log';
+import { asOffset } from '#kernel';
+import { outletBatch, type BatchRules, type OutletBatch, type OutletPage } from './outlet-batches.js';
+import type { OutletPace } from './outlet-pace.js';
+import type { OutletGap, OutletPosition } from './outlet-states.js';
+
+/**
+ * Chooses the batches of one partition during a run, and follows Kafka's answers to them. Only Kafka decides that a record is refused:
+ * it names the record, or the batch is halved until the record is alone. The other records are then sent again without it.
+ */
+export class PartitionProgress {
+  /** The refused record that the partition has reached and may not skip. */
+  gap: OutletGap | null = null;
+  /** The records that the open transaction skips. */
+  skipped: SkippedRecord[] = [];
+  /** The number of the open transaction's records that Kafka will soon delete. */
+  expiring = 0;
+  private pages: readonly OutletPage[] = [];
+  private skipsBelow = 0;
+  /** The reasons of the refused records after the position, by their offsets. */
+  private readonly refused = new Map<number, string>();
+
+  constructor(
+    readonly partition: number,
+    /** The position that holds if the open transaction commits. */
+    public position: OutletPosition,
+    private readonly pace: OutletPace,
+  ) {}
+
+  /** Begins a transaction with the records of these pages. It may skip the refused records before the offset `skipsBelow`. */
+  begin(pages: readonly OutletPage[], skipsBelow: number): void {
+    [this.pages, this.skipsBelow, this.skipped, this.expiring] = [[...pages], skipsBelow, [], 0];
+  }
+
+  /** Returns null at the end of the pages, and at a gap. */
+  nextBatch(rules: BatchRules): OutletBatch | null {
+    const { partition, refused } = this;
+    let below = Infinity;
+    for (const offset of refused.keys()) if (offset >= this.skipsBelow) below = Math.min(below, offset);
+    const recordsMax = this.pace.recordsMax.get(partition) ?? Infinity;
+    const batch = outletBatch(this.pages, { from: this.position.next, below, except: refused, recordsMax }, rules);
+    this.skipBefore(batch?.offsets[0] ?? below);
+    if (batch === null && below < Infinity) {
+      const reason = `Kafka refuses the record at offset ${below} of partition ${partition}: ${refused.get(below)}`;
+      this.gap = { reason, remedy: { partition, next: asOffset(below + 1) } };
+      // Each later run asks Kafka again, for which the one record is enough.
+      this.pace.recordsMax.set(partition, 1);
+    }
+    return batch;
+  }
+
+  noteAnswer({ offsets, expiring }: OutletBatch, answer: BatchAnswer): void {
+    const [{ partition, refused }, { recordsMax }, { length }] = [this, this.pace, offsets];
+    recordsMax.set(partition, 2 * (recordsMax.get(partition) ?? Infinity));
+    if ('offset' in answer) {
+      const next = asOffset(offsets[length - 1] + 1);
+      this.skipBefore(next);
+      this.position = { ...this.position, next, count: this.position.count + length, end: answer.offset + length };
+      this.expiring += expiring;
+    } else if (length === 1) refused.set(offsets[0], answer.refusal);
+    else {
+      const culprits = [...answer.culprits].filter(([index]) => index in offsets);
+      for (const [index, reason] of culprits) refused.set(offsets[index], reason);
+      if (culprits.length === 0) recordsMax.set(partition, Math.ceil(length / 2));
+    }
+  }
+
+  private skipBefore(end: number): void {
+    for (const [offset, reason] of [...this.refused].filter(([each]) => each < end).sort(([a], [b]) => a - b)) {
+      this.refused.delete(offset);
+      this.skipped.push({ partition: this.partition, offset, reason });
+      this.position = { ...this.position, next: asOffset(offset + 1), count: this.position.count + 1 };
+    }
+  }
+}
