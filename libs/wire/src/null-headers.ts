@@ -21,6 +21,19 @@ export const storedHeaders = (headers: readonly NullableHeader[]): RecordHeader[
   return nulls.length === 0 ? stored : [...stored, { name: NULLS_HEADER, value: Buffer.from(nulls.join(',')) }];
 };
 
+/** Returns a stored record's headers without the unwanted ones. The null headers among the others get their new positions. */
+export const headersWithout = (
+  headers: readonly RecordHeader[],
+  isUnwanted: (header: { readonly name: string }) => boolean,
+): RecordHeader[] => {
+  const isKept = (header: NullableHeader): boolean => !isUnwanted(header);
+  if (headers.every(isKept) || !headers.some(({ name }) => name === NULLS_HEADER)) return headers.filter(isKept);
+  return [
+    ...storedHeaders(nullableHeaders(headers).filter(isKept)),
+    ...headers.filter(({ name }) => name === USER_HEADER),
+  ];
+};
+
 /** Converts the headers of a decoded record to Kafka's, which do not name the writer. */
 export const nullableHeaders = (headers: readonly RecordHeader[]): NullableHeader[] => {
   const shown = headers.filter(({ name }) => name !== USER_HEADER && name !== NULLS_HEADER) as NullableHeader[];

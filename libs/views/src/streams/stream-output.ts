@@ -1,6 +1,6 @@
 import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
 import { parseJson } from '#maps';
-import type { RecordHeader, RecordInput } from '#wire';
+import { headersWithout, type RecordHeader, type RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
 import { TooLarge } from '../projection/definition.js';
@@ -24,7 +24,7 @@ const OF_RECORD = { what: 'record', bytesMax: RECORD_BYTES_MAX };
 /** A batch stores twice the difference between a record's timestamp and its own. */
 const TIMESTAMP_MAX = 2 ** 51;
 
-const isContentType = ({ name }: RecordHeader): boolean => name.toLowerCase() === CONTENT_TYPE_HEADER;
+const isContentType = ({ name }: Pick<RecordHeader, 'name'>): boolean => name.toLowerCase() === CONTENT_TYPE_HEADER;
 
 /** Returns the bytes of a key that a user's function has returned. @throws TypeError or RangeError */
 export const keyBytesOf = (given: unknown, call: string): Buffer => {
@@ -65,7 +65,7 @@ export const recordOf = (
   const isUnchanged = value === event.value && bytes !== null && (!mayHaveChanged || isIntact(value, bytes));
   if (isUnchanged && (value === bytes || own === ONLY_JSON || own.some(isContentType)))
     return { key, value: bytes, type, timestamp, headers: own };
-  const others = own === ONLY_JSON ? [] : own.filter((header) => !isContentType(header));
+  const others = own === ONLY_JSON ? [] : headersWithout(own, isContentType);
   if (value === null || value instanceof Uint8Array)
     return { key, value: value && Buffer.from(value), type, timestamp, headers: others };
   const headers = others.length === 0 ? ONLY_JSON : [...others, JSON_HEADER];
