@@ -1,5 +1,14 @@
 import { viewOffsetOf, type Barrier } from '#command-log';
-import { LEVEL_OF, TidelineError, asOffset, pause, retryDelayMs, toTidelineError, type Offset } from '#kernel';
+import {
+  LEVEL_OF,
+  TidelineError,
+  asOffset,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+  waitsFor,
+  type Offset,
+} from '#kernel';
 import type { StreamProjection, TopicWriters } from '#views';
 import type { TimeAnswer, TimeMode, TimeSettings } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
@@ -271,14 +280,10 @@ export class Timekeeper implements StreamTime {
   private async untilEnd(options: { readonly isUntimed: boolean }): Promise<Barrier | null> {
     const { target } = this.hosted;
     const barrier = await this.host.log.barrier(target, options);
-    if (barrier.held !== undefined)
-      this.own = {
-        reason: HOLDUPS.transaction(
-          `topic ${target.topic}`,
-          `${JSON.stringify(barrier.held.transaction.transactionalId)}`,
-        ),
-        awaitsProducers: true,
-      };
+    if (barrier.held !== undefined) {
+      const { message } = waitsFor(target, barrier.held.transaction);
+      this.own = { reason: HOLDUPS.transaction(`topic ${target.topic}`, message), awaitsProducers: true };
+    }
     return (await this.reaches(viewOffsetOf(barrier))) ? barrier : null;
   }
 

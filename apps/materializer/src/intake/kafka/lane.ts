@@ -40,7 +40,7 @@ export class Lane {
     readonly partition: number,
     readonly progress: LaneProgress,
     readonly target: IntakeTarget,
-    private readonly declared: DeclaredTopic | undefined,
+    readonly declared: DeclaredTopic | undefined,
   ) {
     const offsets = target.sequences.map((_, own) => target.rankOf(own) - progress.base);
     // Kafka may still have what a partition has lost by a restore.

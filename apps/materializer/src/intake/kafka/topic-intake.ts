@@ -1,4 +1,5 @@
-import { logTopicOf, type ClusterAdmin, type TopicDescription } from '#command-log';
+import { logTopicOf, phraseOfTransaction } from '#command-log';
+import type { ClusterAdmin, PartitionEnd, Target, TopicDescription } from '#command-log';
 import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAtMost } from '#kernel';
 import type { AttemptEnd, GroupId, LoopAttempt, NodeId } from '#kernel';
 import { lastingRefusal } from '#views';
@@ -16,6 +17,7 @@ const RETRY = { minMs: 20, maxMs: 1_000 };
 const REPORTED_AFTER_MS = 5_000;
 /** A stream that wants a time gets an answer after this long. */
 const TIME_PATIENCE_MS = 200;
+const NAMED_AFTER_MS = 1_000;
 
 export interface TopicIntakeParts extends TopicRunParts {
   readonly node: NodeId;
@@ -33,6 +35,8 @@ export class TopicIntake implements TopicFollower {
   private readonly loop: RestartLoop<TopicRun>;
   private obstacle: Obstacle | null = null;
   private heardAt: number | null = null;
+  /** The last transaction that has held the topic's time back. */
+  private transaction: { readonly unnamed: string; phrase: string; askAtMs: number } | null = null;
 
   constructor(
     private readonly parts: TopicIntakeParts,
@@ -118,11 +122,25 @@ export class TopicIntake implements TopicFollower {
     });
   }
 
-  private holdupOf({ end, time }: Lane, { isLive }: Followed): string {
+  private holdupOf({ end, time, partition }: Lane, { isLive, sourceId: id }: Followed): string {
     if (end !== null && end.written > end.stable)
-      return HOLDUPS.transaction('Kafka', `it begins at offset ${end.stable}`);
+      return HOLDUPS.transaction('Kafka', this.transactionAt({ topic: this.name, id, partition }, end));
     const leftMs = time.heldUntil - this.parts.clock.wallMs();
     return leftMs > 0 ? HOLDUPS.outage('Kafka', leftMs) : isLive ? '' : HOLDUPS.history(this.name);
+  }
+
+  /** Describes an open transaction. Finding its name asks every broker, so that is done once, and only for one that lasts. */
+  private transactionAt(target: Target, end: PartitionEnd): string {
+    const { clock, source } = this.parts;
+    const unnamed = phraseOfTransaction(target.partition, { offset: end.stable });
+    if (this.transaction?.unnamed !== unnamed)
+      this.transaction = { unnamed, phrase: unnamed, askAtMs: clock.monotonicMs() + NAMED_AFTER_MS };
+    const { transaction } = this;
+    if (clock.monotonicMs() >= transaction.askAtMs) {
+      transaction.askAtMs = Infinity;
+      void source.openTransactionOf(target, end).then((phrase) => (transaction.phrase = phrase));
+    }
+    return transaction.phrase;
   }
 
   async acceptGap(): Promise<boolean> {

@@ -164,6 +164,8 @@ export class TopicRun {
   private async pass({ isUrgent }: Pass): Promise<void> {
     const { lanes, state } = this;
     const { clock, scheduler } = this.parts;
+    if (this.parts.declared.byName.get(this.topic.name)?.delayMs !== lanes[0].declared?.delayMs)
+      throw new TidelineError('not-ready', "the topic's delayMs has changed");
     const due = await this.ask();
     const isBehind = ({ partition, next, end }: Lane): boolean =>
       next <= Math.min(end!.stable, due.ends[partition]?.stable ?? 0);
