@@ -11,9 +11,13 @@ import { sentTo } from '../support/timed-writes.js';
 import { untilTrue } from '../support/until-true.js';
 import { ROUND_MS, ready, statusOf, upgrade } from './rolling-upgrade.js';
 
-const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
-if (RELEASE === undefined) process.stderr.write('skipped: the upgrade of streams needs TIDELINE_TEST_RELEASE_040\n');
-const testWithRelease = RELEASE === undefined ? test.skip : test;
+const RELEASES: Record<string, string | undefined> = {
+  '0.4.0': process.env['TIDELINE_TEST_RELEASE_040'],
+  '0.5.0': process.env['TIDELINE_TEST_RELEASE_050'],
+};
+const lacksRelease = Object.values(RELEASES).includes(undefined);
+if (lacksRelease) process.stderr.write('skipped: the upgrade of streams needs TIDELINE_TEST_RELEASE_040 and _050\n');
+const testWithRelease = (lacksRelease ? test.skip : test).each(Object.keys(RELEASES));
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
 const USERS = ['ann', 'bob', 'cem'];
@@ -99,9 +103,9 @@ afterEach(async () => {
   await machines?.close();
 });
 
-const startRelease = async (places: number[], ...options: string[]): Promise<LaunchedProcess[]> => {
+const startRelease = async (release: string, places: number[], ...options: string[]): Promise<LaunchedProcess[]> => {
   machines = await separateMachines();
-  machines.dist = join(RELEASE!, 'dist/image');
+  machines.dist = join(RELEASES[release]!, 'dist/image');
   const views = join(machines.directory, 'views.ts');
   writeFileSync(views, VIEWS);
   const args = ['--views', views, '--topics', TOPICS.map((name) => `${name}:2`).join(), ...options];
@@ -120,9 +124,9 @@ const untilSwitched = async ({ url }: LaunchedProcess): Promise<void> => {
 };
 
 testWithRelease(
-  'streams of 0.4.0 go on through a rolling upgrade under load, with open states and timers, and send each record once',
-  async () => {
-    const nodes = await startRelease([0, 1, 2], '--snapshot-interval-ms', '2s', '--digest-interval-ms', '1s');
+  'streams of %s go on through a rolling upgrade under load, with open states and timers, and send each record once',
+  async (release) => {
+    const nodes = await startRelease(release, [0, 1, 2], '--snapshot-interval-ms', '2s', '--digest-interval-ms', '1s');
     let isLoaded = true;
     const load = (async () => {
       while (isLoaded) {
@@ -151,10 +155,11 @@ testWithRelease(
 );
 
 testWithRelease(
-  'a node of 0.4.0 that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
-  async () => {
-    const [node] = await startRelease([0], '--catalog-url', 'sqlite::memory:');
-    // By stream time, `firsts` would pass each of these clicks, since they are hours apart.
+  'a node of %s that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
+  async (release) => {
+    const [node] = await startRelease(release, [0], '--catalog-url', 'sqlite::memory:');
+    // By stream time, `firsts` would pass each of these clicks, since they are hours apart. 0.5.0 does so unless it is live.
+    if (release === '0.5.0') await site.click();
     for (let hours = 48; hours > 0; hours -= 3) await site.click(Date.now() - hours * HOUR_MS);
     await site.expectEachOnce();
     await site.click();

@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
+import { z } from 'zod';
 import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset } from '#kernel';
 import { encodeErasure } from '#maps';
-import { STREAM_SIZES, count, events, type Events, type StreamOptions } from '#views';
+import { STREAM_SIZES, count, events, topic as declare, type Events, type StreamOptions } from '#views';
 import { batchHasBookmark, batchWriter, decodeFrom, encodeBatch, type RecordInput } from '#wire';
 import { World, errorOf } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';
@@ -169,6 +170,30 @@ describe('a default read', () => {
     expect(host.hosted.partition('stream.from-events', 0).stream!.clock!.mode).toBe('history');
   });
 
+  test('changes no result while one partition is copied three seconds before the others', async () => {
+    const world = new Chains();
+    const host = await world.start(counted(inOrder(rekeyed())));
+    await world.load([0, 4, 8]);
+    const batch = encodeBatch(
+      [{ key: Buffer.from('all'), value: Buffer.from('1'), timestamp: world.yesterday + 1000 }],
+      { createTime: 0 },
+    );
+    world.time.after(3000, () => void world.log.append({ topic: 'events', partition: 1 }, batch));
+    expect((await errorOf(world.count(host))).message).toContain('old events are being loaded');
+    expect([await world.count(host), await world.sent()]).toEqual([4, [0, 1, 4, 8]]);
+  });
+
+  test('is answered beside idle partitions, while the producers are steadily behind', async () => {
+    const world = new Chains();
+    const host = await world.start(counted(inOrder(rekeyed())));
+    for (let i = 0; i < 12; i++) {
+      await world.time.advance(1000);
+      await world.write([0], { from: world.time.wallMs() - 15_000 });
+    }
+    const beganMs = world.time.wallMs();
+    expect([await world.count(host), world.time.wallMs() - beganMs < 2000]).toEqual([12, true]);
+  });
+
   test('of the states has the events that wait', async () => {
     const world = new Chains();
     const host = await world.start(inOrder(rekeyed()));
@@ -313,6 +338,72 @@ describe('a live chain', () => {
     await world.time.advance(200);
     expect(await world.sent()).toEqual([0, 1, 2]);
   });
+});
+
+describe('a topic with delayMs', () => {
+  const delayed = (delayMs: number) => events(declare('more', { events: { number: z.number() }, delayMs }));
+  /** Appends the numbers one by one. Each has the timestamp of ten seconds ago, plus that many seconds. */
+  const writeBehind = async (world: Chains, values: number[]) => {
+    const from = world.time.wallMs() - 10_000;
+    for (const value of values) await world.write([value], { topic: 'more', from });
+  };
+
+  test('has its events sorted through a restart, and a read has those that are released', async () => {
+    const world = new Chains();
+    const first = await world.start(counted(inOrder(delayed(12_000))));
+    await writeBehind(world, [9, 0, 8, 1]);
+    await world.time.advance(4000);
+    expect(await world.count(first)).toBe(2);
+    await world.stop(first);
+    await world.start(counted(inOrder(delayed(12_000))));
+    await world.time.advance(8000);
+    expect(await world.sent()).toEqual([0, 1, 8, 9]);
+  });
+
+  test('lets a new version go on from the released event that has halted the stream', async () => {
+    const world = new Chains();
+    const failing = delayed(12_000).map((n) => (n === 1 ? (null as any).n : n));
+    const host = await world.start(inOrder(failing, 1, { onError: 'halt' }));
+    await world.write([2, 1, 0, 30], { topic: 'more', from: world.yesterday });
+    await world.time.advance(1000);
+    expect([await world.sent(), orderOf(host).haltedError?.code]).toEqual([[0], 'view-halted']);
+    await world.stop(host);
+    await world.start(inOrder(delayed(12_000), 2));
+    await world.time.advance(25_000);
+    expect(await world.sent()).toEqual([0, 1, 2, 30]);
+  });
+
+  test('counts from its note on for a stream that began without it, or by the rule of 0.5.0, also in a replay', async () => {
+    const world = new Chains();
+    world.level = LEVEL_OF.healthyTime - 1;
+    const first = await world.start(inOrder(events(declare('more', { events: { number: z.number() } }))));
+    await writeBehind(world, [10, 3]);
+    await world.time.advance(1000);
+    expect(orderOf(first).stream!.clock!.rule).toBeNull();
+    first.close();
+    world.level = LEVEL_OF.healthyTime;
+    const second = await world.start(inOrder(delayed(12_000)));
+    await world.time.advance(12_000);
+    await writeBehind(world, [5, 4]);
+    await world.time.advance(12_000);
+    second.close();
+    await world.start(inOrder(delayed(1)));
+    expect(await world.sent()).toEqual([10, 3, 4, 5]);
+  });
+});
+
+test('an event whose producer gave no timestamp counts at its arrival, and is not late', async () => {
+  const world = new Chains();
+  const host = await world.start(
+    rekeyed().finalWindows({ sizeMs: 1000 }, { n: count() }).to('out', { name: 'order', version: 1 }),
+  );
+  const createTime = world.time.wallMs();
+  for (let i = 0; i < 2; i++) {
+    const batch = encodeBatch([{ key: Buffer.from('all'), value: Buffer.from('0') }], { createTime });
+    await world.time.until(world.log.append({ topic: 'events', partition: 0 }, batch));
+    await world.time.advance(5000);
+  }
+  expect([await world.sent(), orderOf(host).stream!.note.lateEvents]).toMatchObject([[{ n: 1 }, { n: 1 }], 0]);
 });
 
 test('a new chain with a state begins only when all nodes keep stream time', async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { count, events, testViews } from '../index.js';
+import { z } from 'zod';
+import { count, events, testViews, topic } from '../index.js';
 import type { Events, TestViews } from '../index.js';
 
 const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000];
@@ -109,6 +110,76 @@ describe.each([
       lastLate: { key: source === rekeyed ? 'all' : 'd', logTime: NOW + MINUTE },
     });
   });
+
+  const isFirst = ({ at }: { at: number }) => at === NOW;
+  test.each<[string, Events<unknown>]>([
+    [
+      'a join whose partner has left',
+      source.filter((each) => !isFirst(each)).joinWithin(source.filter(isFirst), 10 * SECOND, () => 0),
+    ],
+    ['deduplicate, which has forgotten the first event', source.deduplicate(10 * SECOND)],
+    ['a fold whose timer has run', silences(source, 10 * SECOND)],
+  ])('an event that is five seconds behind is late for %s', (_name, chain) => {
+    expect(run(chain, NOW, after(14 * SECOND), NOW + 9 * SECOND).note.lateEvents).toBe(1);
+  });
+
+  test('a fold without lifetimes counts a delayed event only if another one has overtaken it', () => {
+    const chain = source.fold({ initial: 0, on: (_, { at }) => at });
+    expect(run(chain, NOW, after(MINUTE), NOW + 1).note.lateEvents).toBe(0);
+    expect(run(chain, NOW, after(MINUTE), NOW + MINUTE, NOW + 1).note.lateEvents).toBe(1);
+  });
+
+  test('a delayed repeat is dropped, and is not late', () => {
+    expect(run(source.deduplicate(HOUR), NOW, after(MINUTE), NOW)).toMatchObject({
+      values: [{ at: NOW }],
+      note: { lateEvents: 0 },
+    });
+  });
+
+  test('the sessions of a producer that is steadily behind are right, and have no late event', () => {
+    const steps = [MINUTE, MINUTE + 1, 2 * MINUTE].map((ms) => NOW + ms);
+    const { values, note } = run(source.sessions(SECOND, n), NOW, after(6 * MINUTE), ...steps, after(MINUTE));
+    expect([values.map((session) => session.n), note.lateEvents]).toEqual([[1, 2, 1], 0]);
+  });
+});
+
+const delayed = events(topic('readings', { events: { reading: z.object({ at: z.number() }) }, delayMs: 5 * MINUTE }));
+
+describe.each([
+  ['a first topic', delayed],
+  ['a topic of a stream', delayed.keyBy(() => 'all').to('all', { name: 'all', version: 1 })],
+])('with delayMs, in %s', (_, source) => {
+  const inOrder = source.fold<null, number>({ initial: null, on: (_state, { at }, { emit }) => void emit(at - NOW) });
+
+  test('a state gets each event when the delay has passed, in the order of the timestamps', () => {
+    const steps = [NOW, NOW - MINUTE, after(MINUTE), NOW - 2 * MINUTE];
+    expect(run(inOrder, ...steps).values).toEqual([]);
+    expect(run(inOrder, ...steps, after(4 * MINUTE - 1)).values).toEqual([-2 * MINUTE, -MINUTE]);
+    expect(run(inOrder, ...steps, after(4 * MINUTE)).values).toEqual([-2 * MINUTE, -MINUTE, 0]);
+  });
+
+  test('a history may be out of order by as much', () => {
+    const offsets = [0, -3, 4, 1, 20, 16].map((minutes) => minutes * MINUTE - DAY);
+    const { values, note } = run(inOrder, ...offsets.map((ms) => NOW + ms), after(HOUR));
+    expect([values, note.lateEvents]).toEqual([offsets.toSorted((a, b) => a - b), 0]);
+  });
+
+  test('a lull closes nothing early', () => {
+    const [first, second] = [NOW - 4 * MINUTE, NOW - 4 * MINUTE + 16 * SECOND];
+    expect(run(silences(source, MINUTE), first, after(16 * SECOND), second, after(HOUR)).values).toEqual([second]);
+  });
+
+  test('an event is late from the first millisecond beyond the delay', () => {
+    const lateOf = (ms: number) =>
+      run(source.deduplicate(SECOND), NOW, NOW - 5 * MINUTE - ms, after(HOUR)).note.lateEvents;
+    expect([lateOf(0), lateOf(1)]).toEqual([0, 1]);
+  });
+});
+
+test.each([0, -1, 1.5, '5m', null, 31 * DAY])('a delayMs of %p is refused', (delayMs: any) => {
+  expect(() => topic('readings', { events: { reading: z.any() }, delayMs })).toThrow(
+    'delayMs is a whole number from 1',
+  );
 });
 
 describe('behind a join with unmatched', () => {

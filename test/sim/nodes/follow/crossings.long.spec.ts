@@ -39,6 +39,36 @@ test(
 );
 
 test(
+  'a mirror may copy one partition seconds before the other, and a timestamp that is ahead spoils no other window',
+  onSite(async (site) => {
+    await site.start();
+    const from = Date.now() - 86_400_000;
+    for (const [partition, user] of ['ann', 'bob'].entries()) {
+      for (let i = 0; i < 40; i++) {
+        const timestamp = from + 700 * i + (i === 20 && partition === 0 ? 50 * 60_000 : 0);
+        site.partitions[partition].append({
+          key: Buffer.from(user),
+          value: Buffer.from(`${site.note(user, timestamp)}`),
+          timestamp,
+        });
+      }
+      await pause(3_000);
+    }
+    await site.compare();
+  }),
+);
+
+test(
+  'a record without a timestamp takes the time of its append',
+  onSite(async (site) => {
+    await site.start();
+    await pause(2_100 - (Date.now() % 2_000));
+    site.partitions[0].append({ key: Buffer.from('ann'), value: Buffer.from(`${site.note('ann')}`), timestamp: 0 });
+    await site.compare();
+  }),
+);
+
+test(
   'history that is produced in order while the node runs gives the windows of its timestamps',
   onSite(async (site) => {
     await site.start();

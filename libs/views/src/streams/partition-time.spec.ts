@@ -1,0 +1,87 @@
+import { describe, expect, test } from '@jest/globals';
+import { PartitionTime, timeStateAt } from './partition-time.js';
+
+const [SECOND, MINUTE, DAY] = [1000, 60_000, 86_400_000];
+const NOW = 1000 * DAY;
+
+const liveAtNow = (delayMs: number) => new PartitionTime(delayMs, timeStateAt(NOW - delayMs));
+const outage = (from: number, backAt: number, until: number) => ({
+  from: NOW + from,
+  backAt: NOW + backAt,
+  until: NOW + until,
+});
+const watermarkAt = (time: PartitionTime, ms: number) => (time.passPresent(NOW + ms), time.watermark - NOW);
+/** Appends a live event, and returns its time. All times count from NOW. */
+const append = (time: PartitionTime, at: number, timestamp: number, keepsOrder = false) => {
+  time.passPresent(NOW + at);
+  return time.meetEvent([NOW + timestamp], 0, { appendedBy: NOW + at, keepsOrder }) - NOW;
+};
+
+describe('a live partition', () => {
+  test('gives an event within delayMs its timestamp, and a later one the watermark', () => {
+    const time = liveAtNow(5000);
+    expect([-100, -5000, 200, -5001].map((timestamp) => append(time, 0, timestamp))).toEqual([-100, -5000, 200, -5000]);
+  });
+
+  test('does not count the time of outages against delayMs', () => {
+    const time = liveAtNow(5000);
+    time.meetOutage(outage(0, 8000, 10_000));
+    time.meetOutage(outage(12_000, 19_000, 20_000));
+    const watermarks = [9000, 11_000, 19_000, 22_999, 23_000, 24_999, 25_000].map((ms) => watermarkAt(time, ms));
+    expect([watermarks, time.heldUntil]).toEqual([[-5000, -4000, -3000, -1, 10_000, 11_999, 20_000], 0]);
+  });
+
+  test('keeps few outages, and forgets no unhealthy time for that', () => {
+    const time = liveAtNow(DAY);
+    for (let i = 0; i < 100; i++) time.meetOutage(outage(i * MINUTE, i * MINUTE, i * MINUTE + SECOND));
+    expect(time.state.outages).toHaveLength(16);
+    expect(watermarkAt(time, DAY + 99 * SECOND)).toBeLessThan(0);
+  });
+
+  test.each([
+    ['puts an overtaken event back to where it is punctual', false, [6000, 6000, 2000, 2500]],
+    ["keeps the log's order of a table's changes", true, [6000, 6000, 6000, 6000]],
+  ])('after an outage, and without delayMs, %s', (_, keepsOrder, times) => {
+    const time = liveAtNow(0);
+    time.meetOutage(outage(0, 2000, 10_000));
+    expect([6000, 5990, 1000, 1500].map((timestamp) => append(time, 6000, timestamp, keepsOrder))).toEqual(times);
+  });
+
+  test('waits for a producer that is catching up, but at most for as long as the outage lasted', () => {
+    const time = liveAtNow(0);
+    time.meetOutage(outage(0, 4000, 5000));
+    for (let at = 4500; at < 9000; at += 500) expect(append(time, at, at / 10)).toBe(at / 10);
+    expect([watermarkAt(time, 8999), watermarkAt(time, 9000)]).toEqual([0, 9000]);
+  });
+});
+
+describe.each([0, 20 * SECOND])('in a history with a delayMs of %d', (delayMs) => {
+  const sorted = Array.from({ length: 60 }, (_, i) => NOW - 2 * DAY + i * 5 * SECOND);
+  const timesOf = (timestamps: number[], batchSize: number) => {
+    const time = new PartitionTime(delayMs, timeStateAt(0));
+    return timestamps.map((_, i) => {
+      const first = i - (i % batchSize);
+      return time.meetEvent(timestamps.slice(first, first + batchSize), i - first, {
+        appendedBy: NOW,
+        keepsOrder: false,
+      });
+    });
+  };
+
+  test.each([
+    ['50 minutes ahead', 30, [sorted[30] + 50 * MINUTE], 100],
+    ['half a minute ahead', 30, [sorted[30] + 30 * SECOND], 100],
+    ['of today, in the first event', 0, [NOW], 100],
+    ['of 1970, in the second event', 1, [5], 100],
+    ['of next year', 30, [NOW + 365 * DAY], 1],
+    ['ahead in five events of one device', 30, [1, 2, 3, 4, 5].map((i) => NOW - DAY + i), 100],
+    ['ahead, in a batch of its own', 30, [sorted[30] + 50 * MINUTE], 1],
+  ])('a timestamp %s moves no other event', (_, at, wrong, batchSize) => {
+    expect(timesOf(sorted.toSpliced(at, 0, ...wrong), batchSize).toSpliced(at, wrong.length)).toEqual(sorted);
+  });
+
+  test('a real pause moves no event', () => {
+    const paused = [...sorted, ...sorted.map((timestamp) => timestamp + DAY)];
+    expect([timesOf(paused, 1), timesOf(paused, 50)]).toEqual([paused, paused]);
+  });
+});
