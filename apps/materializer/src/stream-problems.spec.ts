@@ -50,7 +50,7 @@ test('a stream has one problem for an hour, with its last late event, whose key 
   const [problem, ...others] = await world.problemsOf(host);
   expect([problem.code, others, host.hosted.problems]).toEqual(['view-late-events', [], []]);
   expect(revealed(problem.detail)).toMatch(
-    /^view stream\.windows .* 1:\d+ of topic events, with key "a \\"b\\"\\n".*graceMs/,
+    /^view stream\.windows .* 1:\d+ of topic events, with key "a \\"b\\"\\n".* delay was 600\d\d ms.* delayMs: 120000 on topic events;.* late-events stream\.windows$/,
   );
   expect(withheld(problem.detail)).toContain('with key "[only for readers of events]"');
   await world.passMinutes(59);

@@ -1,6 +1,6 @@
 import type { Clock } from '#kernel';
 import type { ProjectionDescription, TopicWriters } from '#views';
-import type { NodeProblem } from '#wire';
+import type { NodeProblem, StreamFigures } from '#wire';
 import { namesTransaction } from './partition/holdups.js';
 
 /** An input's restart, or the end of a history, holds a stream back for less than a minute. Most transactions end much sooner. */
@@ -9,14 +9,32 @@ const TRANSACTION_WAIT = { seconds: 10, text: 'ten seconds' };
 /** A problem that comes and goes has at most one log line in this time. */
 const LINE_EVERY_MS = 10 * 60_000;
 
+const LATE_TO = 'give to() the option lateTo in a new version';
+
+const lateAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
+  if (lateDelay === undefined) {
+    const hasGrace = form?.shape !== 'fold' && form?.shape !== 'deduplicate';
+    return `No delay of their records was measured. ${hasGrace ? 'A greater graceMs keeps results open for longer. ' : ''}To set late events aside, ${LATE_TO}`;
+  }
+  const { measuredMs, coveringMs, topics } = lateDelay;
+  const seen = `The greatest delay was ${measuredMs} ms`;
+  const forOld = `${LATE_TO}, or load the events in the order of their timestamps into the topics of a new chain`;
+  if (coveringMs === null) return `${seen}. No delayMs covers more than 30 days: ${forOld}`;
+  if (topics.length === 0) return `${seen}, which the present delayMs covers`;
+  return (
+    `${seen}. To cover it, declare delayMs: ${coveringMs} on ${topics.length === 1 ? 'topic' : 'topics'} ${topics.join(', ')}; results then come that much later. ` +
+    `No delayMs helps a backfill of old events: for that, ${forOld}`
+  );
+};
+
 /** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */
 const lateProblems = ({ view, topic, stream }: ProjectionDescription): NodeProblem[] => {
-  if (stream?.lastLate?.isRecent !== true) return [];
+  if (stream?.lastLate?.isRecent !== true || stream.lateTo !== undefined) return [];
   const { partition, offset, key } = stream.lastLate;
   const example = `${partition}:${offset} of topic ${topic}${key === null ? '' : `, with key ${JSON.stringify(key)}`}`;
   const detail =
     `view ${view} has counted late events within the last hour, such as ${example}, so its results may be wrong. ` +
-    'Look for the producer that is behind, or give windows, sessions and joins a greater graceMs in a new version. Load history before live events';
+    `${lateAdviceOf(stream)}. To list the events: tideline view late-events ${view}`;
   return [{ code: 'view-late-events', view, detail }];
 };
 

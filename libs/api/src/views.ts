@@ -68,6 +68,16 @@ export interface View {
       readonly countedAt: number;
       readonly isRecent: boolean;
     };
+    /** The topic that takes the late events. */
+    readonly lateTo?: string;
+    /** The greatest `delayMs` of the topics before the stream, which is that far behind the clock. */
+    readonly delayMs?: number;
+    /** The greatest delay of a recent late event, the `delayMs` that would have covered it if any can, and the topics that need it. */
+    readonly lateDelay?: {
+      readonly measuredMs: number;
+      readonly coveringMs: number | null;
+      readonly topics: readonly string[];
+    };
     /** Present once events were skipped because their key was at a limit. `keys` have one of them in the list of skipped events. */
     readonly fullKeys?: { readonly keys: number; readonly events: number };
     /** Present if the stream keeps its own time. `time` is the least of its partitions, and null before the first event. */
@@ -119,6 +129,17 @@ export interface Snapshot {
 
 export interface SnapshotList {
   readonly snapshots: readonly Snapshot[];
+}
+
+export interface LateEvent extends KeyAndValue {
+  readonly position: string;
+  readonly offset: number;
+  readonly type: string | null;
+  readonly timestamp: number;
+  /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
+  readonly lateMs: number;
+  /** Present if the caller may not read the source, and so gets no key or value. */
+  readonly isWithheld?: true;
 }
 
 export interface DeadLetter extends KeyAndValue {

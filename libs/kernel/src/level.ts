@@ -145,6 +145,8 @@ export const LEVEL_OF = {
   tableOptions: 8,
   /** 0.6.0: streams count only healthy time: the records of outages, and time notes with settings such as `delayMs`. */
   healthyTime: 8,
+  /** Streams list their late events, and send them to the topic of `lateTo`. */
+  lateEvents: 8,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

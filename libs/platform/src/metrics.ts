@@ -91,7 +91,7 @@ export const METRICS = {
   tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
   tideline_view_dead_letters: gauge('events that a view has skipped, and rows that a derived view leaves out', VIEW),
   tideline_view_late_events: gauge(
-    'events that came too late for a window of a derived view, or for the state of a stream',
+    'events that came too late for a window of a derived view, or for the state of a stream, with those that lateTo has taken',
     VIEW,
   ),
   tideline_view_expired_total: counter('entries removed after they expired', VIEW),

@@ -11,7 +11,7 @@ import {
   type ViewDefinition,
 } from './derived/plan.js';
 import { hasAppliers, isView } from './projection/definition.js';
-import { wrongStream } from './streams/stream-checks.js';
+import { lateTypesProblem, wrongStream } from './streams/stream-checks.js';
 import { StreamDefinition } from './streams/stream-definition.js';
 import {
   constraintsOf,
@@ -63,7 +63,8 @@ const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   );
   if (definition instanceof DerivedDefinition) return ofSteps;
   const own = definition instanceof StreamDefinition ? definition.stream.target : definition.declared;
-  return isDeclaredTopic(own) ? [...ofSteps, own] : ofSteps;
+  const lateTo = definition instanceof StreamDefinition ? definition.stream.options.lateTo : undefined;
+  return [...ofSteps, ...[own, lateTo].filter(isDeclaredTopic)];
 };
 
 const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, Schema>> =>
@@ -89,6 +90,10 @@ const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: Readon
         view.stream.options.name,
         `topic ${view.target} is declared: give its declaration to to(), so that the records are checked`,
       );
+    if (view instanceof StreamDefinition && view.lateTo !== null && topics.has(view.lateTo)) {
+      const problem = lateTypesProblem(view.stream, topics.get(view.lateTo)!);
+      if (problem !== null) throw wrongStream(view.stream.options.name, problem);
+    }
     const target = view instanceof DerivedDefinition ? topics.get(view.step.options.publishTo ?? '') : undefined;
     if (target?.kind !== 'events') continue;
     const message = `view ${view.name} publishes rows to ${target.name}: declare that topic with value, not with events`;
@@ -112,6 +117,10 @@ const assertWritersFit = (definitions: readonly ViewDefinition[], topics: Readon
         view instanceof StreamDefinition
           ? view.target
           : view instanceof DerivedDefinition && view.step.options.publishTo,
+    })),
+    ...definitions.map((view) => ({
+      who: `lateTo of view ${view.name}`,
+      target: view instanceof StreamDefinition && view.lateTo,
     })),
     ...Array.from(topics.values(), ({ name, settings }) => ({
       who: `expiredTo of topic ${name}`,

@@ -62,6 +62,7 @@ export {
   type ProjectionBuilding,
   type ProjectionMessage,
   type StreamWait,
+  type LateDelay,
   type LateEvent,
   type StreamFigures,
   type StreamClockFigures,

@@ -115,7 +115,9 @@ withBrowser('the flow of the data', () => {
     await page.getByText('Stream time 1970-01-02 00:00:00.000, reads history · 12 waiting events').waitFor();
     expect(await page.locator('p.notice').allTextContents()).toEqual([
       'Waits for stream.before, partition 3, for 5 s: it is paused',
-      `2 late events: the last one is at 1:17 of topic orders, with key "${ODD_GROUP}", counted at 1970-01-01 00:00:00.000`,
+      expect.stringContaining(
+        `2 late events: the last one is at 1:17 of topic orders, with key "${ODD_GROUP}", counted at 1970-01-01 00:00:00.000. npx tideline view late-events stream.`,
+      ),
     ]);
   });
 

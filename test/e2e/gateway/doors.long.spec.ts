@@ -109,6 +109,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   },
   'POST /v1/transactions': { needs: WRITE, body: { commands: [{ topic: 'default', key: 'k', value: 'v' }] } },
   'GET /v1/views/:view/dead-letters': READ,
+  'GET /v1/views/:view/late-events': READ,
   'POST /v1/views/:view/dead-letters/replay': ADMIN,
   'POST /v1/views/:view/dead-letters/:position/replay': ADMIN,
   'POST /v1/views/:view/dead-letters/discard': ADMIN,

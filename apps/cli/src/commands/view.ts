@@ -1,4 +1,4 @@
-import type { DeadLetter, DeadLetterPage, View, ViewList } from '#api';
+import type { DeadLetter, LateEvent, View, ViewList } from '#api';
 import type { ViewDescription } from '#client';
 import type { Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
@@ -121,6 +121,12 @@ type Stream = NonNullable<NonNullable<ViewDescription['projection']>['stream']>;
 const lateText = ({ partition, offset, key, countedAt }: NonNullable<Stream['lastLate']>): string =>
   `${partition}:${offset}${key === null ? '' : `, key ${JSON.stringify(key)}`}, counted at ${timeText(countedAt)}`;
 
+const delayText = ({ measuredMs, coveringMs, topics }: NonNullable<Stream['lateDelay']>): string => {
+  const seen = `up to ${measuredMs} ms`;
+  if (coveringMs === null) return `${seen}, which no delayMs covers`;
+  return topics.length === 0 ? seen : `${seen}; delayMs: ${coveringMs} on ${topics.join(', ')} would have covered it`;
+};
+
 const waitText = ({ stream, partition, reason, seconds }: NonNullable<Stream['waitsFor']>): string =>
   `${stream ?? 'another stream'}, partition ${partition}, for ${seconds} s${reason && `: ${reason}`}`;
 
@@ -130,10 +136,15 @@ const streamLinesOf = ({
   waitsFor,
   lateEvents,
   lastLate,
+  lateDelay,
+  lateTo,
+  delayMs,
   fullKeys,
   ...flow
 }: Stream): Record<string, unknown> => ({
   to: flowText(to, flow),
+  ...(lateTo !== undefined && { lateTo }),
+  ...(delayMs !== undefined && { delayMs }),
   ...(clock && {
     time: `${clock.time === null ? 'none yet' : timeText(clock.time)}${clock.isHistory ? ' (reads history)' : ''}`,
     waitingEvents: clock.waitingEvents,
@@ -141,6 +152,7 @@ const streamLinesOf = ({
   ...(waitsFor && { waitsFor: waitText(waitsFor) }),
   lateEvents,
   ...(lastLate && { lastLate: lateText(lastLate) }),
+  ...(lateDelay && { lateDelay: delayText(lateDelay) }),
   ...(fullKeys && { skippedAtKeyLimit: fullKeys.events }),
 });
 
@@ -214,6 +226,25 @@ const registerAction = (view: Command, { name: action, description, all, leftNot
     });
 };
 
+/** Reads the pages of a list, up to `--limit`. */
+const listedEvents = async <Listed>(
+  command: Command,
+  path: string,
+  options: { readonly limit: string },
+): Promise<Listed[]> => {
+  type Page = { readonly events: readonly Listed[]; readonly cursor: string | null };
+  const limit = countOption('--limit', options.limit, { min: 1, max: LIST_LIMIT_MAX });
+  const events: Listed[] = [];
+  for (let cursor: string | null = ''; cursor !== null && events.length < limit;) {
+    const query = new URLSearchParams({ limit: String(Math.min(PAGE, limit - events.length)), cursor });
+    if (cursor === '') query.delete('cursor');
+    const page: Page = await restJson<Page>(command, 'GET', `${path}?${query.toString()}`);
+    events.push(...page.events);
+    cursor = page.cursor;
+  }
+  return events;
+};
+
 const registerDeadLetterCommands = (view: Command): void => {
   view
     .command('dead-letters')
@@ -221,19 +252,7 @@ const registerDeadLetterCommands = (view: Command): void => {
     .argument('<view>')
     .option('-n, --limit <n>', 'maximum number of events and rows', LIST_LIMIT)
     .action(async (name: string, options: { limit: string }, command: Command) => {
-      const limit = countOption('--limit', options.limit, { min: 1, max: LIST_LIMIT_MAX });
-      const events: DeadLetter[] = [];
-      for (let cursor: string | null = ''; cursor !== null && events.length < limit;) {
-        const query = new URLSearchParams({ limit: String(Math.min(PAGE, limit - events.length)), cursor });
-        if (cursor === '') query.delete('cursor');
-        const page: DeadLetterPage = await restJson<DeadLetterPage>(
-          command,
-          'GET',
-          pathOf(name, `dead-letters?${query.toString()}`),
-        );
-        events.push(...page.events);
-        cursor = page.cursor;
-      }
+      const events = await listedEvents<DeadLetter>(command, pathOf(name, 'dead-letters'), options);
       const format = formatOf(command);
       printRows(
         format,
@@ -246,6 +265,27 @@ const registerDeadLetterCommands = (view: Command): void => {
               attempts,
               error,
               place,
+            })),
+      );
+    });
+  view
+    .command('late-events')
+    .description('list the events that came too late for a stream; each partition keeps its last 1,000')
+    .argument('<view>', 'the stream, as stream.NAME')
+    .option('-n, --limit <n>', 'maximum number of events', LIST_LIMIT)
+    .action(async (name: string, options: { limit: string }, command: Command) => {
+      const events = await listedEvents<LateEvent>(command, pathOf(name, 'late-events'), options);
+      const format = formatOf(command);
+      printRows(
+        format,
+        format === 'json'
+          ? events.map((event) => ({ ...event }))
+          : events.map(({ position, type, key, timestamp, lateMs }) => ({
+              position,
+              type,
+              key,
+              timestamp: timeText(timestamp),
+              lateMs,
             })),
       );
     });
@@ -267,7 +307,7 @@ export const registerViewCommands = (program: Command): void => {
   const view = program
     .command('view')
     .description(
-      'map views, projections, derived views and streams: list, describe, dead-letters, replay, discard, skip',
+      'map views, projections, derived views and streams: list, describe, dead-letters, late-events, replay, discard, skip',
     );
   view
     .command('list')

@@ -169,6 +169,7 @@ describe('the graph', () => {
     expect(troublesOf({ waitsFor })).toEqual(['busy waits for b']);
     expect(troublesOf({ waitsFor: { ...waitsFor, stream: null } }, long)).toEqual(['bad waits for another stream']);
     expect(troublesOf({ lateEvents: 2, lastLate })).toEqual(['bad 2 late events']);
+    expect(troublesOf({ lateEvents: 2, lastLate, lateTo: 'late' })).toEqual([]);
     expect(troublesOf({ lateEvents: 2, lastLate: { ...lastLate, isRecent: false } })).toEqual([]);
   });
 

@@ -34,7 +34,7 @@ export interface Arrow {
   readonly from: string;
   readonly to: string;
   /** Null where the records or rows simply go on. */
-  readonly label: 'expiredTo' | 'publishTo' | 'lookup' | null;
+  readonly label: 'expiredTo' | 'publishTo' | 'lateTo' | 'lookup' | null;
   /** The keys whose changes `publishTo` has not appended yet. */
   readonly lag?: number;
 }
@@ -133,6 +133,7 @@ const arrowsOfView = ({ view, topic, derived, stream }: View, tableId: (name: st
   const arrows = (inputs ?? [topicId(topic)]).map((from): Arrow => ({ from, to: id, label: null }));
   for (const table of stream?.lookups ?? []) arrows.push({ from: tableId(table), to: id, label: 'lookup' });
   if (stream) arrows.push({ from: id, to: topicId(stream.to), label: null });
+  if (stream?.lateTo) arrows.push({ from: id, to: topicId(stream.lateTo), label: 'lateTo' });
   const published = derived?.publishTo;
   if (published) arrows.push({ from: id, to: topicId(published.topic), label: 'publishTo', lag: published.lag });
   return arrows;

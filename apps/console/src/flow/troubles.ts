@@ -54,7 +54,7 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
       kind(`waits for ${inputText(stream.waitsFor).replace(STREAM_PREFIX, '')}`, waitText(stream.waitsFor)),
     );
   }
-  if (stream?.lastLate?.isRecent)
+  if (stream?.lastLate?.isRecent && stream.lateTo === undefined)
     troubles.push(bad(countOf(stream.lateEvents, 'late event'), lateText(stream.lastLate, view.topic)));
   if (stream?.fullKeys?.keys)
     troubles.push(

@@ -18,15 +18,16 @@ export const Handovers = ({ of: handovers = [] }: { of: Cluster['handovers'] }):
 );
 
 /** Says on a stream's own pages how it stands. */
-export const StreamNotices = ({ of: { stream, topic } }: { of: View }): JSX.Element | null => {
+export const StreamNotices = ({ of: { view, stream, topic } }: { of: View }): JSX.Element | null => {
   if (stream === undefined) return null;
-  const { clock, handover, waitsFor, lastLate, lateEvents } = stream;
+  const { clock, handover, waitsFor, lastLate, lateEvents, lateTo, delayMs } = stream;
   return (
     <>
       {clock && (
         <p class="muted">
           Stream time {clock.time === null ? 'none yet' : dateText(clock.time)}
           {clock.isHistory && ', reads history'} · {countOf(clock.waitingEvents, 'waiting event')}
+          {delayMs !== undefined && ` · delayMs ${delayMs}`}
         </p>
       )}
       {handover && (
@@ -46,9 +47,10 @@ export const StreamNotices = ({ of: { stream, topic } }: { of: View }): JSX.Elem
         </p>
       )}
       {lastLate && (
-        <p class={lastLate.isRecent ? 'notice bad' : 'notice'}>
+        <p class={lastLate.isRecent && lateTo === undefined ? 'notice bad' : 'notice'}>
           <b>{countOf(lateEvents, 'late event')}</b>: {lateText(lastLate, topic)}, counted at{' '}
-          {dateText(lastLate.countedAt)}
+          {dateText(lastLate.countedAt)}. {lateTo !== undefined && `They go to topic ${lateTo}. `}
+          <code>npx tideline view late-events {view}</code> lists them.
         </p>
       )}
     </>

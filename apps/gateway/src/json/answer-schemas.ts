@@ -255,6 +255,9 @@ export const components = {
           lastLate: Type.Optional(
             object({ ...integers('partition', 'offset', 'countedAt'), key: orNull(string), isRecent: boolean }),
           ),
+          lateTo: Type.Optional(string),
+          delayMs: Type.Optional(integer),
+          lateDelay: Type.Optional(object({ measuredMs: integer, coveringMs: orNull(integer), topics: array(string) })),
           fullKeys: Type.Optional(object(integers('keys', 'events'))),
           clock: Type.Optional(object({ time: orNull(integer), isHistory: boolean, waitingEvents: integer })),
           waitsFor: Type.Optional(
@@ -302,6 +305,21 @@ export const components = {
         ...array(object({ ...all(string, 'topic', 'deadLetterTopic'), waiting: integer })),
         description:
           "The dead-letter topic of each of the group's topics, and the replayed letters that it has not handled yet",
+      },
+    },
+  ),
+  LateEvent: object(
+    {
+      ...place,
+      ...all(string, 'position', 'topic'),
+      ...integers('topicPartition', 'timestamp', 'lateMs'),
+      type: orNull(string),
+    },
+    {
+      ...keyAndValue,
+      isWithheld: {
+        ...boolean,
+        description: 'Present if the caller may not read the source, and so gets no key or value',
       },
     },
   ),

@@ -35,12 +35,18 @@ const answerForAll = (name: string, effect: string) =>
     object({ [name]: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
   );
 
-/** Operations that list, replay and discard skipped events, and list left-out rows. */
+/** Operations that list, replay and discard skipped events, and list left-out rows and late events. */
 export const deadLetterOperations = (services: ProtocolServices) => {
   const { reads, writes, topics, limits } = services;
   const leftOf = async (user: User, view: string): Promise<{ deadLetters: number; more: boolean }> => {
     const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });
     return { deadLetters: events.length, more };
+  };
+  const pageText = async (...asked: Parameters<typeof reads.parked>): Promise<string> => {
+    const { events, more } = await reads.parked(...asked);
+    const last = events.at(-1);
+    const next = more && last ? formatPosition(new Map([[last.partition, last.offset]])) : null;
+    return deadLettersToJson(events, next, services);
   };
   return [
     operation({
@@ -54,10 +60,22 @@ export const deadLetterOperations = (services: ProtocolServices) => {
       run: async ({ view, limit, cursor: given }, { user, reserve }) => {
         const after = given ? positionOf(given, 'cursor') : FROM_START;
         await reserve(limits.scanBytesMax);
-        const { events, more } = await reads.parked(user, view, { after, limit });
-        const last = events.at(-1);
-        const next = more && last ? formatPosition(new Map([[last.partition, last.offset]])) : null;
-        return { json: await deadLettersToJson(events, next, services) };
+        return { json: await pageText(user, view, { after, limit }) };
+      },
+    }),
+    operation({
+      id: 'listLateEvents',
+      route: 'GET /v1/views/:view/late-events',
+      summary: 'Lists the events that came too late for a stream, by partition and offset, paginated',
+      description:
+        'Each partition keeps its last 1,000, within 4 MiB. ' +
+        "`lateMs` says how far the stream's time had passed the event. It is 0 if the event came in time by its timestamp.",
+      query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
+      answers: { 200: json('A page', pageOf({ events: array(ref('LateEvent')) })) },
+      run: async ({ view, limit, cursor: given }, { user, reserve }) => {
+        const after = given ? positionOf(given, 'cursor') : FROM_START;
+        await reserve(limits.scanBytesMax);
+        return { json: await pageText(user, view, { after, limit, isLate: true }) };
       },
     }),
     operation({

@@ -21,6 +21,7 @@ import {
   type CodeChange,
   type DeclaredTopics,
   type Projection,
+  type TopicWriters,
 } from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
@@ -152,6 +153,8 @@ export class HostedPartition implements LogReader {
   memoryError: TidelineError | null = null;
   /** Set for a stream before it applies anything. */
   streamTime: StreamTime | null = null;
+  /** The streams that the host declares. It is set together with `streamTime`. */
+  streams: { readonly writers: TopicWriters } | null = null;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
   private readonly senders = new Set<SenderLoop>();
@@ -258,13 +261,13 @@ export class HostedPartition implements LogReader {
     const { view, split, stream } = this;
     tally.addMap(view).add('workingState', split.bytes);
     if (stream === null) return;
-    const { outbox, waiting } = stream;
-    tally.add('workingState', outbox.bytes + waiting.bytes, outbox.bytes + waiting.heapBytes);
+    const { unsentBytes, waiting } = stream;
+    tally.add('workingState', unsentBytes + waiting.bytes, unsentBytes + waiting.heapBytes);
   }
 
   /** Bytes of the removed entries, and of a stream's records, that wait to be archived or sent. They are in no snapshot. */
   get queuedBytes(): number {
-    return this.view.archiveQueueBytes + (this.stream?.outbox.bytes ?? 0);
+    return this.view.archiveQueueBytes + (this.stream?.unsentBytes ?? 0);
   }
 
   get isQueueFull(): boolean {
@@ -293,7 +296,8 @@ export class HostedPartition implements LogReader {
     const { stream, sendProblem } = this;
     if (stream !== null)
       return (
-        sendProblem && `it is paused, and sends nothing to topic ${stream.definition.target}: ${sendProblem.message}`
+        sendProblem &&
+        `it is paused, and sends nothing to topic ${stream.definition.writtenTopics.join(' or ')}: ${sendProblem.message}`
       );
     const error = this.isQueueFull ? (sendProblem ?? this.archiver?.lastError ?? null) : null;
     if (error === null) return null;

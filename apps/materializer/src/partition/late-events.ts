@@ -1,9 +1,7 @@
 import { confidential, type Clock } from '#kernel';
-import type { LateEvent } from '#wire';
+import { LATE_RECENT_MS, lateDelayOf } from '#views';
+import type { LateDelay, LateEvent } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
-
-/** The status names a stream for this long after it has counted a late event. */
-const RECENT_MS = 3_600_000;
 
 /**
  * Tells whether one partition of a stream has counted a late event recently. The stream's note has a log time for that, which outlasts a
@@ -32,7 +30,15 @@ export class LateEvents {
     if (lastLate === undefined) return null;
     const { key, offset, logTime } = lastLate;
     const countedAt = Math.max(logTime, this.grewAtMs);
-    const isRecent = this.clock.wallMs() - countedAt < RECENT_MS;
+    const isRecent = this.clock.wallMs() - countedAt < LATE_RECENT_MS;
     return { partition, offset, key: key === null ? null : confidential([target.topic], key), countedAt, isRecent };
+  }
+
+  /** The greatest delay of the recent late events; null if none was delayed. */
+  get delay(): LateDelay | null {
+    const [{ stream, streams, target }, { last }] = [this.hosted, this];
+    if (last?.isRecent !== true || streams === null) return null;
+    const agoMs = this.clock.wallMs() - last.countedAt;
+    return lateDelayOf(stream!.note.latePeaks ?? [], { topic: target.topic, graph: streams.writers.graph, agoMs });
   }
 }

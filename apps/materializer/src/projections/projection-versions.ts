@@ -273,11 +273,12 @@ const rejectionOf = (
   if (topic === undefined) return `there is no topic ${definition.topic}`;
   const stream = definition instanceof StreamDefinition ? definition : null;
   const shared =
-    stream && topics.find(({ name, shared: origin }) => origin && [topic.name, stream.target].includes(name));
+    stream && topics.find(({ name, shared: origin }) => origin && [topic.name, ...stream.writtenTopics].includes(name));
   if (shared)
     return `topic ${shared.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
-  const intake = topics.find(({ name }) => name === stream?.target)?.intake;
-  if (intake !== undefined) return `its target ${stream!.target} follows ${sourceNameOf(intake)} and takes no writes`;
+  const followed = topics.find(({ name, intake }) => intake !== undefined && stream?.writtenTopics.includes(name));
+  if (followed !== undefined)
+    return `its ${followed.name === stream!.target ? 'target' : 'lateTo'} ${followed.name} follows ${sourceNameOf(followed.intake!)} and takes no writes`;
   const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
   if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;

@@ -9,7 +9,7 @@ const SHOWN_WAIT_MS_MIN = 2_000;
 /** Returns the committed records of the source whose results are not known to have arrived. */
 const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
   handover.versions === null
-    ? backlog.commitOffset - stream!.offset + stream!.waitingEvents + stream!.outbox.causes
+    ? backlog.commitOffset - stream!.offset + stream!.waitingEvents + stream!.outbox.causes + stream!.lateOutbox.causes
     : null;
 
 /** A version that has given way has the time at which it stopped, which is not the stream's. */
@@ -39,7 +39,7 @@ export const streamStatsOf = (hosted: HostedPartition, monotonicMs: number): Str
 
 /** `partitions` are those of all open versions, the older version first. Each partition counts once, by its newest. */
 export const streamFiguresOf = (
-  { target, chain, version, shape, columns, isStateless }: StreamDefinition,
+  { topic, target, lateTo, chain, version, shape, columns, isStateless }: StreamDefinition,
   partitions: readonly HostedPartition[],
   { isRejected, monotonicMs }: { readonly isRejected: boolean; readonly monotonicMs: number },
 ): StreamFigures => {
@@ -48,7 +48,8 @@ export const streamFiguresOf = (
   const all = [...newest.values()].map((hosted): StreamFigures => {
     const { partition, stream, sendProblem, handover, lateEvents } = hosted;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
-    const lastLate = lateEvents.last;
+    const { last: lastLate, delay: lateDelay } = lateEvents;
+    const delayMs = hosted.streams?.writers.graph.delayMsUpTo(topic) ?? 0;
     const { keys, events } = stream!.fullKeys;
     const fullKeys = keys + events > 0 && { keys, events };
     return {
@@ -58,6 +59,8 @@ export const streamFiguresOf = (
       problem: sendProblem === null ? '' : `partition ${partition}: ${sendProblem.message}`,
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),
+      ...(lateDelay && { lateDelay }),
+      ...(delayMs > 0 && { delayMs }),
       ...(fullKeys && { fullKeys }),
       ...(clock && { clock }),
       ...(waitsFor && { waitsFor }),
@@ -65,6 +68,7 @@ export const streamFiguresOf = (
   });
   return all.reduce((sum, each) => mergeStreamFigures(sum, each), {
     ...none,
+    ...(lateTo !== null && { lateTo }),
     ...(!isStateless && { form: { version, shape, columns } }),
   });
 };

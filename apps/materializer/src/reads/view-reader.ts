@@ -14,6 +14,7 @@ import type { MapView } from '#maps';
 import {
   RangeCheck,
   StreamDefinition,
+  StreamProjection,
   queryOf,
   type CopiedStates,
   type FindSelection,
@@ -290,6 +291,8 @@ export class ViewReader implements ViewQuery {
 
   parked(request: RequestOf<'parked'>): ReturnType<ViewQuery['parked']> {
     return this.read({ ...request, ignoresHalt: true }, ({ deadRows, projection, position }) => {
+      if (request.isLate === true && projection instanceof StreamProjection)
+        return { ...projection.late.page(request), position };
       const page = deadRows?.page(request) ?? projection?.parkedEvents(request) ?? { events: [], more: false };
       return { ...page, position };
     });

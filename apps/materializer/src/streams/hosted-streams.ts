@@ -65,7 +65,8 @@ export class HostedStreams implements LocalWriters {
   readonly fullHosts: FullHosts;
   readonly marks: Marks;
   readonly arrivals: Arrivals;
-  private readonly running = new WeakMap<HostedPartition, { sender: StreamSender; time: Timekeeper }>();
+  /** A partition's first sender is that of its target. */
+  private readonly running = new WeakMap<HostedPartition, { senders: StreamSender[]; time: Timekeeper }>();
 
   constructor(
     private readonly host: StreamsHost,
@@ -103,11 +104,15 @@ export class HostedStreams implements LocalWriters {
     const { parts } = this;
     const { stream, target, backlog } = hosted;
     if (stream === null) return;
+    hosted.streams = this;
     const identity = this.writerOf(stream.definition, target);
     const time = (hosted.streamTime = new Timekeeper(hosted, identity, parts, this));
     void new VersionTurn(hosted, parts, rounds, time).follow(this.host.held);
     const lead = new SenderLead(hosted, time, parts, this);
-    this.running.set(hosted, { sender: new StreamSender(hosted, identity, parts, this, lead), time });
+    const senders = stream.definition.writtenTopics.map(
+      (topic) => new StreamSender(hosted, { ...identity, topic }, parts, this, lead),
+    );
+    this.running.set(hosted, { senders, time });
     const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
       repeat(),
       filter(() => backlog.isPaused.value || !backlog.isEmpty),
@@ -174,10 +179,11 @@ export class HostedStreams implements LocalWriters {
       });
     if (hosted.view.offset < offset) await wait((leftMs, done) => hosted.waiters.add(offset, leftMs, done));
     if (hosted.view.partitions > partitions) throw repartitioned(hosted.view.partitions);
-    const { sender, time } = this.running.get(hosted)!;
+    const { senders, time } = this.running.get(hosted)!;
     await time.release(offset, untilMs - this.parts.clock.monotonicMs());
     if (hosted.isClosed) throw REPLACED;
-    if (hosted.stream!.sentOffset < offset) await wait((leftMs, done) => sender.drain(leftMs, done));
+    if (hosted.stream!.sentOffset < offset)
+      await Promise.all(senders.map((sender) => wait((leftMs, done) => sender.drain(leftMs, done))));
   }
 
   /** See `feedServiceV1.time`. */
@@ -185,10 +191,10 @@ export class HostedStreams implements LocalWriters {
     const { view, partition, wanted } = request;
     const hosted = this.newest(request) ?? this.host.hosted.partition(view, partition);
     if (hosted.haltedError !== null) throw hosted.haltedError;
-    const { sender, time } = this.running.get(hosted)!;
+    const { senders, time } = this.running.get(hosted)!;
     const { clock, outbox } = hosted.stream!;
     if (clock !== null) await time.advance(request);
-    if (outbox.earliest <= wanted) await new Promise((resolve) => sender.drain(PATIENCE_MS, resolve));
+    if (outbox.earliest <= wanted) await new Promise((resolve) => senders[0].drain(PATIENCE_MS, resolve));
     const { partitions } = hosted.view;
     if (partitions > request.partitions) throw repartitioned(partitions);
     const before = time.sentBefore();

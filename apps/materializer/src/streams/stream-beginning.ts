@@ -7,6 +7,7 @@ import {
   columnMover,
   formOfStatesIn,
   lastPlaceOf,
+  lateEntriesOf,
   streamNoteOf,
   versionRejection,
   waitingEntriesOf,
@@ -78,7 +79,7 @@ export class StreamBeginning extends VersionBeginning {
   override async find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
     const { turns } = this;
     const { version } = this.stream;
-    assertStreamsLevel(this.options.host);
+    assertStreamsLevel(this.options.host, this.stream);
     for (let polls = 0; !request.cancelled; polls++) {
       const own = await turns.last();
       const last = own ?? (await this.inheritedTurn(this.target.partition));
@@ -183,8 +184,15 @@ export class StreamBeginning extends VersionBeginning {
   }
 
   private async hasSentAfter(old: MapView, version: number): Promise<boolean> {
+    const { target, lateTo } = streamNoteOf(old)!;
+    return (
+      (await this.hasSentTo(target, old, version)) || (lateTo !== undefined && this.hasSentTo(lateTo, old, version))
+    );
+  }
+
+  private async hasSentTo(name: string, old: MapView, version: number): Promise<boolean> {
     const { host } = this.options;
-    const topic = await host.log.topic(streamNoteOf(old)!.target).catch((error: unknown) => {
+    const topic = await host.log.topic(name).catch((error: unknown) => {
       if (isTidelineError(error, 'unknown-topic')) return null;
       throw error;
     });
@@ -221,7 +229,8 @@ export class StreamBeginning extends VersionBeginning {
     const found = await this.snapshotOf(await this.heldOf(from, 'most'), end, search.request);
     if (found === null) return this.recomputed(start, from, search);
     const { view: old, version: fromVersion } = found;
-    const hasStates = new Projection(stream, old, options.partition).entries > waitingEntriesOf(old);
+    const hasStates =
+      new Projection(stream, old, options.partition).entries > waitingEntriesOf(old) + lateEntriesOf(old);
     const form = formOfStatesIn(old);
     const taken = stream.takeOver(fromVersion, form);
     if (typeof taken === 'string' && hasStates) throw versionRejection(`version ${stream.version} ${taken}`);

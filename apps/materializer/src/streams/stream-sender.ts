@@ -9,11 +9,10 @@ import {
   textOfFailure,
   unpackedFailure,
 } from '#views';
-import type { FullHosts, OutboxItem, OutboxRound } from '#views';
+import type { FullHosts, OutboxItem, OutboxRound, StreamOutbox } from '#views';
 import type { StreamDefinition, StreamProjection, StreamRecord, TopicWriters } from '#views';
 import { encodeFailure, encodeSendTimes, sequenceAfter, streamWriterOf } from '#wire';
-import type { WriterIdentity } from '../partition/bookmarked-writer.js';
-import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
+import { Forwarder, type ForwardTarget, type Lane, type Outbox } from '../partition/forwarder.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
 import type { SenderLead } from './sender-lead.js';
@@ -56,13 +55,16 @@ export interface SenderViews {
 }
 
 /**
- * Appends the records of one partition of a stream to its topic, and completes them by its lookups.
+ * Appends the records of one partition of a stream to its topic, and completes them by its lookups. A second sender appends the
+ * late events to the topic of `lateTo`, as they are.
  *
  * Hosts may see different rows, or settings of the topic, and the bookmark decides whose batch counts. So a failure is decided there too: a host moves the bookmark
  * to the event's failure mark, and whichever host finds that mark lists the failure in the source's log before it passes the event.
  */
 export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   private readonly stream: StreamProjection;
+  private readonly outbox: StreamOutbox;
+  private readonly isForLate: boolean;
   private readonly forwarder: Forwarder<OutboxItem, OutboxRound>;
   /** Readers wait for a number of released records as they would for an offset. */
   private readonly waiters: PositionWaiters;
@@ -76,26 +78,28 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
 
   constructor(
     private readonly hosted: HostedPartition,
-    private readonly identity: WriterIdentity,
+    private readonly identity: ForwardTarget,
     private readonly host: PartitionHost,
     private readonly views: SenderViews,
     private readonly lead: SenderLead,
   ) {
     this.stream = hosted.stream!;
+    this.isForLate = identity.topic === this.stream.definition.lateTo;
+    this.outbox = this.isForLate ? this.stream.lateOutbox : this.stream.outbox;
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
-    this.forwarder = new Forwarder(hosted, this, { ...identity, topic: this.stream.definition.target }, host);
+    this.forwarder = new Forwarder(hosted, this, identity, host);
     hosted.subscriptions.add(() => this.waiters.failAll(REPLACED));
   }
 
   /** Calls back when the records that are in the outbox now have arrived. */
   drain(timeoutMs: number, done: PositionCallback): void {
     if (!this.mayHaveMore) return done(null);
-    this.waiters.add(asOffset(this.stream.outbox.added), timeoutMs, done);
+    this.waiters.add(asOffset(this.outbox.added), timeoutMs, done);
     this.forwarder.loop.hurry();
   }
 
   get mayHaveMore(): boolean {
-    return this.stream.outbox.oldest !== undefined;
+    return this.outbox.oldest !== undefined;
   }
 
   get isBehind(): boolean {
@@ -107,7 +111,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   }
 
   collect(partitions: number): Iterator<void, OutboxRound> {
-    const { outbox } = this.stream;
+    const { outbox } = this;
     const round = outbox.round(partitions);
     this.tablesDrained = null;
     this.hasLeftSome = outbox.released + round.count < outbox.added;
@@ -115,11 +119,11 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   }
 
   partitionOf(item: OutboxItem, partitions: number): number {
-    return this.stream.outbox.partitionOf(item, partitions);
+    return this.outbox.partitionOf(item, partitions);
   }
 
   release(round: OutboxRound): void {
-    const { outbox } = this.stream;
+    const { outbox } = this;
     outbox.release(round);
     this.waiters.reached(asOffset(outbox.released));
     this.hosted.resumeWithRoom();
@@ -128,7 +132,8 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   async append(lane: Lane<OutboxItem>): Promise<number | null> {
     if (this.tellsTime) await this.lead.untilRoom();
     if (this.forwarder.isStopped) return null;
-    if (this.stream.definition.chain.hasLookups || this.needsKeys) return this.appendOrFail(lane);
+    // A late event has reached a fold, so it has a key.
+    if (!this.isForLate && (this.stream.definition.chain.hasLookups || this.needsKeys)) return this.appendOrFail(lane);
     const items = nextBatchOf(lane, STREAM_SIZES.batchRecords);
     const records = items.map(({ record }) => record);
     return this.send(lane, records, items, items.at(-1)!);
@@ -138,7 +143,11 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   private get tellsTime(): boolean {
     const { clock, definition } = this.stream;
     const { graph } = this.views.writers;
-    return clock !== null && (graph.leadsToState(definition.target) || graph.delayMsUpTo(definition.topic) > 0);
+    return (
+      !this.isForLate &&
+      clock !== null &&
+      (graph.leadsToState(definition.target) || graph.delayMsUpTo(definition.topic) > 0)
+    );
   }
 
   /** No gateway sees these records, so the limit on memory is checked here. @throws (rejects) TidelineError `storage-full` */
@@ -148,7 +157,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     origins: readonly OutboxItem[],
     last: OutboxItem,
   ): Promise<number | null> {
-    const refusal = this.views.fullHosts.refusalOf({ topic: this.stream.definition.target, partition });
+    const refusal = this.views.fullHosts.refusalOf({ topic: this.identity.topic, partition });
     const sent = this.bytesToFull.get(partition) ?? 0;
     if (refusal === null) this.bytesToFull.delete(partition);
     else if (sent >= IN_FLIGHT_BYTES && records.some(({ value }) => value !== null)) throw refusal;
@@ -169,7 +178,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     items: readonly OutboxItem[],
     frozen: readonly (readonly RemovalPlace[])[],
   ): Promise<readonly OutboxItem[]> {
-    const { outbox } = this.stream;
+    const { outbox } = this;
     let left = items;
     for (const bookmarks of frozen) {
       const partitions = bookmarks.length;

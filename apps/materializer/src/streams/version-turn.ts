@@ -1,5 +1,5 @@
 import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel, retryDelayMs } from '#kernel';
-import type { StreamProjection } from '#views';
+import type { StreamDefinition, StreamProjection } from '#views';
 import { Subscription, first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
@@ -10,9 +10,12 @@ import type { Timekeeper } from './timekeeper.js';
 
 const RETRY = { minMs: 20, maxMs: 1_000 };
 
-/** @throws TidelineError `not-ready` | `unsupported-version` unless every node understands streams */
-export const assertStreamsLevel = ({ cluster }: PartitionHost): void =>
-  assertLevel(cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] }, LEVEL_OF.streams, 'streams');
+/** @throws TidelineError `not-ready` | `unsupported-version` unless every node understands the stream */
+export const assertStreamsLevel = ({ cluster }: PartitionHost, { lateTo }: StreamDefinition): void => {
+  const described = cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] };
+  assertLevel(described, LEVEL_OF.streams, 'streams');
+  if (lateTo !== null) assertLevel(described, LEVEL_OF.lateEvents, 'streams with lateTo');
+};
 
 /**
  * Lets one partition of a stream apply its source only while its version has the turn, and gives the turn away when a later version asks.
@@ -65,8 +68,8 @@ export class VersionTurn {
 
   private async take(): Promise<boolean> {
     const { hosted, stream, turns, host } = this;
-    const { version, target } = stream.definition;
-    assertStreamsLevel(host);
+    const { version, writtenTopics } = stream.definition;
+    assertStreamsLevel(host, stream.definition);
     const last = await turns.last();
     if (!(await this.time.begin({ hasTurn: last !== null }))) return false;
     if (last !== null && last.version > version) {
@@ -91,7 +94,7 @@ export class VersionTurn {
     if (last !== null) stream.sendFrom(last.firstOffset);
     if (last?.stage === 'taken') return true;
     // A version that has never had a topic to send to can be replaced by any other.
-    await host.log.topic(target);
+    for (const topic of writtenTopics) await host.log.topic(topic);
     // The snapshots of the version before may be gone by the time that another host needs these states.
     if (last !== null) await this.rounds?.takeFirst(hosted);
     return turns.append(last, { version, from: 0, firstOffset: NO_OFFSET, ...last, stage: 'taken' });

@@ -20,7 +20,7 @@ import { textOfKey } from '../projection/key-text.js';
 import type { IndexedTable } from '../projection/indexed-table.js';
 import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
-import { TestStream, type SentRecord, type TestDeadLetter } from '../streams/test-stream.js';
+import { TestStream, type SentRecord, type TestDeadLetter, type TestLateEvent } from '../streams/test-stream.js';
 import { TestTime } from '../streams/test-time.js';
 import { Dataflow } from './dataflow.js';
 import {
@@ -33,7 +33,7 @@ import {
 import type { FedPartition } from './source-partition.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 
-export type { TestDeadLetter };
+export type { TestDeadLetter, TestLateEvent };
 
 /** A record in the topic of a stream. */
 export interface TestRecord<Value> {
@@ -105,7 +105,7 @@ export class TestViews {
   /** The boundaries whose mistakes are printed. */
   private readonly boundaries: readonly ViewBoundary[];
   private readonly time: TestTime;
-  /** The changes that `publishTo` has yet to append, each with its topic. */
+  /** The records that `publishTo` and `lateTo` have yet to append, each with its topic. */
   private readonly unpublished: [string, FoldedEvent][] = [];
   private isPublishing = false;
   private offset = 0;
@@ -223,6 +223,8 @@ export class TestViews {
     const all = this.streams.map((stream) => [stream.definition.target, recordsOf(stream)] as const);
     for (const { boundary } of this.boundaries) printMistakes(boundary);
     for (const [topic, records] of all) for (const record of records) this.write(topic, record, record.sendTime);
+    for (const stream of this.streams)
+      for (const record of stream.takeLate()) this.unpublished.push([stream.definition.lateTo!, record]);
     this.appendPublished();
   }
 
@@ -250,6 +252,12 @@ export class TestViews {
     const { type } = stream.stream.options;
     const records = this.written.get(this.streamOf(stream).definition.target) as TestRecord<Value>[];
     return records.filter((record) => type === undefined || record.type === type);
+  }
+
+  /** Returns the events that came too late for the stream, oldest first, also those that `lateTo` has taken. It keeps the last 1,000. */
+  lateEvents(stream: AnyStream): TestLateEvent[] {
+    this.time.release(this.now);
+    return this.streamOf(stream).lateEvents;
   }
 
   /** Returns the open states of the stream's fold by key. */

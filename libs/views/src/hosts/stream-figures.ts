@@ -23,5 +23,8 @@ export const mergeStreamFigures = (one: StreamFigures, other: StreamFigures): St
   ...(one.lastLate &&
     other.lastLate &&
     other.lastLate.countedAt > one.lastLate.countedAt && { lastLate: other.lastLate }),
+  ...(one.lateDelay &&
+    other.lateDelay &&
+    other.lateDelay.measuredMs > one.lateDelay.measuredMs && { lateDelay: other.lateDelay }),
   ...(one.waitsFor && other.waitsFor && other.waitsFor.seconds > one.waitsFor.seconds && { waitsFor: other.waitsFor }),
 });

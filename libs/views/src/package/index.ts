@@ -22,5 +22,5 @@ export { avg, count, countDistinct, events, max, min, sum, table, testViews, top
 export { bytesOfKey, groupKey, textOfKey } from '../index.js';
 export type { Aggregate, Aggregated, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
 export type { Emit, FinalWindow, FinalWindowOptions, FoldEvent, FoldTimer, JoinOptions } from '../index.js';
-export type { Session, StreamFoldOptions, StreamOptions, TestRecord, TimeOptions } from '../index.js';
+export type { Session, StreamFoldOptions, StreamOptions, TestLateEvent, TestRecord, TimeOptions } from '../index.js';
 export type { By, FieldOf, Where } from '../index.js';

@@ -100,6 +100,16 @@ export const cursorAt = (parked: Buffer, cursor: RecordCursor): RecordCursor => 
 export const decodeParked = (parked: Buffer, partition: number): ParkedEvent => {
   const cursor = cursorAt(parked, new RecordCursor());
   const [error, place] = parked.toString('utf8', 0, ERROR_BYTES).split('\0', 2);
+  return {
+    ...listedEventAt(cursor, partition),
+    error,
+    ...(place && { place }),
+    attempts: readU32(parked, ERROR_BYTES),
+  };
+};
+
+/** Returns the fields that the lists of skipped and of late events share. */
+export const listedEventAt = (cursor: RecordCursor, partition: number): Omit<ParkedEvent, 'error' | 'attempts'> => {
   const contentType = cursor.headers.find(({ name }) => name.toLowerCase() === 'content-type');
   return {
     partition,
@@ -109,8 +119,5 @@ export const decodeParked = (parked: Buffer, partition: number): ParkedEvent => 
     key: cursor.key,
     value: cursor.value,
     contentType: contentType === undefined ? null : (contentType.value as Buffer).toString(),
-    error,
-    ...(place && { place }),
-    attempts: readU32(parked, ERROR_BYTES),
   };
 };

@@ -8,7 +8,7 @@ import { declaredValueOf, type ViewEvent } from '../projection/view-event.js';
 import type { InputOf, OutputOf, Schema } from '../topics/schema.js';
 import { isDeclaredTopic, schemaOf } from '../topics/topic.js';
 import type { DeclaredTopic, EventSchemas, EventTopic, ValueTopic } from '../topics/topic.js';
-import { deduplicating, finalWindowing, joining, sessioning } from './folds.js';
+import { deduplicating, finalWindowing, joining, misplacedProblem, sessioning } from './folds.js';
 import type { FinalWindowOptions, JoinOptions, TimeOptions } from './folds.js';
 import { checkStream } from './stream-checks.js';
 import type { FoldEvent, FoldTimer, Folding, LookupStep, StreamOptions, StreamStep } from './stream-steps.js';
@@ -91,7 +91,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   fold<State, Out = Value>(options: StreamFoldOptions<Value, State, Out>): Events<Out> {
     const { initial, on, expired, ttlMs } = { ...options };
     const code = [JSON.stringify(initial), ...handlersOf(on).flat(), expired];
-    const problem = foldProblem({ initial, on });
+    const problem = foldProblem({ initial, on }) ?? misplacedProblem(options);
     return folded(this.step, { call: 'fold', shape: 'fold', problem, code, initial, on, expired, ttlMs });
   }
 

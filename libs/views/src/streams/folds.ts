@@ -56,9 +56,14 @@ type Columns = AggregateStep['aggregates'];
 const durationProblem = (call: string, ms: unknown): string | null =>
   isTtl(ms) ? null : `${call} takes a whole number of ms from 1, not ${shown(ms)}`;
 
-const timeProblem = ({ at, graceMs = 0 }: TimeOptions<unknown>): string | null => {
+/** Other stream processors take the topic for late events at the window, so users will try that. */
+export const misplacedProblem = (options: object | undefined): string | null =>
+  'lateTo' in { ...options } ? 'lateTo is an option of to(): write to(topic, { name, version, lateTo })' : null;
+
+const timeProblem = (options: TimeOptions<unknown>): string | null => {
+  const { at, graceMs = 0 } = options;
   if (graceMs !== 0 && !isTtl(graceMs)) return `graceMs is a whole number from 0, not ${shown(graceMs)}`;
-  return at === undefined ? null : functionProblem('at', at);
+  return misplacedProblem(options) ?? (at === undefined ? null : functionProblem('at', at));
 };
 
 const timeOf = ({ at }: TimeOptions<unknown>, value: unknown, event: FoldEvent, context: FoldContext): number => {

@@ -4,10 +4,10 @@ import { functionProblem, isEvents, isName, problemOf } from '../derived/chain-c
 import { rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { isTtl } from '../projection/definition.js';
 import { handlersOf } from '../projection/fold.js';
-import { isDeclaredTopic, nameOfTopic, schemaOf } from '../topics/topic.js';
+import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { stepsUpTo, type EitherStep, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
 
-const OPTIONS = ['name', 'version', 'from', 'onError', 'migrate', 'type'];
+const OPTIONS = ['name', 'version', 'from', 'onError', 'migrate', 'lateTo', 'type'];
 const SEND_FIRST = 'send the events to a topic with to() first';
 
 export const wrongStream = (name: string, problem: string): TidelineError =>
@@ -26,8 +26,8 @@ export const checkStream = (stream: StreamStep): void => {
     targetProblem(stream, steps),
     ...steps.map((step, at) => stepProblem(step, steps.slice(0, at))),
   ];
-  const problem = problems.find((each) => each !== null);
-  if (problem !== undefined) throw wrongStream(options.name, problem);
+  const problem = problems.find((each) => each !== null) ?? lateToProblem(stream, steps);
+  if (problem !== null) throw wrongStream(options.name, problem);
 };
 
 const optionsProblem = ({ options }: StreamStep): string | null => {
@@ -55,6 +55,35 @@ const targetProblem = ({ target, options: { type } }: StreamStep, steps: readonl
     return types.includes(type) ? null : `topic ${target.name} declares no event ${JSON.stringify(type)}`;
   const hasNoType = types.length > 1 && steps.some(({ kind }) => kind === 'fold');
   return hasNoType ? `topic ${target.name} has the events ${types.join(', ')}: name one with the option type` : null;
+};
+
+const lateToProblem = (stream: StreamStep, steps: readonly ChainStep[]): string | null => {
+  const { lateTo } = stream.options;
+  if (lateTo === undefined) return null;
+  const name = isDeclaredTopic(lateTo) ? lateTo.name : lateTo;
+  if (!isName(name)) return `lateTo is a declared topic or the name of one, not ${JSON.stringify(lateTo)}`;
+  if (!steps.some(({ kind }) => kind === 'fold'))
+    return 'no event is late for a stream without a state: give lateTo to the to() that follows sessions, finalWindows, joinWithin, deduplicate or fold';
+  const isSource = steps.some((step) => step.kind === 'events' && step.topic === name);
+  if (isSource || name === nameOfTopic(stream.target))
+    return `lateTo names the stream's own ${isSource ? 'source' : 'target'} ${name}: give the late events a topic of their own`;
+  return isDeclaredTopic(lateTo) ? lateTypesProblem(stream, lateTo) : null;
+};
+
+/** Typed readers of the topic of `lateTo` would skip the events whose types it does not declare. */
+export const lateTypesProblem = ({ input }: StreamStep, lateTo: DeclaredTopic): string | null => {
+  if (lateTo.kind === 'values') return null;
+  for (const step of stepsUpTo(input).flatMap((each) => (each.kind === 'either' ? stepsUpTo(each.other) : [each]))) {
+    if (step.kind !== 'events') continue;
+    const { type, declared, topic } = step;
+    const types = type !== undefined ? [type] : declared?.kind === 'events' ? Object.keys(declared.events) : null;
+    if (types === null)
+      return `topic ${lateTo.name} of lateTo declares events, and the types in ${topic} are not known: give events() a type or a topic that declares events, or declare ${lateTo.name} with value`;
+    const missing = types.find((each) => !schemaOf(lateTo, each));
+    if (missing !== undefined)
+      return `topic ${lateTo.name} of lateTo declares no event ${JSON.stringify(missing)}: give it the events of ${topic}`;
+  }
+  return null;
 };
 
 const stepProblem = (step: ChainStep, before: readonly ChainStep[]): string | null => {

@@ -11,6 +11,7 @@ import { codeOfUpgrade } from '../topics/upgrade.js';
 import { isClockNote } from './clock-note.js';
 import { FULL_KEYS_NOTE } from './full-keys.js';
 import { limitOfTables } from './large-states.js';
+import { LATE_NOTE } from './late-list.js';
 import { STATE_SIZES } from './state-table.js';
 import { isTable, madeTable, shownEntry, tableOfJson, tableValueOf } from './stored-states.js';
 import { StreamChain, viewOfLookup } from './stream-chain.js';
@@ -52,6 +53,10 @@ export class StreamDefinition extends ProjectionDefinition {
   override readonly untyped: UntypedRule;
   /** The topic that the stream appends to. */
   readonly target: string;
+  /** The topic for its late events, or null. */
+  readonly lateTo: string | null;
+  /** The target, and the topic of `lateTo` if there is one. */
+  readonly writtenTopics: readonly string[];
   /** Differs between versions that cannot read each other's states. */
   readonly shape: string;
   /** The columns of its sessions or final windows. */
@@ -63,7 +68,7 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly delaysAfter: (delays: Delays) => Delays;
   /** Whether a user's function may choose the timestamps of the stream's records. */
   readonly restamps: boolean;
-  /** The declarations of the source and the target, as far as the stream was given them. */
+  /** The declarations of the source and the written topics, as far as the stream was given them. */
   readonly declaredTopics: readonly DeclaredTopic[];
   private readonly openTable: FoldStep['openTable'];
 
@@ -72,7 +77,7 @@ export class StreamDefinition extends ProjectionDefinition {
     readonly stream: StreamStep,
     edition = '',
   ) {
-    const { name, version, from, onError = 'dead-letter', type, [DECLARED_AT]: place = null } = stream.options;
+    const { name, version, from, onError = 'dead-letter', type, lateTo, [DECLARED_AT]: place = null } = stream.options;
     const steps = stepsUpTo(stream.input);
     const source = steps[0] as EventsStep;
     const fold = steps.find((step): step is FoldStep => step.kind === 'fold');
@@ -89,17 +94,19 @@ export class StreamDefinition extends ProjectionDefinition {
     super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
     this.untyped = untypedRuleOf(source.declared);
     this.target = nameOfTopic(stream.target);
+    this.lateTo = lateTo === undefined ? null : nameOfTopic(lateTo);
+    this.writtenTopics = this.lateTo === null ? [this.target] : [this.target, this.lateTo];
     this.shape = fold?.shape ?? STATELESS;
     this.columns = fold?.columns ?? null;
     this.openTable = fold?.openTable;
     this.restamps = fold?.call === 'fold' || fold?.hasAt === true;
-    this.declaredTopics = [source.declared, stream.target].filter(isDeclaredTopic);
+    this.declaredTopics = [source.declared, stream.target, lateTo].filter(isDeclaredTopic);
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
     this.delaysAfter = fold?.delaysAfter ?? ofUsers;
     this.lookedUp = steps.flatMap((step) => (step.kind === 'lookup' ? viewOfLookup(step) : []));
     this.boundary.sources = [this.topic, ...this.lookedUp];
-    this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type];
+    this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type, ...this.writtenTopics.slice(1)];
     this.chain = new StreamChain(stream, this);
   }
 
@@ -137,7 +144,7 @@ export class StreamDefinition extends ProjectionDefinition {
   }
 
   override inherits(note: string): boolean {
-    return isClockNote(note) || note === WAITING_NOTE || note === FULL_KEYS_NOTE;
+    return isClockNote(note) || note === WAITING_NOTE || note === FULL_KEYS_NOTE || note === LATE_NOTE;
   }
 
   protected override get migrationLimit(): JsonLimit {

@@ -1,6 +1,6 @@
 import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
 import { parseJson } from '#maps';
-import { headersWithout, type RecordHeader, type RecordInput } from '#wire';
+import type { RecordCursor, RecordHeader, RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
 import { TooLarge } from '../projection/definition.js';
@@ -23,6 +23,9 @@ export const RECORDS_PER_EVENT_MAX = 10_000;
 const OF_RECORD = { what: 'record', bytesMax: RECORD_BYTES_MAX };
 /** A batch stores twice the difference between a record's timestamp and its own. */
 const TIMESTAMP_MAX = 2 ** 51;
+
+const timestampOf = ({ timestamp, logTime }: Pick<StreamEvent, 'timestamp' | 'logTime'>): number =>
+  timestamp >= 0 && timestamp <= TIMESTAMP_MAX ? timestamp : logTime;
 
 const isContentType = ({ name }: Pick<RecordHeader, 'name'>): boolean => name.toLowerCase() === CONTENT_TYPE_HEADER;
 
@@ -61,7 +64,7 @@ export const recordOf = (
   { type = event.type ?? undefined, mayHaveChanged = true, keepsTypes = true }: RecordOptions = {},
 ): StreamRecord => {
   const { keyBytes: key, recordHeaders: own, bytes } = event;
-  const timestamp = event.timestamp >= 0 && event.timestamp <= TIMESTAMP_MAX ? event.timestamp : event.logTime;
+  const timestamp = timestampOf(event);
   const isUnchanged = value === event.value && bytes !== null && (!mayHaveChanged || isIntact(value, bytes));
   if (isUnchanged && (value === bytes || own === ONLY_JSON || own.some(isContentType)))
     return { key, value: bytes, type, timestamp, headers: own };
@@ -70,6 +73,18 @@ export const recordOf = (
     return { key, value: value && Buffer.from(value), type, timestamp, headers: others };
   const headers = others.length === 0 ? ONLY_JSON : [...others, JSON_HEADER];
   return { key, value: isUnchanged ? bytes : encodeRow(value, OF_RECORD, keepsTypes), type, timestamp, headers };
+};
+
+/** Returns a copy of the event's record, which is at the cursor. A record without a type gets the one that its topic implies. */
+export const originalRecordOf = ({ type, recordHeaders }: StreamEvent, cursor: RecordCursor): StreamRecord => {
+  const { key, value } = cursor;
+  return {
+    key: key && Buffer.from(key),
+    value: value && Buffer.from(value),
+    type: type ?? undefined,
+    timestamp: timestampOf(cursor),
+    headers: recordHeaders,
+  };
 };
 
 export const bytesOfRecord = ({ key, value, headers, type = '' }: StreamRecord): number => {

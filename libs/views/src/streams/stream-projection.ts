@@ -18,6 +18,8 @@ import { Projection, isEventAt } from '../projection/projection.js';
 import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import { FullKeys } from './full-keys.js';
+import { withLatePeak } from './late-delays.js';
+import { LateList } from './late-list.js';
 import { IN_TIME, latenessOf, toleranceMsOf, type Lateness } from './lateness.js';
 import { SESSIONS_KEPT_MS, SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';
@@ -36,6 +38,7 @@ import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
 import { batchOfTimer, retried } from './stream-failures.js';
 import { noteStream, streamNoteOf, type StreamNote } from './stream-note.js';
 import { StreamOutbox, lastPlaceOf } from './stream-outbox.js';
+import { originalRecordOf, type StreamRecord } from './stream-output.js';
 import type { Extent, FoldTime } from './stream-steps.js';
 import { WaitingEvents } from './waiting-events.js';
 
@@ -53,6 +56,9 @@ export class StreamProjection extends Projection implements FoldTime {
   /** True for a test that has no present, in which no timestamp is in the future. */
   believesClocks = false;
   readonly outbox: StreamOutbox;
+  /** The records for the topic of `lateTo`. They get their places from `outbox`. */
+  readonly lateOutbox: StreamOutbox;
+  readonly late: LateList;
   note: StreamNote;
   /** Whether some of the timers and waiting events before the next record have run. The map then has no state that another host has at the same offset. */
   isWithinTimers = false;
@@ -84,16 +90,19 @@ export class StreamProjection extends Projection implements FoldTime {
   ) {
     super(definition, map, partition);
     const { target, shape, columns } = definition;
+    const lateTo = definition.lateTo ?? undefined;
     const before = streamNoteOf(map);
-    const counted = before?.partition === partition ? {} : { lateEvents: 0, lastLate: undefined };
+    const counted = before?.partition === partition ? {} : { lateEvents: 0, lastLate: undefined, latePeaks: undefined };
     this.outbox = new StreamOutbox(partition);
+    this.lateOutbox = new StreamOutbox(partition);
+    this.late = new LateList(map, partition);
     this.clock = StreamClock.of(map);
     if (this.clock !== null) this.outbox.last = this.clock.place;
     this.waiting = new WaitingEvents(map);
     this.table = new ShownStates(map, definition);
     this.sent = new SentSessions(map);
     this.fullKeys = new FullKeys(map, this.parked, partition);
-    this.note = { sendsFrom: NO_OFFSET, shape, lateEvents: 0, ...before, target, partition, ...counted };
+    this.note = { sendsFrom: NO_OFFSET, shape, lateEvents: 0, ...before, target, lateTo, partition, ...counted };
     const cannotRead = (this.note.shape !== shape || haveMoved(columnsNoteOf(map), columns)) && this.entries > 0;
     this.changeNote(cannotRead ? {} : { shape });
     if (!cannotRead) noteColumns(map, columns);
@@ -103,7 +112,12 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   override get entries(): number {
-    return super.entries - this.waiting.entries;
+    return super.entries - this.waiting.entries - this.late.entries;
+  }
+
+  /** The memory of the records that are not known to have arrived. */
+  get unsentBytes(): number {
+    return this.outbox.bytes + this.lateOutbox.bytes;
   }
 
   override get sourceTime(): LogTime {
@@ -210,6 +224,7 @@ export class StreamProjection extends Projection implements FoldTime {
       this.batch = null;
       this.clock?.save(this.outbox.last);
       this.waiting.save();
+      this.late.save();
       this.table.endTurn();
     }
   }
@@ -452,12 +467,16 @@ export class StreamProjection extends Projection implements FoldTime {
     if (typed === null) return NO_TYPE;
     const timed = this.timed(typed, cursor, { isReplayed: cursor.offset !== offset });
     const outcome = isEvent ? this.definition.chain.apply(timed, this.stateOf, this) : retried(event, cursor, this);
+    if (outcome.isLate && this.definition.lateTo !== null) {
+      this.sendLate(this.noteLate(typed, cursor), firstRulePlace ?? this.nextPlace(), offset);
+      return null;
+    }
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
     const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };
     this.send(outcome, firstRulePlace ?? this.nextPlace(), cause);
     this.notePassed(Math.min(timed.timestamp, this.now));
-    if (outcome.isLate && this.causeOffset >= this.note.sendsFrom) this.countLate(event);
+    if (outcome.isLate) this.noteLate(typed, cursor);
     return null;
   }
 
@@ -495,14 +514,32 @@ export class StreamProjection extends Projection implements FoldTime {
     return clock.sendAt(releasedTime ?? clock.time);
   }
 
-  private countLate({ key, offset }: StreamEvent): void {
+  /** Lists and counts the event at the cursor, and returns its record. */
+  private noteLate(event: StreamEvent, cursor: RecordCursor): StreamRecord {
+    const [{ key, offset }, record] = [event, originalRecordOf(event, cursor)];
+    // The bound keeps a timestamp far below 0 from giving a number that no message can carry.
+    const lateMs = this.lateness?.isMisplaced === true ? Math.min(this.lateness.excessMs, event.logTime) : 0;
+    // Hosts of 0.5.0 must have the same map. They run no stream that has the new rule or `lateTo`.
+    const isListed = this.lateness !== null || this.definition.lateTo !== null;
+    if (isListed) this.late.add(record, cursor, lateMs);
+    if (this.causeOffset < this.note.sendsFrom) return record;
+    const peak = [this.at.logTime, lateMs, event.logTime - event.timestamp] as const;
+    const latePeaks = isListed ? withLatePeak(this.note.latePeaks ?? [], peak) : undefined;
     const lastLate = { key: key && key.slice(0, KEY_CHARS_NOTED), offset, logTime: this.at.logTime };
-    this.changeNote({ lateEvents: this.note.lateEvents + 1, lastLate });
+    this.changeNote({ lateEvents: this.note.lateEvents + 1, lastLate, latePeaks });
+    return record;
+  }
+
+  private sendLate(record: StreamRecord, place: RemovalPlace, offset: Offset): void {
+    if (this.causeOffset < this.note.sendsFrom) return;
+    const unsentFrom = Math.min(this.causeOffset, this.waiting.firstOffset);
+    this.lateOutbox.add([{ record, waiting: null }], place, { offset, unsentFrom, sendTime: this.now });
   }
 
   protected override erase(key: Buffer, logTime: LogTime): boolean {
     const { lastLate } = this.note;
     this.waiting.erase(key, this.at.offset);
+    this.late.erase(key, this.at.offset);
     this.sent.forget(key, this.at.offset);
     if (lastLate?.key === textOfKey(key).slice(0, KEY_CHARS_NOTED))
       this.changeNote({ lastLate: { ...lastLate, key: null } });
@@ -512,6 +549,7 @@ export class StreamProjection extends Projection implements FoldTime {
   override shareEvents(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
     super.shareEvents(shares, partitionOfKey);
     this.waiting.share(shares, partitionOfKey);
+    this.late.share(shares, partitionOfKey);
   }
 
   private send({ outputs, sessions }: Outcome, place: RemovalPlace, { key, offset, sendTime }: Cause): void {
@@ -524,7 +562,8 @@ export class StreamProjection extends Projection implements FoldTime {
   /** The last offset of the source whose records have all arrived. */
   get sentOffset(): Offset {
     const applied = this.isCatchingUp ? this.offset - 1 : this.offset;
-    return asOffset(Math.min(this.outbox.oldest?.unsentFrom ?? applied + 1, this.waiting.firstOffset) - 1);
+    const unsent = [this.outbox, this.lateOutbox].map(({ oldest }) => oldest?.unsentFrom ?? applied + 1);
+    return asOffset(Math.min(...unsent, this.waiting.firstOffset) - 1);
   }
 }
 

@@ -27,7 +27,7 @@ export interface FoldEvent<Out = unknown> extends ViewEvent {
   /** The stream's time, from which a state's lifetime counts. With `delayMs` and in an old log it is the event's timestamp, and otherwise about the present. */
   readonly streamTime: number;
   readonly emit: Emit<Out>;
-  /** Counts the event in the stream's `lateEvents`. */
+  /** Counts and lists the event as late. With `lateTo`, the event goes there, and the handler's result and emitted values are dropped. */
   readonly late: () => void;
 }
 
@@ -149,6 +149,14 @@ export interface StreamOptions {
    * rejected without it. `state: () => null` drops the open ones, and with `(old) => old` a new column begins empty in them. Remove it with the next version.
    */
   readonly migrate?: StreamMigration;
+  /**
+   * The topic for the events that come too late for the stream's state. Each goes there exactly once, with its key, value, type, timestamp
+   * and headers, and changes no state and no result. Such events are counted and listed, but the status reports no problem.
+   * - A named topic must exist. A declared one is created, and must declare the types of the events; their values are not checked again.
+   * - The stream pauses while the topic is missing or takes no writes.
+   * - Raise the version when you add, change or remove the option. A version with it begins once all nodes run 0.6.0 or later.
+   */
+  readonly lateTo?: string | DeclaredTopic;
 }
 
 export interface StreamMigration {

@@ -1,11 +1,12 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError, revealed } from '#kernel';
 import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
-import { MapView } from '#maps';
+import { MapView, parseJson } from '#maps';
 import { NO_BOOKMARK, batchRecordCount, encodeBatch, sequenceAfter, stampBatch, streamWriterOf } from '#wire';
 import { encodeBookmarkedBatch, encodeSendTimes } from '#wire';
 import { unpackedFailure } from '../boundary/boundary.js';
 import type { FoldedEvent } from '../projection/fold-view.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
+import { textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { StreamDefinition } from './stream-definition.js';
 import type { StreamRecord } from './stream-output.js';
@@ -16,6 +17,18 @@ import { StreamProjection } from './stream-projection.js';
 export interface TestDeadLetter {
   readonly key: string | null;
   readonly error: string;
+}
+
+/** An event that came too late for a stream. */
+export interface TestLateEvent {
+  readonly key: string;
+  readonly type: string | null;
+  /** The bytes, if the value is not JSON. */
+  readonly value: unknown;
+  readonly timestamp: number;
+  readonly offset: number;
+  /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
+  readonly lateMs: number;
 }
 
 /** Returns the JSON text of a view's row. */
@@ -58,6 +71,22 @@ export class TestStream {
   get deadLetters(): TestDeadLetter[] {
     const { events } = this.projection.parkedEvents({ after: NO_OFFSET, limit: Infinity });
     return [...events.map(({ key, error }) => ({ key: key && key.toString(), error })), ...this.failedLookups];
+  }
+
+  get lateEvents(): TestLateEvent[] {
+    const { events } = this.projection.late.page({ after: NO_OFFSET, limit: Infinity });
+    return events.map(({ key, type, value, offset, late }) => {
+      const json = parseJson(value!, value!.toString());
+      return { key: textOfKey(key!), type, value: 'value' in json ? json.value : value, offset, ...late! };
+    });
+  }
+
+  /** Removes and returns the records for the topic of `lateTo`. */
+  takeLate(): FoldedEvent[] {
+    const { lateOutbox } = this.projection;
+    const items = lateOutbox.filter(() => true);
+    lateOutbox.release({ count: items.length });
+    return items.map(({ record, sendTime }) => asAppended(record, sendTime));
   }
 
   /** Returns the records that the event gives. The event of a stream has a send time, and the offset before it is free for that. */

@@ -38,16 +38,18 @@ export class TopicWriters {
     private readonly plans: readonly DerivedPlan[],
     private readonly topicOfProjection: (view: string) => string | null,
   ) {
-    const ofStreams = streams.map((stream): Flow => ({
-      kind: 'stream',
-      view: stream.name,
-      source: stream.topic,
-      isPartitioned: true,
-      target: stream.target,
-      needs: [stream.topic, ...stream.lookedUp.flatMap((view) => this.awaitedBy(view))],
-      tables: stream.lookedUp.flatMap((view) => this.topicsBehind(view)),
-      wrong: (problem) => wrongStream(stream.stream.options.name, problem),
-    }));
+    const ofStreams = streams.flatMap((stream) =>
+      stream.writtenTopics.map((target): Flow => ({
+        kind: 'stream',
+        view: stream.name,
+        source: stream.topic,
+        isPartitioned: true,
+        target,
+        needs: [stream.topic, ...stream.lookedUp.flatMap((view) => this.awaitedBy(view))],
+        tables: stream.lookedUp.flatMap((view) => this.topicsBehind(view)),
+        wrong: (problem) => wrongStream(stream.stream.options.name, problem),
+      })),
+    );
     const ofViews = plans.flatMap((plan): Flow | [] => {
       const { publishTo: target, isPartitioned, definition } = plan;
       const [view, source] = [definition.name, topicsOf(plan)[0]];
@@ -88,7 +90,10 @@ export class TopicWriters {
   topicsOfStatesIn(view: string): string[] {
     const states = this.statesIn(view);
     if (states.length === 0) return [];
-    const written = [...this.streams.map(({ target }) => target), ...this.plans.map(({ publishTo }) => publishTo)];
+    const written = [
+      ...this.streams.flatMap(({ writtenTopics }) => writtenTopics),
+      ...this.plans.map(({ publishTo }) => publishTo),
+    ];
     return states.flatMap(({ topic, target }) => (written.includes(topic) ? target : []));
   }
 
@@ -96,11 +101,11 @@ export class TopicWriters {
    * Returns the topics that a stream drains before its lookups. A stream may look up what it writes itself, directly or through others. It
    * would then wait for its own records, so such a table is read as it is.
    */
-  awaitedByLookups({ lookedUp, target }: StreamDefinition): string[] {
+  awaitedByLookups({ lookedUp, writtenTopics }: StreamDefinition): string[] {
     const topics = new Set(lookedUp.flatMap((view) => this.topicsBehind(view)));
     return [...topics].filter((topic) => {
       const upstream = this.upstreamOf([topic], ({ needs, tables }) => [...needs, ...tables]);
-      return this.of(topic).length > 0 && !upstream.has(target);
+      return this.of(topic).length > 0 && !writtenTopics.some((each) => upstream.has(each));
     });
   }
 
@@ -111,14 +116,14 @@ export class TopicWriters {
       ...this.streams.flatMap((each) => (each.name === view ? this.awaitedByLookups(each) : [])),
     ];
     const upstream = this.upstreamOf(this.flows.filter(({ view }) => view === stream.name).flatMap(inputsOf), inputsOf);
-    return this.streams.filter(({ target }) => upstream.has(target));
+    return this.streams.filter(({ writtenTopics }) => writtenTopics.some((each) => upstream.has(each)));
   }
 
   /** Returns the streams that must have sent their records before the lookups of this one. */
   streamsBeforeLookups(stream: StreamDefinition): StreamDefinition[] {
     const topics = [...stream.lookedUp.flatMap((view) => this.awaitedBy(view)), ...this.awaitedByLookups(stream)];
     const upstream = this.upstreamOf(topics, ({ needs }) => needs);
-    return this.streams.filter(({ target }) => upstream.has(target));
+    return this.streams.filter(({ writtenTopics }) => writtenTopics.some((each) => upstream.has(each)));
   }
 
   /** Returns these topics, and all from which a way leads to them. */

@@ -82,7 +82,7 @@ type EventUpgrade<Events extends EventSchemas> =
 
 type UniqueField<Row> = Exclude<OrderFieldOf<Row>, '$key'>;
 
-const DELAY_MS_MAX = 30 * 86_400_000;
+export const DELAY_MS_MAX = 30 * 86_400_000;
 const DECLARED = Symbol.for('tideline.topic');
 const SETTINGS: Record<keyof GivenTopicSettings, true> = {
   partitions: true,

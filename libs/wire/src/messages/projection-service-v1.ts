@@ -37,8 +37,14 @@ const parkedFields = message({
   /** Number of attempts to apply the event. */
   attempts: varint,
 });
-/** `place` is the file and line of the user's code, as `views.ts:12`. */
-const parkedEvent = joined(parkedFields, optionalField(LEVEL_OF.boundary, 'place', text));
+/** `place` is the file and line of the user's code, as `views.ts:12`. Only a late event has `late`, and its error is empty. */
+const parkedEvent = joined(
+  parkedFields,
+  joined(
+    optionalField(LEVEL_OF.boundary, 'place', text),
+    optionalField(LEVEL_OF.lateEvents, 'late', message({ timestamp: u64, lateMs: u64 })),
+  ),
+);
 export type ParkedEvent = Decoded<typeof parkedEvent>;
 
 /** A percentage, written in tenths of a percent. */
@@ -131,6 +137,16 @@ const lateEvent = message({
 });
 export type LateEvent = Decoded<typeof lateEvent>;
 
+const lateDelay = message({
+  /** The greatest delay of a late event in about the last hour. */
+  measuredMs: u64,
+  /** A `delayMs` that would have covered it, with a margin. It is null if none may be that long. */
+  coveringMs: optional(u64),
+  /** The first topics of the chain whose `delayMs` is too short for it. */
+  topics: list(text),
+});
+export type LateDelay = Decoded<typeof lateDelay>;
+
 const streamClock = message({
   /** The least stream time of the partitions, in ms since the epoch; null before the first event. It stands still while nothing is due. */
   time: optional(u64),
@@ -165,7 +181,7 @@ const statesForm = message({
  * `handover` is present while the host's version has given way to a later one, which runs on another host or is about to. `clock` is present
  * if the stream keeps its own time, and `waitsFor` once it has waited for two seconds. `form` is present if it has a fold.
  */
-const stream = joined(
+const streamOf050 = joined(
   joined(streamFigures, optionalField(LEVEL_OF.streamReports, 'handover', message({ from: varint, to: varint }))),
   joined(
     optionalField(LEVEL_OF.streamReports, 'lastLate', lateEvent),
@@ -179,6 +195,14 @@ const stream = joined(
         ),
       ),
     ),
+  ),
+);
+/** `delayMs` is present if the topics before the stream declare one. The stream is that far behind the clock. */
+const stream = joined(
+  joined(streamOf050, optionalField(LEVEL_OF.lateEvents, 'delayMs', u64)),
+  joined(
+    optionalField(LEVEL_OF.lateEvents, 'lateTo', text),
+    optionalField(LEVEL_OF.lateEvents, 'lateDelay', lateDelay),
   ),
 );
 export type StreamFigures = Decoded<typeof stream>;
@@ -233,10 +257,10 @@ export const projectionServiceV1 = {
   ),
   /** Returns the entries of one projection partition that have this value in an index, ascending by key. */
   lookup: requestCall(0x0320, message({ ...viewRead, index: text, value: text, ...pageRange }), page),
-  /** Returns one partition's parked events after offset `after`, oldest first. */
+  /** Returns one partition's parked events after offset `after`, oldest first, or with `isLate` its late events. */
   parked: requestCall(
     0x0321,
-    message({ ...viewRead, after: offset, limit: varint }),
+    joined(message({ ...viewRead, after: offset, limit: varint }), optionalField(LEVEL_OF.lateEvents, 'isLate', bool)),
     message({ events: list(parkedEvent), more: bool, position }),
   ),
   /** Describes the projections of these partitions alone. */

@@ -10,6 +10,7 @@ import {
   partitionOf,
   ownerOfPartials,
   viewNameOf,
+  viewOfStream,
   disclosedJson,
   type LogTime,
   type Offset,
@@ -461,18 +462,25 @@ export class ReadPath {
     });
   }
 
-  /** Returns a page of a view's skipped events and then its left-out rows, ordered by partition and offset and starting behind `after`. */
+  /** Returns a page of a view's skipped events and then its left-out rows, or with `isLate` of its late events, by partition and offset from behind `after`. */
   async parked(
     user: User,
     viewName: string,
-    request: { readonly after: { readonly partition: number; readonly offset: Offset }; readonly limit: number },
+    request: {
+      readonly after: { readonly partition: number; readonly offset: Offset };
+      readonly limit: number;
+      readonly isLate?: boolean;
+    },
   ): Promise<{ readonly events: readonly ListedDeadLetter[]; readonly more: boolean }> {
     user.allowAll('read', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
+    const { isLate = false } = request;
+    if (isLate && !viewName.startsWith(viewOfStream('')))
+      throw new TidelineError('bad-request', `view ${viewName} is no stream, and only streams list late events`);
     const deadlineMs = this.points.deadlineMs(undefined);
     const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
       const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
-      const asked = { view, partition, after, limit, timeoutMs: this.points.remainingMs(deadlineMs) };
+      const asked = { view, partition, after, limit, isLate, timeoutMs: this.points.remainingMs(deadlineMs) };
       return this.parts.views.parked({ ...asked, at }).catch((error: unknown) => {
         // A halted view never reaches the barrier, but its list can still be read.
         if (!isTidelineError(error, 'view-halted')) throw error;
@@ -498,6 +506,8 @@ export class ReadPath {
         return { events, more: rows.length > limit || pages.some(({ more }) => more) };
       }
       const page = await pageOf(place, after, limit);
+      // A host of 0.5.0 lists no late events, and answers with its skipped ones.
+      if (isLate && page.events.some(({ late }) => late === undefined)) continue;
       const source = { topic: place.topic.name, partition: place.partition };
       events.push(...page.events.map((event) => ({ ...shownTo(user, place, event), partition: number, source })));
       if (page.more) return { events, more: true };

@@ -29,11 +29,12 @@ export const shownStream = (
   all: readonly ProjectionDescription[],
   mayKnow: MayKnow,
 ): StreamFigures => {
-  const { lookups, clock, waitsFor } = view.stream!;
+  const { lookups, clock, waitsFor, lateDelay } = view.stream!;
   return {
     ...view.stream!,
     lookups: lookups.filter((name) => mayKnow(name)),
     ...(clock && { clock: { ...clock, isHistory: readsHistory(view, all) } }),
+    ...(lateDelay && { lateDelay: { ...lateDelay, topics: lateDelay.topics.filter((name) => mayKnow(name)) } }),
     ...(waitsFor && { waitsFor: shownInput(waitsFor, mayKnow) }),
   };
 };

@@ -286,12 +286,14 @@ export type ListedDeadLetter = ParkedEvent & {
 
 /** Formats a skipped event or a left-out row: its position, its content and the error. */
 export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): string => {
-  const { partition, offset, logTime, type, key, value, contentType, error, attempts, source } = event;
+  const { partition, offset, logTime, type, key, value, contentType, error, attempts, source, late } = event;
   let text = `{"position":"${partition}:${offset}","partition":${partition},"offset":${offset},"logTime":${logTime}`;
   text += `,"type":${JSON.stringify(type)}`;
   text += key === null ? ',"key":null' : `,${bytesMember('key', key)}`;
   text += value === null ? ',"value":null' : `,${valueMember(value, contentType, isJson)}`;
-  text += `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
+  text += late
+    ? `,"timestamp":${late.timestamp},"lateMs":${late.lateMs}`
+    : `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
   if (event.place !== undefined) text += `,"place":${JSON.stringify(event.place)}`;
   if (event.isWithheld) text += ',"isWithheld":true';
   return `${text},${source ? `"topic":${JSON.stringify(source.topic)},"topicPartition":${source.partition}` : '"isRow":true'}}`;
