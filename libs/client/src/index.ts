@@ -64,3 +64,4 @@ export {
   partsByPartition,
 } from './producer/idempotent-parts.js';
 export { TailLineage } from './tail-lineage.js';
+export type { ListedLateEvent } from './late-events.js';

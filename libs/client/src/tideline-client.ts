@@ -66,6 +66,7 @@ import type { FindOptions, Found } from './finds.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
 import { checkFailureOptions } from './handler-failures.js';
+import { readLateEvents, type ListedLateEvent } from './late-events.js';
 import { LiveQueries, type LiveOptions } from './live/live-queries.js';
 import { currentRun, refuseInLive, type ViewReads } from './live/live-run.js';
 import { SharedWatches } from './live/shared-watches.js';
@@ -670,6 +671,16 @@ export class TidelineClient {
     refuseInLive('read the log');
     const target = { topic, partition };
     return this.router.ask(gatewayServiceV1.extent, target, target);
+  }
+
+  /**
+   * Resolves with the events that came too late for a stream, by partition and offset, as in `client.lateEvents('stream.visits')`. Each
+   * partition keeps its last 1,000. `limit` is 100 by default. Errors: `unknown-view` · `bad-request` · `unsupported-version`
+   */
+  async lateEvents(view: string, { limit = 100 }: { readonly limit?: number } = {}): Promise<ListedLateEvent[]> {
+    refuseInLive('list late events');
+    await this.untilLevel(LEVEL_OF.lateEvents, 'lists of late events');
+    return readLateEvents(this.router, view, limit);
   }
 
   /** A cluster that has just started or been upgraded raises its level within moments. Errors: `unsupported-version` · `not-ready` */

@@ -68,7 +68,7 @@ export type { StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
 export { STATE_SIZES } from './streams/state-table.js';
 export { LATE_RECENT_MS, lateDelayOf } from './streams/late-delays.js';
-export { lateEntriesOf } from './streams/late-list.js';
+export { LATE_EVENTS_MAX, lateEntriesOf } from './streams/late-list.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';
 export { columnMover } from './streams/stream-columns.js';
 export { StreamDefinition } from './streams/stream-definition.js';

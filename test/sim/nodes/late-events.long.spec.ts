@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, LateEvent, View } from '#api';
+import { TidelineClient } from '#client';
 import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
 import { FOLDER, onSeededNodes } from './seeded-cluster.js';
@@ -72,6 +73,11 @@ test(
     expect(await run('view describe stream.firsts')).toMatch(/^lateTo +late$/m);
     expect(await run('view late-events stream.firsts')).toMatch(/^\d:\d+ .* ann .* 600\d\d\d$/m);
     expect((await ask(node, '/v1/views/taken/late-events')).json).toMatchObject({ code: 'bad-request' });
+
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    expect(await client.lateEvents('stream.firsts', { limit: 29 })).toMatchObject(
+      (await listOf(node)).slice(0, 29).map(({ offset, timestamp, lateMs }) => ({ offset, timestamp, lateMs })),
+    );
 
     await run('erase bob in --yes');
     expect(new Set((await listOf(node)).map(({ key }) => key))).toEqual(new Set(KEYS.filter((key) => key !== 'bob')));

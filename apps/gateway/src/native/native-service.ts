@@ -39,7 +39,7 @@ import { checkRecord } from '../service/records/record-json.js';
 import type { ChangeStream } from '../service/streams/change-stream.js';
 import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
-import { findRequestOf, queryOf } from '#views';
+import { LATE_EVENTS_MAX, findRequestOf, queryOf } from '#views';
 import { withCheckedQueries } from '../transactions/transaction-request.js';
 import { ReleasedClients, asInvalidValue, wholeBatchRefusal } from './released-clients.js';
 
@@ -162,6 +162,8 @@ const serveUser = (
       archive: (request) => reads.archive(user, request),
       views: () => reads.stats(user),
       projections: () => reads.projections(user),
+      lateEvents: ({ view, after, limit }) =>
+        reads.parked(user, view, { after, limit: Math.min(limit, LATE_EVENTS_MAX), isLate: true }),
       extent: (target) => records.extent(user, target),
       barrier: async (target) => ({ ...(await records.barrier(user, target)), ...topics.leaderOf(target) }),
       openSession: (target) => writes.openSession(user, target),

@@ -23,7 +23,7 @@ export type LatePeak = readonly [from: number, excessMs: number, ageMs: number];
 export const withLatePeak = (peaks: readonly LatePeak[], event: LatePeak): readonly LatePeak[] => {
   const [[logTime, excessMs, ageMs], last] = [event, peaks.at(-1)];
   if (last === undefined || logTime >= last[0] + PERIOD_MS) return [...recentAt(peaks, logTime), event];
-  return peaks.with(-1, [last[0], Math.max(last[1], excessMs), Math.max(last[2], ageMs)]);
+  return [...peaks.slice(0, -1), [last[0], Math.max(last[1], excessMs), Math.max(last[2], ageMs)]];
 };
 
 const recentAt = (peaks: readonly LatePeak[], logTime: number): LatePeak[] =>

@@ -38,7 +38,14 @@ import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
 import { groupFailuresV1 } from './group-failures-v1.js';
 import { groupServiceV1 } from './group-service-v1.js';
-import { foundEntries, placedEntry, queryRange, projections, sortedRange } from './projection-service-v1.js';
+import {
+  foundEntries,
+  parkedEvent,
+  placedEntry,
+  queryRange,
+  projections,
+  sortedRange,
+} from './projection-service-v1.js';
 import { groupPartition, letterLog, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } from './view-service-v1.js';
 
@@ -187,6 +194,12 @@ export const gatewayServiceV1 = {
   archive: { ...viewServiceV1.archive, method: 0x040a },
   views: { ...viewServiceV1.stats, method: 0x0420 },
   projections: requestCall(0x0421, nothing, projections),
+  /** Returns a page of a stream's late events. Gateways before 0.6.0 do not have this call. */
+  lateEvents: requestCall(
+    0x042a,
+    message({ view: text, after: message({ partition: varint, offset }), limit: varint }),
+    message({ events: list(parkedEvent), more: bool }),
+  ),
   joinGroup: { ...groupServiceV1.join, method: 0x0430 },
   groupHeartbeat: { ...groupServiceV1.heartbeat, method: 0x0431 },
   commitOffsets: { ...groupServiceV1.commit, method: 0x0432 },

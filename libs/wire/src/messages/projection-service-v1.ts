@@ -38,7 +38,7 @@ const parkedFields = message({
   attempts: varint,
 });
 /** `place` is the file and line of the user's code, as `views.ts:12`. Only a late event has `late`, and its error is empty. */
-const parkedEvent = joined(
+export const parkedEvent = joined(
   parkedFields,
   joined(
     optionalField(LEVEL_OF.boundary, 'place', text),

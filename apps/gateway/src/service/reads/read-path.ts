@@ -68,6 +68,9 @@ import { shownStream } from './shown-streams.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import { SYSTEM_USER, type User } from '../../access/user.js';
 
+/** A page of late events ends with the partition that exceeds this size. */
+const LATE_PAGE_BYTES = 1024 * 1024;
+
 export interface ChangedKey {
   readonly key: Buffer;
   /** The offset of the record that has changed the entry, or null if it is unknown. */
@@ -511,6 +514,8 @@ export class ReadPath {
       const source = { topic: place.topic.name, partition: place.partition };
       events.push(...page.events.map((event) => ({ ...shownTo(user, place, event), partition: number, source })));
       if (page.more) return { events, more: true };
+      if (isLate && events.reduce((bytes, { value }) => bytes + (value?.length ?? 0), 0) > LATE_PAGE_BYTES)
+        return { events, more: true };
     }
     return { events, more: false };
   }

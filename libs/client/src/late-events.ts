@@ -1,0 +1,41 @@
+import { NO_OFFSET, TidelineError } from '#kernel';
+import { gatewayServiceV1 } from '#wire';
+import type { GatewayRouter } from './routing/gateway-router.js';
+
+/** An event that came too late for a stream. */
+export interface ListedLateEvent {
+  /** The event's position in the stream's source. */
+  readonly partition: number;
+  readonly offset: number;
+  /** The key and the value are null if the user may not read the source. */
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
+  readonly type: string | null;
+  readonly timestamp: number;
+  /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
+  readonly lateMs: number;
+}
+
+export const readLateEvents = async (
+  router: GatewayRouter,
+  view: string,
+  limit: number,
+): Promise<ListedLateEvent[]> => {
+  if (!Number.isSafeInteger(limit) || limit < 1)
+    throw new TidelineError('bad-request', `limit is a whole number from 1, not ${limit}`);
+  const listed: ListedLateEvent[] = [];
+  let after = { partition: 0, offset: NO_OFFSET };
+  while (listed.length < limit) {
+    const { events, more } = await router.ask(
+      gatewayServiceV1.lateEvents,
+      { view, after, limit: limit - listed.length },
+      null,
+    );
+    for (const { partition, offset, key, value, type, late } of events) {
+      listed.push({ partition, offset, key, value, type, ...late! });
+      after = { partition, offset };
+    }
+    if (!more) break;
+  }
+  return listed;
+};
