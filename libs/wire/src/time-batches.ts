@@ -9,7 +9,7 @@
  *     5  send times  in a target   u64 time and u64 rank of the bookmark of the writer's next batch · varint count · for each record of that
  *                                  batch, the difference from the send time before it, as a zigzag varint. The writer's position stays
  *
- * Settings need LEVEL_OF.healthyTime. They are one number: 1, plus 2, 4, 8 and 16 for the FLAGS, plus 32 × `delayMs`.
+ * Settings need LEVEL_OF.healthyTime. They are one number: 1, plus 2 to 32 for the FLAGS, plus 64 × `delayMs`.
  */
 import { ByteReader, ByteWriter } from '#kernel';
 import { NO_BOOKMARK, batchBookmark, type Bookmark } from './bookmark.js';
@@ -38,9 +38,11 @@ export interface TimeSettings {
   readonly followsCommits: boolean;
   /** Whether the stream has a state, or leads to one. */
   readonly reachesState: boolean;
+  /** Whether the source is declared with values, and not with events. */
+  readonly hasValues: boolean;
 }
 
-const FLAGS = ['isExact', 'isRestamped', 'followsCommits', 'reachesState'] as const;
+const FLAGS = ['isExact', 'isRestamped', 'followsCommits', 'reachesState', 'hasValues'] as const;
 const PER_DELAY_MS = 2 << FLAGS.length;
 const PER_SETTINGS = 8;
 
@@ -52,8 +54,10 @@ export const packedSettings = (settings: TimeSettings | undefined): number =>
 
 const settingsOf = (packed: number): TimeSettings | undefined => {
   if (packed === 0) return undefined;
-  const [isExact, isRestamped, followsCommits, reachesState] = FLAGS.map((_, i) => (packed & (2 << i)) !== 0);
-  return { delayMs: Math.floor(packed / PER_DELAY_MS), isExact, isRestamped, followsCommits, reachesState };
+  const [isExact, isRestamped, followsCommits, reachesState, hasValues] = FLAGS.map(
+    (_, i) => (packed & (2 << i)) !== 0,
+  );
+  return { delayMs: Math.floor(packed / PER_DELAY_MS), isExact, isRestamped, followsCommits, reachesState, hasValues };
 };
 
 export interface TimeNote {

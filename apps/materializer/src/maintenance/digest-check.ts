@@ -189,6 +189,6 @@ export const isSamePart = (a: ViewPart, b: ViewPart): boolean =>
 /** Returns the view's digest marks and its current digest. */
 export const marksOf = ({ view, stream, origin }: HostedPartition): Digest[] => {
   if (view.offset === 0 || origin?.isComparable === false) return [];
-  const isBetweenOffsets = view.isClearing || stream?.isWithinTimers === true;
+  const isBetweenOffsets = view.isClearing || stream?.passage.isWithinTimers === true;
   return [...view.marks.list(), ...(isBetweenOffsets ? [] : [{ offset: view.offset, digest: view.digest }])];
 };

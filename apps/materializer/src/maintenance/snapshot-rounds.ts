@@ -261,7 +261,7 @@ export class SnapshotRounds {
     if (cancelled() || !hasChanged || this.options.isHeld?.(hosted) === true) return null;
     for (
       const untilMs = clock.monotonicMs() + DRAIN_MS_MAX;
-      view.retention.unfinished !== null || stream?.isWithinTimers;
+      view.retention.unfinished !== null || stream?.passage.isWithinTimers;
     ) {
       if (cancelled() || clock.monotonicMs() >= untilMs) return null;
       await pause(scheduler, DRAIN_POLL_MS);

@@ -320,7 +320,7 @@ export class HostedPartition implements LogReader {
     if (this.isQueueFull) this.backlog.pause('archive');
     if (this.projection?.halt) this.backlog.pause('halt');
     if (this.view.fence !== null) this.backlog.pause('fence');
-    if (this.stream?.isStopping === true && !this.stream.isWithinTimers) this.backlog.pause('stop');
+    if (this.stream?.isStopping === true && !this.stream.passage.isWithinTimers) this.backlog.pause('stop');
     if (this.shared !== null && this.memoryError === null) this.pauseWithoutMemory();
   }
 

@@ -147,7 +147,7 @@ export class Timekeeper implements StreamTime {
 
   lacks(offset: Offset): boolean {
     const { stream } = this;
-    const isTimeBehind = stream.isCatchingUp && stream.offset <= offset;
+    const isTimeBehind = stream.passage.isCatchingUp && stream.offset <= offset;
     return isTimeBehind || (stream.waiting.firstOffset <= offset && this.declared.behindMs === 0);
   }
 
@@ -163,7 +163,7 @@ export class Timekeeper implements StreamTime {
         const why = this.holdup.reason || (hosted.lastingStall ?? 'its events wait');
         throw new TidelineError('not-ready', `view ${hosted.source.view}, partition ${hosted.partition}: ${why}`);
       }
-      if (!stream.isCatchingUp) await this.advance({ wanted, isForRead: true });
+      if (!stream.passage.isCatchingUp) await this.advance({ wanted, isForRead: true });
     }
   }
 

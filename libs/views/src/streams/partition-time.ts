@@ -129,7 +129,7 @@ export class PartitionTime {
     const isWrong = timestamp < 0 || timestamp > appendedBy + AHEAD_MS_MAX;
     if (!isWrong) state.isOld = appendedBy - timestamp > delayMs + OLD_MS;
     let own = isWrong ? (state.isOld ? state.present : appendedBy) : Math.min(timestamp, appendedBy + delayMs);
-    if (own - state.present > this.toleranceMs) {
+    if (own - state.present > this.toleranceMs && !this.isOfOutage(own)) {
       const ofNeighbours = this.timeOfNeighbours(own, timestamps, at);
       const isLoneLeap = at === timestamps.length - 1 && !keepsOrder && this.isLeap(own);
       // The event waits for its own time, and does not take the other keys there.
@@ -166,6 +166,12 @@ export class PartitionTime {
     return votes > 1 && 3 * votes >= end - at - 1 ? earliest : null;
   }
 
+  /** The events of an outage come in any order, so one that is ahead of the others has no wrong clock. */
+  private isOfOutage(time: number): boolean {
+    const { outages, present } = this.state;
+    return outages.some(({ from, until }) => present >= from - OLD_MS && time >= from && time <= until);
+  }
+
   private isLeap(time: number): boolean {
     const { steps, stepMs, present } = this.state;
     return steps === NEIGHBOURS && time - present > STEP_FACTOR * Math.max(stepMs, this.toleranceMs);
@@ -183,7 +189,7 @@ export class PartitionTime {
     const last = outages.at(-1)!;
     if (timestamp < last.from || appendedBy > last.until || appendedBy - timestamp <= this.toleranceMs) return;
     const until = Math.min(last.untilMax, appendedBy + PUNCTUAL_MS);
-    if (until > last.until) this.state.outages = outages.with(-1, { ...last, until });
+    if (until > last.until) this.state.outages = [...outages.slice(0, -1), { ...last, until }];
   }
 
   private moveWatermark(): void {

@@ -1,6 +1,14 @@
 import { TidelineError, asLogTime, type LogTime } from '#kernel';
 import type { MapView, RemovalPlace } from '#maps';
-import { RETRY_MS_AFTER, RecordCursor, batchCreateTime, batchIsControl, batchLastOffset, outageIn } from '#wire';
+import {
+  RETRY_MS_AFTER,
+  RecordAttribute,
+  RecordCursor,
+  batchCreateTime,
+  batchIsControl,
+  batchLastOffset,
+  outageIn,
+} from '#wire';
 import { batchIsOfIntake, batchSourceTime, batchWriter, decodeSendTimes, sendTimesIn } from '#wire';
 import type { Delays, Mark, TimeMode, TimeNote, TimeSettings } from '#wire';
 import { isEventAt } from '../projection/projection.js';
@@ -24,12 +32,9 @@ interface OpenBatch {
   mustWait: boolean;
 }
 
-/** The facts about the stream that decide how its next batch is timed. */
-export interface ClockedStream {
-  readonly waitingEvents: number;
-  /** Whether the record is a change of a table, and no event with a time of its own. */
-  keepsOrderOf(cursor: RecordCursor): boolean;
-}
+/** Whether the record is a change of a table. In an undeclared topic, a put is known by having neither a type nor a timestamp of its own. */
+export const keepsOrder = ({ typeStart, attributes }: RecordCursor, { hasValues }: TimeSettings): boolean =>
+  hasValues || (typeStart < 0 && (attributes & RecordAttribute.Timestamp) === 0);
 
 /** A punctual event is sent at its timestamp, so that the events of several partitions meet in the order of their timestamps. */
 const liveSendTimeOf = (timestamp: number, logTime: number): number =>
@@ -159,7 +164,12 @@ export class StreamClock {
    * Called before each batch, and again whenever a batch is taken up after a pause. `timeNote` is the batch's note for this stream. Returns
    * the stream time that is reached before the batch's first record, unless marks tell the time.
    */
-  meetBatch(batch: Buffer, logTime: LogTime, timeNote: TimeNote | null, stream: ClockedStream): number {
+  meetBatch(
+    batch: Buffer,
+    logTime: LogTime,
+    timeNote: TimeNote | null,
+    { hasWaiting }: { readonly hasWaiting: boolean },
+  ): number {
     const { note } = this;
     if (note.rule === undefined) ruleOf050.meetElection(note, batch, logTime);
     note.logTime = asLogTime(Math.max(note.logTime, logTime));
@@ -168,7 +178,7 @@ export class StreamClock {
     if (times !== null || batchSourceTime(batch) !== null) note.mode = 'marks';
     if (timeNote !== null) this.meetNote(timeNote);
     if (note.rule === undefined) return ruleOf050.goesByTimestamps(note) ? (timeNote?.time ?? 0) : logTime;
-    if (this.open?.lastOffset !== batchLastOffset(batch)) this.open = this.opened(batch, timeNote, stream);
+    if (this.open?.lastOffset !== batchLastOffset(batch)) this.open = this.opened(batch, timeNote, hasWaiting);
     return this.open.times === null && !batchIsControl(batch) ? logTime : 0;
   }
 
@@ -264,7 +274,7 @@ export class StreamClock {
     note.rule = { settings, time: time.state, resumesAt: null, hasProducers: false, passed };
   }
 
-  private opened(batch: Buffer, timeNote: TimeNote | null, stream: ClockedStream): OpenBatch {
+  private opened(batch: Buffer, timeNote: TimeNote | null, hasWaiting: boolean): OpenBatch {
     const { mode, logTime } = this.note;
     const rule = this.note.rule!;
     const { delayMs, followsCommits } = rule.settings;
@@ -281,8 +291,8 @@ export class StreamClock {
       return open;
     }
     rule.hasProducers = true;
-    open.mustWait = mode !== 'marks' && stream.waitingEvents > 0;
-    if (mode === 'history' || delayMs > 0 || time.heldUntil > 0 || open.mustWait) this.timeEvents(batch, open, stream);
+    open.mustWait = mode !== 'marks' && hasWaiting;
+    if (mode === 'history' || delayMs > 0 || time.heldUntil > 0 || open.mustWait) this.timeEvents(batch, open);
     return open;
   }
 
@@ -299,16 +309,16 @@ export class StreamClock {
     time.meetOutage({ from, backAt: isHandover ? from : backAt, until: backAt + Math.max(retryMs, 2 * aheadMs) });
   }
 
-  private timeEvents(batch: Buffer, open: OpenBatch, stream: ClockedStream): void {
-    const { time } = open;
+  private timeEvents(batch: Buffer, open: OpenBatch): void {
+    const [{ time }, { settings }] = [open, this.note.rule!];
     const [timestamps, indexes, times]: number[][] = [[], [], []];
-    const circumstances = { appendedBy: this.note.logTime, keepsOrder: this.note.rule!.settings.followsCommits };
+    const circumstances = { appendedBy: this.note.logTime, keepsOrder: settings.followsCommits };
     this.forEachRecord(batch, (cursor) => {
       times.push(time.watermark);
       if (!isEventAt(cursor)) return;
       timestamps.push(cursor.timestamp);
       indexes.push(cursor.index);
-      circumstances.keepsOrder ||= stream.keepsOrderOf(cursor);
+      circumstances.keepsOrder ||= keepsOrder(cursor, settings);
     });
     for (let at = 0; at < indexes.length; at++) {
       times[indexes[at]] = time.meetEvent(timestamps, at, circumstances);

@@ -39,7 +39,11 @@ export class StreamGraph {
 
   /** Returns the topic's `delayMs`, or 0. */
   delayMsOf(topic: string): number {
-    return (this.declared?.byName.get(topic) ?? this.givenTopics.get(topic))?.delayMs ?? 0;
+    return this.declarationOf(topic)?.delayMs ?? 0;
+  }
+
+  private declarationOf(topic: string): DeclaredTopic | undefined {
+    return this.declared?.byName.get(topic) ?? this.givenTopics.get(topic);
   }
 
   /** Returns the greatest `delayMs` of the topic and those before it. A stream that reads the topic is that far behind the clock. */
@@ -56,6 +60,7 @@ export class StreamGraph {
       delayMs: this.delayMsOf(topic),
       isExact: topics.every((each) => this.into(each).length > 0 || this.delayMsOf(each) > 0),
       isRestamped: [...before].some(({ restamps }) => restamps),
+      hasValues: this.declarationOf(topic)?.kind === 'values',
       followsCommits: false,
       reachesState: !isStateless || this.leadsToState(target),
     };

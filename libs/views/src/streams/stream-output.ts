@@ -1,6 +1,6 @@
 import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
 import { parseJson } from '#maps';
-import type { RecordCursor, RecordHeader, RecordInput } from '#wire';
+import { headersWithout, type RecordCursor, type RecordHeader, type RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
 import { encodeRow, shown, unrounded } from '../derived/rows.js';
 import { TooLarge } from '../projection/definition.js';

@@ -1,21 +1,13 @@
 import { NO_OFFSET, asOffset, isHiddenKey, type LogTime, type Offset } from '#kernel';
 import type { Entry, MapView, Position, RemovalPlace, ViewState } from '#maps';
-import { batchFirstOffset, batchIsControl, batchLastOffset, batchLength } from '#wire';
-import {
-  RecordAttribute,
-  markIn,
-  streamNoteAt,
-  timeNoteIn,
-  type Mark,
-  type RecordCursor,
-  type TimeSettings,
-} from '#wire';
+import { RecordAttribute, batchFirstOffset, batchLength, streamNoteAt } from '#wire';
+import type { RecordCursor, TimeSettings } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { textOfKey } from '../projection/key-text.js';
 import { batchOfEvent, encodeParked } from '../projection/parked-event.js';
 import { Projection, isEventAt } from '../projection/projection.js';
-import { SKIPPED, stoppedCallOf } from '../projection/skips.js';
+import { SKIPPED } from '../projection/skips.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
 import { FullKeys } from './full-keys.js';
 import { withLatePeak } from './late-delays.js';
@@ -31,7 +23,7 @@ import {
   type StateReader,
   type StreamStateStep,
 } from './stream-chain.js';
-import { NO_DELAYS, StreamClock } from './stream-clock.js';
+import { NO_DELAYS, StreamClock, keepsOrder } from './stream-clock.js';
 import { columnsNoteOf, haveMoved, noteColumns } from './stream-columns.js';
 import { StreamDefinition } from './stream-definition.js';
 import { FAILED_IN, streamEventOf, type StreamEvent } from './stream-event.js';
@@ -40,6 +32,7 @@ import { noteStream, streamNoteOf, type StreamNote } from './stream-note.js';
 import { StreamOutbox, lastPlaceOf } from './stream-outbox.js';
 import { originalRecordOf, type StreamRecord } from './stream-output.js';
 import type { Extent, FoldTime } from './stream-steps.js';
+import { TimePassage } from './time-passage.js';
 import { WaitingEvents } from './waiting-events.js';
 
 const SKIPPED_TIMER = failedWith({ effect: 'error', ...SKIPPED });
@@ -60,8 +53,7 @@ export class StreamProjection extends Projection implements FoldTime {
   readonly lateOutbox: StreamOutbox;
   readonly late: LateList;
   note: StreamNote;
-  /** Whether some of the timers and waiting events before the next record have run. The map then has no state that another host has at the same offset. */
-  isWithinTimers = false;
+  readonly passage: TimePassage = new TimePassage(this);
   /** Set when the node stops. The stream then pauses as soon as it is not within timers, where it can have a snapshot. */
   isStopping = false;
   /** The later version for which the stream has stopped; null while it has not. */
@@ -71,16 +63,11 @@ export class StreamProjection extends Projection implements FoldTime {
   readonly fullKeys: FullKeys;
   override readonly table: ShownStates;
   private readonly sent: SentSessions;
-  /** The batch that is being applied, and its send times if the stream passes them on. */
+  /** The batch that is being applied. */
   private batch: Buffer | null = null;
-  private sendTimes: readonly number[] | null = null;
-  /** The record that is being applied. Its timers and the events that it releases count as its own. */
-  private at: Position = { offset: NO_OFFSET, logTime: this.map.logTime };
   /** The time of the timer that runs, and the send time of the waiting event that is applied; otherwise null. */
   private timerTime: number | null = null;
   private releasedTime: number | null = null;
-  /** Whether the events and timers that the last batch's watermark has reached are still being applied. */
-  isCatchingUp = false;
   lateness: Lateness | null = null;
 
   constructor(
@@ -175,13 +162,6 @@ export class StreamProjection extends Projection implements FoldTime {
     return Math.max(this.note.remembersFrom ?? Infinity, this.now - SESSIONS_KEPT_MS);
   }
 
-  /** Without a declaration, a record counts as a put unless its producer has given it a type or a timestamp. */
-  keepsOrderOf({ typeStart, attributes }: RecordCursor): boolean {
-    const { topic, declaredTopics } = this.definition;
-    if (declaredTopics[0]?.name === topic) return declaredTopics[0].kind === 'values';
-    return typeStart < 0 && (attributes & RecordAttribute.Timestamp) === 0;
-  }
-
   sentSessions(key: Buffer): readonly Extent[] {
     return this.sent.of(key);
   }
@@ -219,7 +199,7 @@ export class StreamProjection extends Projection implements FoldTime {
 
   override applyWithin(batches: Buffer, overdue: () => boolean): boolean {
     try {
-      return super.applyWithin(batches, this.isStopping ? () => !this.isWithinTimers || overdue() : overdue);
+      return super.applyWithin(batches, this.isStopping ? () => !this.passage.isWithinTimers || overdue() : overdue);
     } finally {
       this.batch = null;
       this.clock?.save(this.outbox.last);
@@ -230,11 +210,10 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   protected override beginBatch(batches: Buffer, at: number, logTime: LogTime, overdue: () => boolean): boolean {
-    // The stream may have been opened from the snapshot of a halt, which has left some of that work undone.
-    if (!this.passWatermark(overdue)) return false;
-    const batch = (this.batch = batches.subarray(at, at + batchLength(batches, at)));
-    this.at = { offset: asOffset(this.offset + 1), logTime };
-    if (!this.passTimeOf(batch, overdue)) return false;
+    const { clock } = this;
+    if (clock?.rule && this.note.remembersFrom === undefined) this.changeNote({ remembersFrom: clock.time });
+    this.batch = batches.subarray(at, at + batchLength(batches, at));
+    if (!this.passage.beginBatch(this.batch, logTime, overdue)) return false;
     const note = streamNoteAt(batches, at, this.definition.name);
     if (note === null) return true;
     const position = { offset: batchFirstOffset(batches, at), logTime };
@@ -254,79 +233,12 @@ export class StreamProjection extends Projection implements FoldTime {
     return this.halt === null;
   }
 
-  /** Like the other methods that take `overdue`, this returns false if it has run out of time, or has halted. */
-  private passTimeOf(batch: Buffer, overdue: () => boolean): boolean {
-    const { logTime } = this.at;
-    const note = timeNoteIn(batch, this.definition.name);
-    if (this.clock === null) {
-      if (!this.runTimers(logTime, overdue)) return false;
-      if (note === null) return true;
-      this.map.moveTime(logTime);
-      this.beginOwnTime();
-    }
-    const clock = this.clock!;
-    const reached = clock.meetBatch(batch, logTime, note, this);
-    if (clock.rule !== null && this.note.remembersFrom === undefined) this.changeNote({ remembersFrom: clock.time });
-    const mark = markIn(batch);
-    if (mark !== null) return this.passMark(mark, batch, overdue);
-    const hasMarks = clock.mode === 'marks';
-    const hasTimes = this.definition.isStateless ? Boolean(clock.batch?.times) : clock.batch?.mustWait === true;
-    if (!batchIsControl(batch) && (hasMarks || hasTimes)) this.receive(batch, clock);
-    // A version without a state may have inherited waiting events.
-    return (
-      this.release(this.definition.isStateless ? Infinity : 0, overdue) && (hasMarks || this.passTime(reached, overdue))
-    );
-  }
-
-  private receive(batch: Buffer, clock: StreamClock): void {
-    const { isStateless } = this.definition;
-    if (batchLastOffset(batch) <= clock.received || this.sendTimes !== null) return;
-    const known = clock.knownTimesOf(batch);
-    const times = known ?? clock.estimatedTimesOf(batch);
-    if (isStateless) return void (this.sendTimes = times);
-    this.waiting.add(batch, times, { isEstimated: known === null });
-    clock.received = batchLastOffset(batch);
-  }
-
-  private passMark(mark: Mark, batch: Buffer, overdue: () => boolean): boolean {
-    const [clock, { logTime }] = [this.clock!, this.at];
-    this.at = { offset: batchLastOffset(batch), logTime };
-    const before = clock.meetMark(mark);
-    if (this.release(before, overdue) && this.passTime(before - 1, overdue)) {
-      clock.passMark(before);
-      return true;
-    }
-    // All hosts halt at the same event, unless it was too slow. They then have equal states, from which a new version can go on.
-    if (this.halt !== null && stoppedCallOf(this.halt) === null) {
-      this.map.advance({ offset: batchFirstOffset(batch), logTime }, null);
-      this.isWithinTimers = false;
-    }
-    return false;
-  }
-
-  /** The watermark counts after its batch, so that a stream which halts on the way there has an offset of its own for its snapshot. */
   protected override afterBatch(overdue: () => boolean): boolean {
-    this.isCatchingUp = true;
-    const isDone = this.passWatermark(overdue);
-    this.isCatchingUp = !isDone && this.halt === null;
-    if (isDone || (this.halt !== null && stoppedCallOf(this.halt) === null)) this.isWithinTimers = false;
-    return isDone;
+    return this.passage.afterBatch(overdue);
   }
 
   protected override finishBatch(overdue: () => boolean): boolean {
-    return !this.isCatchingUp || this.halt !== null || this.afterBatch(overdue);
-  }
-
-  /** Applies the events and runs the timers that the watermark of a first topic has reached. */
-  private passWatermark(overdue: () => boolean): boolean {
-    const { clock, map, waiting } = this;
-    if (!clock?.rule || clock.mode === 'marks' || clock.batch !== null) return true;
-    const { watermark } = clock.rule.time;
-    if (map.logTime >= watermark && waiting.earliest > watermark) return true;
-    // After a snapshot within a batch, the batch's own events must wait for its end, as on the other hosts.
-    if (clock.received > this.offset) return true;
-    this.at = { offset: asOffset(this.offset + 1), logTime: clock.logTime };
-    return this.release(watermark + 1, overdue) && this.passTime(watermark, overdue);
+    return !this.passage.isCatchingUp || this.halt !== null || this.afterBatch(overdue);
   }
 
   /** The work after a batch has the next offset, and is in the batch's own snapshot. */
@@ -334,28 +246,11 @@ export class StreamProjection extends Projection implements FoldTime {
     return asOffset(Math.max(0, this.start.firstOffset - 1, haltOffset - 2));
   }
 
-  /** The offset of the record that has caused the work at hand. */
-  private get causeOffset(): number {
-    return this.isCatchingUp ? this.offset : this.at.offset;
+  private get at(): Position {
+    return this.passage.at;
   }
 
-  /** Applies the waiting events that were sent before this time, each after the timers that are due by then. */
-  private release(before: number, overdue: () => boolean): boolean {
-    const { waiting } = this;
-    while (waiting.earliest < before || waiting.isOverfull) {
-      const time = waiting.earliest;
-      if (!this.passTime(time, overdue)) return false;
-      this.isWithinTimers = true;
-      this.applyWaiting(waiting.peek(), time);
-      if (this.halt !== null) return false;
-      waiting.shift(this.at.offset);
-      if (overdue()) return false;
-    }
-    this.isWithinTimers = false;
-    return true;
-  }
-
-  private applyWaiting(cursor: RecordCursor, sendTime: number): void {
+  applyWaiting(cursor: RecordCursor, sendTime: number): void {
     if (!this.takes(cursor.type ?? null, cursor)) return;
     const { offset, logTime } = cursor;
     this.releasedTime = sendTime;
@@ -368,10 +263,7 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   protected override beginRecord(overdue: () => boolean): boolean {
-    const { clock, cursor } = this;
-    this.at = { offset: cursor.offset, logTime: this.at.logTime };
-    const time = clock?.timeOfEvent(cursor) ?? null;
-    return time === null || this.passTime(time, overdue);
+    return this.passage.beginRecord(this.cursor, overdue);
   }
 
   protected override applyEvent(logTime: LogTime): boolean {
@@ -380,28 +272,11 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   protected override endBatch(): void {
-    this.clock?.endBatch(this.batch!);
-    this.sendTimes = null;
-  }
-
-  private passTime(time: number, overdue: () => boolean): boolean {
-    if (!this.runTimers(time, overdue)) return false;
-    this.map.moveTime(time);
-    return true;
-  }
-
-  private runTimers(until: number, overdue: () => boolean): boolean {
-    for (;;) {
-      const state = this.map.removals.due.first(until);
-      this.isWithinTimers = state !== null;
-      if (state === null) return true;
-      if (state !== undefined) this.runTimer(state);
-      if (this.halt !== null || overdue()) return false;
-    }
+    this.passage.endBatch(this.batch!);
   }
 
   /** The map's time stays before that of the timer, so that nothing else removes the states that are due. */
-  private runTimer(entry: Entry): void {
+  runTimer(entry: Entry): void {
     const { key, offset, expiresAt } = entry;
     const { map, partition, clock } = this;
     if (isHiddenKey(key)) return map.set(key, null, { offset, logTime: map.logTime });
@@ -490,11 +365,15 @@ export class StreamProjection extends Projection implements FoldTime {
     this.lateness = rule && IN_TIME;
     if (rule === null || isReplayed || !rule.settings.reachesState) return event;
     const { timestamp, logTime } = event;
-    const sendTime = this.releasedTime ?? this.sendTimes?.[cursor.index] ?? this.now;
+    const sendTime = this.releasedTime ?? this.passage.sendTimes?.[cursor.index] ?? this.now;
     if ((cursor.attributes & RecordAttribute.Timestamp) === 0 && sendTime - timestamp > toleranceMsOf(rule))
       return { ...event, timestamp: sendTime };
     if (!this.definition.isStateless)
-      this.lateness = latenessOf({ timestamp, logTime, sendTime, keepsOrder: this.keepsOrderOf(cursor) }, rule, this);
+      this.lateness = latenessOf(
+        { timestamp, logTime, sendTime, keepsOrder: keepsOrder(cursor, rule.settings) },
+        rule,
+        this,
+      );
     return event;
   }
 
@@ -507,7 +386,7 @@ export class StreamProjection extends Projection implements FoldTime {
     (this.definition.chain.hasSpans ? storedSpansOf : storedStateOf)(this.map, key, this.now);
 
   private sendTimeOf(cursor: RecordCursor): number {
-    const { clock, releasedTime, sendTimes } = this;
+    const [{ clock, releasedTime }, { sendTimes }] = [this, this.passage];
     if (clock === null) return this.at.logTime;
     if (cursor === this.cursor && sendTimes !== null) return clock.passOn(sendTimes[cursor.index]);
     if (releasedTime === null && clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
@@ -522,7 +401,7 @@ export class StreamProjection extends Projection implements FoldTime {
     // Hosts of 0.5.0 must have the same map. They run no stream that has the new rule or `lateTo`.
     const isListed = this.lateness !== null || this.definition.lateTo !== null;
     if (isListed) this.late.add(record, cursor, lateMs);
-    if (this.causeOffset < this.note.sendsFrom) return record;
+    if (this.passage.causeOffset < this.note.sendsFrom) return record;
     const peak = [this.at.logTime, lateMs, event.logTime - event.timestamp] as const;
     const latePeaks = isListed ? withLatePeak(this.note.latePeaks ?? [], peak) : undefined;
     const lastLate = { key: key && key.slice(0, KEY_CHARS_NOTED), offset, logTime: this.at.logTime };
@@ -531,8 +410,8 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   private sendLate(record: StreamRecord, place: RemovalPlace, offset: Offset): void {
-    if (this.causeOffset < this.note.sendsFrom) return;
-    const unsentFrom = Math.min(this.causeOffset, this.waiting.firstOffset);
+    if (this.passage.causeOffset < this.note.sendsFrom) return;
+    const unsentFrom = Math.min(this.passage.causeOffset, this.waiting.firstOffset);
     this.lateOutbox.add([{ record, waiting: null }], place, { offset, unsentFrom, sendTime: this.now });
   }
 
@@ -554,14 +433,14 @@ export class StreamProjection extends Projection implements FoldTime {
 
   private send({ outputs, sessions }: Outcome, place: RemovalPlace, { key, offset, sendTime }: Cause): void {
     if (sessions.length > 0 && this.clock !== null) this.sent.add(key!, sessions, { offset, time: this.now });
-    if (outputs.length === 0 || this.causeOffset < this.note.sendsFrom) return;
-    const unsentFrom = Math.min(this.causeOffset, this.waiting.firstOffset);
+    if (outputs.length === 0 || this.passage.causeOffset < this.note.sendsFrom) return;
+    const unsentFrom = Math.min(this.passage.causeOffset, this.waiting.firstOffset);
     this.outbox.add(outputs, place, { offset, unsentFrom, sendTime });
   }
 
   /** The last offset of the source whose records have all arrived. */
   get sentOffset(): Offset {
-    const applied = this.isCatchingUp ? this.offset - 1 : this.offset;
+    const applied = this.passage.isCatchingUp ? this.offset - 1 : this.offset;
     const unsent = [this.outbox, this.lateOutbox].map(({ oldest }) => oldest?.unsentFrom ?? applied + 1);
     return asOffset(Math.min(...unsent, this.waiting.firstOffset) - 1);
   }

@@ -74,7 +74,7 @@ export class KafkaClock {
         PRODUCERS.requestMs,
       );
       if (hasBroken || isSlow) lane.time.meetOutage({ from, backAt, until: backAt + Math.ceil(retryMs) });
-      hasNews ||= hasBroken || isSlow || lane.progress.leaderTerm === undefined;
+      hasNews ||= hasBroken || isSlow;
       lane.noteLeader(term);
       this.pending.set(lane, [...(this.pending.get(lane)?.slice(0, 1) ?? []), answer]);
     }
