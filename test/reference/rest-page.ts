@@ -58,7 +58,7 @@ const SUBJECTS: Readonly<Record<string, RegExp>> = {
   Transactions: /\/transactions/,
   Topics: /\/v1\/topics/,
   Views: /\/v1\/views(\/\{view\}(\/export|\/snapshots.*)?)?$/,
-  'Skipped events': /\/(dead-letters|skip)/,
+  'Skipped events': /\/(dead-letters|late-events|skip)/,
   'Consumer groups': /\/v1\/groups/,
   Cluster: /\/v1\/(cluster|history)/,
   Users: /\/v1\/(users|login)/,

@@ -7,8 +7,7 @@ const INVARIANT = 86;
 
 /**
  * 86: a state behind a rekeying takes a live event between its send time and its log time in the first topic, however long the way has
- * taken. It takes the events of one first partition in their order. A default read passes a leader whose clock is behind, so a next event
- * there may count exactly at the send time of an event that was read in another partition.
+ * taken. It takes the events of one first partition in their order. No default read changes that.
  *
  * The records must be by their offsets. Invariant 72 checks that the states and timers agree with these times.
  */
@@ -24,8 +23,7 @@ export const checkEventTimes = (
     const { id, order, time } = value;
     if (order === null) continue;
     const { time: earliest, logTime: latest, partition } = byNumber.get(order)!;
-    const isInTime = time <= latest || orders.some((other) => other.time === time && other.partition !== partition);
-    must(time >= earliest && isInTime, INVARIANT, () => `${id} counts at ${time}, not ${earliest} to ${latest}`);
+    must(time >= earliest && time <= latest, INVARIANT, () => `${id} counts at ${time}, not ${earliest} to ${latest}`);
     const [lane, offset] = [`from partition ${partition} to ${key}`, offsets.get(id)!];
     must(offset > (lastOffsets.get(lane) ?? 0), INVARIANT, () => `${id} counts after a later item ${lane}`);
     lastOffsets.set(lane, offset);

@@ -88,7 +88,7 @@ test(
     await site.work(40, 400);
     await site.untilFollowed();
     expect((await ask(node, '/v1/views/stream.per-user')).text).toContain(
-      '"partition":1,"reason":"a transaction is open in Kafka"',
+      '"partition":1,"reason":"a transaction is open in Kafka: ',
     );
     site.partitions[1].end();
     await site.compare();

@@ -14,14 +14,9 @@ export const INTAKE_MUTANTS = {
   'runs-are-not-fenced': [
     {
       file: TARGET,
-      find: 'if (!await writer.append(',
-      replace: 'while (!await writer.read() || !await writer.append(',
-    },
-    {
-      file: TARGET,
-      find: "throw new TidelineError('condition-failed', 'another run of the intake has begun')",
-      // A leader on the same node refuses at once, so without a pause no simulated time would pass.
-      replace: 'await pause(this.parts.scheduler, POLL_MS)',
+      find: 'this.noteMove(partition, await writer.append(records, to ?? writer.bookmark));',
+      replace:
+        'while (!await writer.read() || !await writer.append(records, to ?? writer.bookmark)); this.noteMove(partition, true);',
     },
   ],
   'changes-are-appended-again': [

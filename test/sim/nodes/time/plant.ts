@@ -126,7 +126,7 @@ export class Plant {
     const listed = async (): Promise<{ value: Reading }[]> =>
       stream.lateEvents === 0
         ? []
-        : (await call<{ lateEvents: { value: Reading }[] }>(node, `/v1/views/stream.${kind}/late-events`)).lateEvents;
+        : (await call<{ events: { value: Reading }[] }>(node, `/v1/views/stream.${kind}/late-events`)).events;
     const late = (await (hasLateTo ? logOf<Reading>(client, `${kind}-late`, 1) : listed())).map(({ value }) => value);
     const sent = await logOf<string>(client, kind, 1);
     const unexplained = USERS.flatMap((user) => {
