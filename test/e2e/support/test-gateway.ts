@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { GatewayModule, Doors, type GatewayLimits, type GatewayTime } from '#apps/gateway';
+import { withSharedTopics, type CommandLog, type LogPorts } from '#command-log';
 import type { Program } from '#kernel';
 import { createApp, httpEdgeOf, loadOptions, openPlatform } from '#platform';
 import type { ViewQuery } from '#views';
@@ -40,8 +41,10 @@ export const startTestGateway = async (
     /** The program that the log's node runs, which decides the cluster's level. */
     readonly program?: Program;
     readonly argv?: readonly string[];
+    /** The log that stands for the Kafka of `--kafka-topics`. */
+    readonly externalLog?: CommandLog;
     /** The views that take the place of those in `views`. */
-    readonly viewQuery?: (log: MemoryCommandLog) => ViewQuery | Promise<ViewQuery>;
+    readonly viewQuery?: (log: MemoryCommandLog, ports: LogPorts) => ViewQuery | Promise<ViewQuery>;
   } = {},
 ): Promise<TestGateway> => {
   const options = loadOptions({
@@ -55,6 +58,7 @@ export const startTestGateway = async (
     topics: settings.topics ?? [{ name: 'default' }, { name: 'wide', partitions: 4 }],
   });
   if (settings.program) log.cluster.program = settings.program;
+  const ports = settings.externalLog ? withSharedTopics(log.ports, settings.externalLog) : log.ports;
   const views = new FoldingViews(log);
   const platform = openPlatform(options);
   const edge = httpEdgeOf(platform);
@@ -66,8 +70,8 @@ export const startTestGateway = async (
     platform,
     GatewayModule.forRoot({
       platform,
-      commandLog: { useValue: log.ports },
-      viewQuery: { useValue: (await settings.viewQuery?.(log)) ?? views },
+      commandLog: { useValue: ports },
+      viewQuery: { useValue: (await settings.viewQuery?.(log, ports)) ?? views },
       ...(settings.limits && { limits: settings.limits }),
       ...(settings.time && { time: settings.time }),
     }),
