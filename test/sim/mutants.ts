@@ -139,7 +139,7 @@ export const MUTANTS = {
   'feed-from-lagging-host': [
     {
       file: 'apps/materializer/src/derived/feed-reader.js',
-      find: 'this.isShared ? NO_OFFSET : this.offset',
+      find: 'this.isExternal ? NO_OFFSET : this.offset',
       replace: '0',
     },
   ],

@@ -11,9 +11,9 @@ const KEY_CHARS_SHOWN = 100;
  * The keys of an external topic are looked for in all partitions. Kafka Streams writes a changelog record to the partition of its task,
  * whatever the key, and nothing changes that.
  */
-const readsByPlace = ({ name, definition, shared, partitions }: HostedView): boolean =>
+const readsByPlace = ({ name, definition, external, partitions }: HostedView): boolean =>
   definition === null &&
-  shared === null &&
+  external === null &&
   partitions.length > 1 &&
   !isReservedName(name) &&
   !name.endsWith('-changelog');

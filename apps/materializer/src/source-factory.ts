@@ -33,7 +33,7 @@ export class SourceFactory implements ReplayParts {
   /** `served` is null for a view that serves nothing. */
   of(view: HostedView, partition: number, host: PartitionHost, served: Serving | null): StartSources {
     const { store, peers, views, held, streams } = this.options;
-    const { topic, topicId, name, shared, definition } = view;
+    const { topic, topicId, name, external, definition } = view;
     const { mapOptions, report } = served ?? { mapOptions: replayOptionsOf(view), report: () => undefined };
     const birth = birthOf(view.layout, partition);
     const inheritance =
@@ -46,13 +46,13 @@ export class SourceFactory implements ReplayParts {
     const version =
       definition instanceof StreamDefinition
         ? new StreamBeginning({ ...beginning, replays: this, streams })
-        : definition && (shared === null ? new VersionBeginning(beginning) : new ExternalBeginning(beginning));
+        : definition && (external === null ? new VersionBeginning(beginning) : new ExternalBeginning(beginning));
     const source = { topicId, view: name, partition: asPartitionId(partition) };
     const { loads } = this;
     return new StartSources({
       ...host,
       topic,
-      shared,
+      external,
       source,
       mapOptions,
       store,

@@ -366,20 +366,20 @@ test('a host serves the partitions assigned to it, and drops one that moves to a
   await log.close();
 });
 
-test('a closed host does not go on asking for the end of a shared log that its view has reached', async () => {
+test('a closed host does not go on asking for the end of an external log that its view has reached', async () => {
   const { time, log, append } = await start();
   await append(put('a', '1'));
   const topic = {
     ...(await log.topic(TOPIC)),
-    shared: { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] },
+    external: { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] },
   };
   let asked = 0;
   const barrier = () => (asked++, Promise.reject(new Error('the broker does not answer')));
-  const shared = Object.create(log, {
+  const external = Object.create(log, {
     topicChanges: { value: new BehaviorSubject([topic]) },
     barrier: { value: barrier },
   });
-  const host = new ViewHost({ log: shared, clock: time, scheduler: time });
+  const host = new ViewHost({ log: external, clock: time, scheduler: time });
   await time.advance(1000);
   host.close();
   const before = asked;

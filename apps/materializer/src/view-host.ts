@@ -232,7 +232,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     const expiry = new Expiry(parts);
     const outcomes = new OutcomeUpkeep(parts);
     served.subscribe((partition) => {
-      if (partition.projection === null && partition.shared === null) {
+      if (partition.projection === null && partition.external === null) {
         outcomes.follow(partition, views.named(partition.source.view).settings);
         retentions.set(partition.view, new RetentionUpkeep(partition, parts));
       }
@@ -245,7 +245,7 @@ export class ViewHost implements VersionHost, ViewCopies {
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);
       // `named` would throw for a version that another partition has rejected.
-      if (partition.shared === null) prepareShares(views.get(partition.source.view)!);
+      if (partition.external === null) prepareShares(views.get(partition.source.view)!);
     });
     // The hosts are learned before the topics, because a new view may start from another host's snapshot.
     this.subscription.add(
@@ -300,11 +300,14 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.derived.follow(topics);
   }
 
-  /** The settings of a shared topic can change, and then its map view is built again. */
-  private closeIfRetentionChanged({ name, view, shared }: LogTopic): void {
+  /** The settings of an external topic can change, and then its map view is built again. */
+  private closeIfRetentionChanged({ name, view, external }: LogTopic): void {
     const open = this.hosted.get(name);
-    if (open === undefined || open.shared === null) return;
-    if (open.settings.defaultTtlMs !== view.defaultTtlMs || open.shared.snapshotAgeMsMax !== shared?.snapshotAgeMsMax)
+    if (open === undefined || open.external === null) return;
+    if (
+      open.settings.defaultTtlMs !== view.defaultTtlMs ||
+      open.external.snapshotAgeMsMax !== external?.snapshotAgeMsMax
+    )
       this.hosted.close(open, new TidelineError('not-ready', `the retention of topic ${name} has changed`));
   }
 
@@ -332,7 +335,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   ): HostedView {
     assert(settings.archive !== true || this.parts.archive !== undefined, 'a view has an archive, its host has none');
     const partitions = Array.from({ length: topic.partitions }, () => null);
-    const { name: topicName, id: topicId, shared = null } = topic;
+    const { name: topicName, id: topicId, external = null } = topic;
     const view = {
       name,
       served: new LogView(name, this.reading),
@@ -340,7 +343,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       settings,
       topic: topicName,
       topicId,
-      shared,
+      external,
       partitions,
       layout: topic,
       starts: new Map(),
@@ -389,7 +392,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     const sources = this.sources.of(hosted, partition, parts, { mapOptions, report });
     const { archive, ...rest } = parts;
     const hosts = (): string[] =>
-      hosted.shared !== null
+      hosted.external !== null
         ? this.placement.peers
         : this.placement.otherHostsOf(this.placement.described(source.topicId, partition)!);
     const copy =
@@ -425,7 +428,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     this.streams.writers = planned.writers;
   }
 
-  /** Returns the reports for the leader of group 0. They cover only topics of this cluster, not shared ones. */
+  /** Returns the reports for the leader of group 0. They cover only topics of this cluster, not external ones. */
   viewCopies(): readonly ViewReport[] {
     const { cluster, snapshots } = this.options;
     const { clusterId, topics } = cluster?.describe() ?? { clusterId: '', topics: [] };

@@ -1,7 +1,7 @@
 import { Inject, Logger, Module, type DynamicModule, type OnModuleInit, type Provider } from '@nestjs/common';
 import { merge } from 'rxjs';
 import { COMMAND_LOG } from '#apps/raft-log';
-import { withSharedTopics, type LogPorts } from '#command-log';
+import { withExternalTopics, type LogPorts } from '#command-log';
 import { KafkaCommandLog } from '#kafka-log';
 import { FaultJudge, HealthRegistry, PLATFORM, type Platform } from '#platform';
 import { DeclaredTopics } from '#views';
@@ -84,7 +84,7 @@ export class KafkaTopicsModule implements OnModuleInit {
         {
           provide: PORTS_WITH_KAFKA,
           inject: [COMMAND_LOG, KafkaCommandLog],
-          useFactory: (ports: LogPorts, log: KafkaCommandLog) => withSharedTopics(ports, log),
+          useFactory: (ports: LogPorts, log: KafkaCommandLog) => withExternalTopics(ports, log),
         },
       ],
       exports: [PORTS_WITH_KAFKA, KafkaCommandLog],

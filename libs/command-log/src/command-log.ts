@@ -45,30 +45,30 @@ export interface LogTopic extends WithConfigs, WithSplits {
   /** The kind of source whose intake alone writes the topic. Default reads wait for that intake. */
   readonly intake?: string;
   /** Present if other programs write the topic by their own rules. */
-  readonly shared?: SharedTopic;
+  readonly external?: ExternalTopic;
 }
 
 /**
  * A topic that other programs write. Its log may begin at any offset, and for its map view it is still complete: the missing records were replaced,
  * deleted or too old. Its log time advances only with writes.
  */
-export interface SharedTopic {
+export interface ExternalTopic {
   /** Time after which tombstones leave the log, so that an older snapshot may hold deleted entries; null if they never leave. */
   readonly snapshotAgeMsMax: number | null;
   /** True if records leave the log once their keys have later ones. */
   readonly compacts?: boolean;
   /** True if a key may be in any partition; else it is where `partitionOf` says. */
   readonly hasKeysInAnyPartition: boolean;
-  readonly findings: readonly SharedFinding[];
+  readonly findings: readonly ExternalFinding[];
 }
 
 /**
- * What a shared topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
+ * What an external topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
  * whose key is JSON without a schema, any change of a table, or a timestamp ahead of the clock, after which nodes have different log times.
  * They also show whether the keys and the values have schemas of a registry, or are binary data that only looks so.
  * A log learns this only from the records that it reads, so snapshots keep it.
  */
-export type SharedFinding =
+export type ExternalFinding =
   | 'misplaced-keys'
   | 'decoded'
   | 'bare-keys'
@@ -80,16 +80,16 @@ export type SharedFinding =
 export interface TailOptions {
   readonly creditBytes?: number;
   /**
-   * For a shared topic: the term of the batch before the tail's start, and what was found up to there. If the log has lost that batch,
+   * For an external topic: the term of the batch before the tail's start, and what was found up to there. If the log has lost that batch,
    * the tail fails with `offset-out-of-range` and the detail `divergedAfter`. It also fails if deletions may have left the log since
    * `heardAtMs`.
    */
   readonly resumed?: {
     readonly term: number;
-    readonly findings: readonly SharedFinding[];
+    readonly findings: readonly ExternalFinding[];
     readonly heardAtMs?: number;
   };
-  /** For a shared topic: the tail goes on even if compaction may have removed unread deletions. */
+  /** For an external topic: the tail goes on even if compaction may have removed unread deletions. */
   readonly passesGaps?: boolean;
 }
 
@@ -134,7 +134,7 @@ export interface BarrierOptions {
 
 /** A piece of a tail. The source sends no more than the credit allows until chunks are released. */
 export interface TailChunk extends Tailed {
-  /** True if a shared topic's compaction has removed records of this range. */
+  /** True if an external topic's compaction has removed records of this range. */
   readonly hasGaps?: boolean;
   /** Returns the chunk's bytes as credit. Call it once the chunk is processed. */
   release(): void;

@@ -8,7 +8,7 @@ export { isCutOff, logTopicOf, originOf, successorIdOf, topicIdOf, wasDeleted, s
 export * from './command-log.js';
 export * from './group-relay.js';
 export * from './groups.js';
-export { withSharedTopics } from './log-by-topic.js';
+export { withExternalTopics } from './log-by-topic.js';
 export * from './log-node-directory.js';
 export * from './log-node-server.js';
 export * from './log-node.js';
@@ -19,7 +19,7 @@ export * from './remote-log-node-directory.js';
 export * from './remote-log-node.js';
 export * from './roster.js';
 export * from './routing-command-log.js';
-export { UNCHANGED_HEADER, checkSharedRecord, completedRow, rejectOnSharedTopic } from './shared-records.js';
+export { UNCHANGED_HEADER, checkExternalRecord, completedRow, rejectOnExternalTopic } from './external-records.js';
 export * from './outcome-filter.js';
 export { TopicMap } from './topic-map.js';
 export { QuietBarriers } from './quiet-barriers.js';

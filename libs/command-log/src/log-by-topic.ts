@@ -27,43 +27,43 @@ import type {
 } from './command-log.js';
 import { NO_SESSIONS, type LogPorts } from './log-ports.js';
 
-/** Group ids of shared topics start here, beyond the Raft groups. They only distinguish a topic from a later one of its name. */
-const SHARED_GROUPS_FROM = 2 ** 31;
+/** Group ids of external topics start here, beyond the Raft groups. They only distinguish a topic from a later one of its name. */
+const EXTERNAL_GROUPS_FROM = 2 ** 31;
 
-/** This node always counts as the leader of shared topics, so their term never changes. */
-const SHARED_TERM = asTerm(1);
+/** This node always counts as the leader of external topics, so their term never changes. */
+const EXTERNAL_TERM = asTerm(1);
 
 /** Combines the cluster's topics with those of an external log that this node reads. On a name clash the cluster's topic wins. */
 class LogByTopic implements CommandLog, ProducerSessions {
   constructor(
     private readonly own: CommandLog,
-    private readonly shared: CommandLog,
+    private readonly external: CommandLog,
     private readonly sessions: ProducerSessions,
   ) {}
 
   get topics(): readonly LogTopic[] {
-    return mergedTopics(this.own.topics, this.shared.topics);
+    return mergedTopics(this.own.topics, this.external.topics);
   }
 
   get topicChanges(): Observable<readonly LogTopic[]> {
-    return combineLatest([this.own.topicChanges, this.shared.topicChanges]).pipe(
-      map(([own, shared]) => mergedTopics(own, shared)),
+    return combineLatest([this.own.topicChanges, this.external.topicChanges]).pipe(
+      map(([own, external]) => mergedTopics(own, external)),
     );
   }
 
   private logOf(name: string): CommandLog {
     const has = ({ topics }: CommandLog): boolean => topics.some((topic) => topic.name === name);
-    return !has(this.own) && has(this.shared) ? this.shared : this.own;
+    return !has(this.own) && has(this.external) ? this.external : this.own;
   }
 
   async topic(name: string): Promise<LogTopic> {
-    if (this.logOf(name) === this.shared) return this.shared.topic(name);
+    if (this.logOf(name) === this.external) return this.external.topic(name);
     try {
       return await this.own.topic(name);
     } catch (error) {
       // The external log may not have listed its topics yet.
       if (!isTidelineError(error, 'unknown-topic')) throw error;
-      return this.shared.topic(name);
+      return this.external.topic(name);
     }
   }
 
@@ -105,25 +105,27 @@ class LogByTopic implements CommandLog, ProducerSessions {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.own.close(), this.shared.close()]);
+    await Promise.all([this.own.close(), this.external.close()]);
   }
 }
 
-const sharedBeside = (own: readonly { readonly name: string }[], shared: readonly LogTopic[]): readonly LogTopic[] =>
-  shared.filter(({ name }) => own.every((topic) => topic.name !== name));
+const externalBeside = (
+  own: readonly { readonly name: string }[],
+  external: readonly LogTopic[],
+): readonly LogTopic[] => external.filter(({ name }) => own.every((topic) => topic.name !== name));
 
 /** The result is empty until the cluster's own topics are known, because an empty list means "not known yet". */
-const mergedTopics = (own: readonly LogTopic[], shared: readonly LogTopic[]): readonly LogTopic[] =>
-  own.length === 0 ? [] : [...own, ...sharedBeside(own, shared)];
+const mergedTopics = (own: readonly LogTopic[], external: readonly LogTopic[]): readonly LogTopic[] =>
+  own.length === 0 ? [] : [...own, ...externalBeside(own, external)];
 
 const descriptionOf = ({ name, id, partitions, view }: LogTopic, node: NodeId): TopicDescription => ({
   name,
   sharedId: id,
   partitions: Array.from({ length: partitions }, (_, partition) => ({
     partition: asPartitionId(partition),
-    group: asGroupId(SHARED_GROUPS_FROM + (murmur2(Buffer.from(id)) >>> 1)),
+    group: asGroupId(EXTERNAL_GROUPS_FROM + (murmur2(Buffer.from(id)) >>> 1)),
     leader: node,
-    term: SHARED_TERM,
+    term: EXTERNAL_TERM,
     replicas: [],
     learners: [],
     hosts: [node],
@@ -137,29 +139,29 @@ const descriptionOf = ({ name, id, partitions, view }: LogTopic, node: NodeId): 
   view,
 });
 
-/** Describes shared topics as hosted by this node alone, because each node reads them for itself. */
-const describedWith = (cluster: ClusterDescription, shared: readonly LogTopic[]): ClusterDescription => {
-  const beside = sharedBeside(cluster.topics, shared).map((topic) => descriptionOf(topic, cluster.node));
+/** Describes external topics as hosted by this node alone, because each node reads them for itself. */
+const describedWith = (cluster: ClusterDescription, external: readonly LogTopic[]): ClusterDescription => {
+  const beside = externalBeside(cluster.topics, external).map((topic) => descriptionOf(topic, cluster.node));
   return cluster.topics.length === 0 ? cluster : { ...cluster, topics: [...cluster.topics, ...beside] };
 };
 
-const clusterBeside = (cluster: ClusterAdmin, shared: CommandLog): ClusterAdmin => {
-  const isShared = (name: string): boolean =>
-    sharedBeside(cluster.describe().topics, shared.topics).some((topic) => topic.name === name);
+const clusterBeside = (cluster: ClusterAdmin, external: CommandLog): ClusterAdmin => {
+  const isExternal = (name: string): boolean =>
+    externalBeside(cluster.describe().topics, external.topics).some((topic) => topic.name === name);
   const assertOwn = async (name: string): Promise<void> => {
-    if (!isShared(name)) return;
+    if (!isExternal(name)) return;
     throw new TidelineError('method-not-allowed', `topic ${name} is one of Kafka: it is created and changed there`);
   };
   return {
-    describe: () => describedWith(cluster.describe(), shared.topics),
+    describe: () => describedWith(cluster.describe(), external.topics),
     refresh: () => cluster.refresh(),
     catchUp: () => cluster.catchUp(),
     untilApplied: (offset) => cluster.untilApplied(offset),
-    changes: combineLatest([cluster.changes, shared.topicChanges]).pipe(
+    changes: combineLatest([cluster.changes, external.topicChanges]).pipe(
       map(([description, topics]) => describedWith(description, topics)),
     ),
     leaderOf: (target) =>
-      isShared(target.topic) ? { node: cluster.describe().node, term: SHARED_TERM } : cluster.leaderOf(target),
+      isExternal(target.topic) ? { node: cluster.describe().node, term: EXTERNAL_TERM } : cluster.leaderOf(target),
     createTopic: (name, settings) => assertOwn(name).then(() => cluster.createTopic(name, settings)),
     alterTopic: (name, changes) => assertOwn(name).then(() => cluster.alterTopic(name, changes)),
     deleteTopic: (name) => assertOwn(name).then(() => cluster.deleteTopic(name)),
@@ -174,12 +176,12 @@ const clusterBeside = (cluster: ClusterAdmin, shared: CommandLog): ClusterAdmin 
 };
 
 /** Returns the cluster's ports, extended by the topics of an external log. */
-export const withSharedTopics = (ports: LogPorts, shared: CommandLog): LogPorts => {
-  const log = new LogByTopic(ports.log, shared, ports.sessions ?? NO_SESSIONS);
+export const withExternalTopics = (ports: LogPorts, external: CommandLog): LogPorts => {
+  const log = new LogByTopic(ports.log, external, ports.sessions ?? NO_SESSIONS);
   return {
     ...ports,
     log,
     ...(ports.sessions && { sessions: log }),
-    ...(ports.cluster && { cluster: clusterBeside(ports.cluster, shared) }),
+    ...(ports.cluster && { cluster: clusterBeside(ports.cluster, external) }),
   };
 };

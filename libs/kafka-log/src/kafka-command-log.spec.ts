@@ -159,8 +159,14 @@ test('the TTL and snapshot age limit of a view derive from the topic configurati
   broker.create('state', 1, compacted);
   broker.create('events', 1, { 'cleanup.policy': 'delete', 'retention.ms': '1000' });
   const log = open('state,events');
-  expect(await log.topic('state')).toMatchObject({ view: { defaultTtlMs: null }, shared: { snapshotAgeMsMax: 7000 } });
-  expect(await log.topic('events')).toMatchObject({ view: { defaultTtlMs: 1000 }, shared: { snapshotAgeMsMax: null } });
+  expect(await log.topic('state')).toMatchObject({
+    view: { defaultTtlMs: null },
+    external: { snapshotAgeMsMax: 7000 },
+  });
+  expect(await log.topic('events')).toMatchObject({
+    view: { defaultTtlMs: 1000 },
+    external: { snapshotAgeMsMax: null },
+  });
 });
 
 test('a tail of a compacted topic fails if it finds a gap after a pause beyond delete.retention.ms', async () => {

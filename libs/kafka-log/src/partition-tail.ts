@@ -107,10 +107,10 @@ export class PartitionTail {
 
   /** @throws (rejects) TidelineError for records that are damaged, or whose schema is not to be had */
   async take(answer: PartitionAnswer): Promise<void> {
-    const { shared, name } = this.topic.logTopic;
+    const { external, name } = this.topic.logTopic;
     const end = asOffset(answer.lastStableOffset);
     const nowMs = this.owner.options.clock.wallMs();
-    const silentMsMax = Math.max(shared?.snapshotAgeMsMax ?? Infinity, this.isBehind ? LOAD_SILENCE_MS_MIN : 0);
+    const silentMsMax = Math.max(external?.snapshotAgeMsMax ?? Infinity, this.isBehind ? LOAD_SILENCE_MS_MIN : 0);
     if (nowMs - this.lastResponseAtMs > silentMsMax) this.doubtfulTo = end;
     this.hiddenRecords = Math.max(0, answer.highWatermark - answer.lastStableOffset);
     const { batches, nextOffset, leaderEpoch, hasGaps } = await this.records.take(answer, this.position);
@@ -121,7 +121,7 @@ export class PartitionTail {
     }
     // Kafka does not compact the end of a log. A gap there comes from a server whose own entries take offsets.
     const wasAtEnd = !this.isBehind && nowMs - this.lastResponseAtMs < AT_END_MS;
-    const isCompacted = hasGaps && shared?.compacts === true && !wasAtEnd;
+    const isCompacted = hasGaps && external?.compacts === true && !wasAtEnd;
     this.lastResponseAtMs = nowMs;
     this.failures = 0;
     this.problem = null;

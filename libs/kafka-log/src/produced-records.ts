@@ -1,5 +1,5 @@
 import type { KafkaRecord } from '#kafka';
-import { checkSharedRecord, rejectOnSharedTopic } from '#command-log';
+import { checkExternalRecord, rejectOnExternalTopic } from '#command-log';
 import { batchSessionHigh, checkBatch, decodeRecords, nullableHeaders, type LogRecord } from '#wire';
 import { TYPE_HEADER } from './committed-records.js';
 
@@ -9,12 +9,12 @@ import { TYPE_HEADER } from './committed-records.js';
  */
 export const plainRecordsOf = (batch: Buffer): KafkaRecord[] => {
   checkBatch(batch);
-  if (batchSessionHigh(batch) !== 0) rejectOnSharedTopic('an Idempotency-Key has no effect');
+  if (batchSessionHigh(batch) !== 0) rejectOnExternalTopic('an Idempotency-Key has no effect');
   return decodeRecords(batch).map(plainRecordOf);
 };
 
 const plainRecordOf = (record: LogRecord, index: number): KafkaRecord => {
-  checkSharedRecord(record);
+  checkExternalRecord(record);
   const { key, value, headers, timestamp, type } = record;
   const shown = nullableHeaders(headers);
   if (type !== undefined) shown.push({ name: TYPE_HEADER, value: Buffer.from(type) });

@@ -1,4 +1,4 @@
-import type { SharedFinding } from '#command-log';
+import type { ExternalFinding } from '#command-log';
 import type { Warning } from './schemas/documents.js';
 
 export const UNTIMED: Warning = {
@@ -21,7 +21,7 @@ export interface FindingsListener {
 
 /** Collects the facts about a topic's producers that its records reveal. */
 export class TopicFindings {
-  private readonly found = new Set<SharedFinding>();
+  private readonly found = new Set<ExternalFinding>();
   private readonly tallies = new Map<string, Tally>();
 
   constructor(
@@ -29,15 +29,15 @@ export class TopicFindings {
     private readonly listener: FindingsListener,
   ) {}
 
-  get all(): readonly SharedFinding[] {
+  get all(): readonly ExternalFinding[] {
     return [...this.found];
   }
 
-  has(finding: SharedFinding): boolean {
+  has(finding: ExternalFinding): boolean {
     return this.found.has(finding);
   }
 
-  add(finding: SharedFinding): void {
+  add(finding: ExternalFinding): void {
     if (this.found.has(finding)) return;
     this.found.add(finding);
     this.listener.findingsChanged();

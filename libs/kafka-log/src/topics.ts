@@ -1,5 +1,5 @@
 import { KafkaError } from '#kafka';
-import type { LogTopic, SharedTopic, Target } from '#command-log';
+import type { LogTopic, ExternalTopic, Target } from '#command-log';
 import {
   PARTITIONS_MAX,
   TOPIC_NAME_PATTERN,
@@ -125,8 +125,8 @@ export class Topics implements FindingsListener {
     const leaders = Array.from(partitions, () => NO_LEADER);
     for (const { partition, leaderId } of partitions) leaders[partition] = leaderId;
     const view = this.viewOf(name, settings);
-    const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, compacts, ...sharedOf(findings) };
-    const logTopic = { name, id, partitions: partitions.length, view, shared };
+    const external = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, compacts, ...externalOf(findings) };
+    const logTopic = { name, id, partitions: partitions.length, view, external };
     return { logTopic, uuid: Buffer.from(topicId), leaders, settings, findings, documents };
   }
 
@@ -160,8 +160,8 @@ export class Topics implements FindingsListener {
   findingsChanged(): void {
     this.known = new Map(
       [...this.known].map(([name, topic]) => {
-        const shared = { ...topic.logTopic.shared!, ...sharedOf(topic.findings) };
-        return [name, { ...topic, logTopic: { ...topic.logTopic, view: this.viewOf(name, topic.settings), shared } }];
+        const external = { ...topic.logTopic.external!, ...externalOf(topic.findings) };
+        return [name, { ...topic, logTopic: { ...topic.logTopic, view: this.viewOf(name, topic.settings), external } }];
       }),
     );
     this.publish();
@@ -213,7 +213,7 @@ export class Topics implements FindingsListener {
 
 export const idOf = ({ topicId }: { readonly topicId: Buffer }): string => `kafka-${topicId.toString('hex')}`;
 
-const sharedOf = (findings: TopicFindings): Omit<SharedTopic, 'snapshotAgeMsMax'> => ({
+const externalOf = (findings: TopicFindings): Omit<ExternalTopic, 'snapshotAgeMsMax'> => ({
   hasKeysInAnyPartition: findings.has('misplaced-keys'),
   findings: findings.all,
 });

@@ -11,7 +11,7 @@ import type { ReadableView } from './view-directory.js';
 export type PlaceOf = (key: Buffer) => number;
 
 /** Whether other producers place the topic's keys by their own rules, so that `partitionOf` does not say where a key is. */
-export const isScattered = ({ shared }: LogTopic): boolean => shared?.hasKeysInAnyPartition === true;
+export const isScattered = ({ external }: LogTopic): boolean => external?.hasKeysInAnyPartition === true;
 
 /** An offset to wait for names no partition, and a key of a scattered topic may be in any. A barrier covers the offset. */
 export const withoutOffset = (topic: LogTopic, consistency: Consistency): Consistency =>

@@ -234,6 +234,6 @@ const viewTopicOf = ({ derived }: ProjectionDescription, topic: LogTopic): ViewT
   const { name, id, partitions, view } = topic;
   const placement = placementOf(id, derived !== undefined);
   if (derived === undefined) return { ...topic, placement };
-  const hasOneSource = partitions === 1 && derived.sources.length === 1 && topic.shared === undefined;
+  const hasOneSource = partitions === 1 && derived.sources.length === 1 && topic.external === undefined;
   return { name, id, view, partitions: derived.isPartitioned ? partitions : 1, placement, derived: { hasOneSource } };
 };

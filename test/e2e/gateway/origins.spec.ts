@@ -15,7 +15,7 @@ const ORIGINS = ['own', 'external', 'kafka', 'postgres'];
 
 const asExternal = (topic: LogTopic): LogTopic => ({
   ...topic,
-  shared: { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] },
+  external: { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] },
 });
 
 class ExternalLog extends PlainLog {

@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { GatewayModule, Doors, type GatewayLimits, type GatewayTime } from '#apps/gateway';
-import { withSharedTopics, type CommandLog, type LogPorts } from '#command-log';
+import { withExternalTopics, type CommandLog, type LogPorts } from '#command-log';
 import type { Program } from '#kernel';
 import { createApp, httpEdgeOf, loadOptions, openPlatform } from '#platform';
 import type { ViewQuery } from '#views';
@@ -58,7 +58,7 @@ export const startTestGateway = async (
     topics: settings.topics ?? [{ name: 'default' }, { name: 'wide', partitions: 4 }],
   });
   if (settings.program) log.cluster.program = settings.program;
-  const ports = settings.externalLog ? withSharedTopics(log.ports, settings.externalLog) : log.ports;
+  const ports = settings.externalLog ? withExternalTopics(log.ports, settings.externalLog) : log.ports;
   const views = new FoldingViews(log);
   const platform = openPlatform(options);
   const edge = httpEdgeOf(platform);

@@ -24,7 +24,7 @@ export interface LocalViews extends ViewQuery {
   /** Whether this process has the partition and is not behind the other hosts. */
   isReady(view: string, partition: number): boolean;
   /** Whether the view is built from a topic that other programs write. */
-  isShared?(view: string): boolean;
+  isExternal?(view: string): boolean;
 }
 
 /** The calls to remote hosts. Their names are those of the local host's methods, except that `page` has one for each kind of selection. */

@@ -106,7 +106,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly memory: PeerMemory;
   private readonly hosts: ViewHosts;
   private readonly descriptions = ViewDescriptions.of(this);
-  private readonly shown = new ShownOffsets((view) => this.options.local?.views.isShared?.(view) === true);
+  private readonly shown = new ShownOffsets((view) => this.options.local?.views.isExternal?.(view) === true);
   private readonly firstAnswer: FirstAnswer;
   private readonly followed = new FollowedHosts<Host>();
   private closed = false;
@@ -151,7 +151,7 @@ export class RoutingViewQuery implements ViewQuery {
     return read;
   }
 
-  /** Only a standalone node has shared topics, and it hosts all their partitions. */
+  /** Only a standalone node has external topics, and it hosts all their partitions. */
   keyPlaces(request: Parameters<NonNullable<ViewQuery['keyPlaces']>>[0]): Promise<(key: Buffer) => number> {
     return this.options.local!.views.keyPlaces!(request);
   }

@@ -18,8 +18,8 @@ export class ShownOffsets {
   /** The first group of each existing topic, by name. It distinguishes topics that reuse a name. */
   private topics: ReadonlyMap<string, GroupId> = new Map();
 
-  /** `isShared` selects the views of shared topics. They have one host, and go back only if their log does, which no read can wait out. */
-  constructor(private readonly isShared: (view: string) => boolean = () => false) {}
+  /** `isExternal` selects the views of external topics. They have one host, and go back only if their log does, which no read can wait out. */
+  constructor(private readonly isExternal: (view: string) => boolean = () => false) {}
 
   /** Drops the offsets of deleted topics, which do not apply to a later topic of the same name. */
   follow({ topics }: ClusterDescription): void {
@@ -48,6 +48,6 @@ export class ShownOffsets {
       this.offsets.delete(view);
     }
     const offset = this.offsets.get(view)?.[partition] ?? NO_OFFSET;
-    return offset <= at.offset || this.isShared(view) ? request : { ...request, at: { ...at, offset } };
+    return offset <= at.offset || this.isExternal(view) ? request : { ...request, at: { ...at, offset } };
   }
 }

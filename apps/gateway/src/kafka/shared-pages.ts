@@ -133,7 +133,7 @@ export class SharedPages {
   /** Returns null if pages must not be shared: the topic is not the one that was asked for, or its log is external and may diverge. */
   private nameOf({ topic: name, partition, id }: Target): string | null {
     const topic = this.parts.topics.known(name);
-    if (topic === null || topic.id !== id || topic.shared !== undefined) return null;
+    if (topic === null || topic.id !== id || topic.external !== undefined) return null;
     let form = this.forms.get(topic);
     if (form === undefined) this.forms.set(topic, (form = JSON.stringify(topic)));
     return `${partition}/${form}`;

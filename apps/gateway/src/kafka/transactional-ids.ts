@@ -38,7 +38,7 @@ export class TransactionalIds {
     const topic = topics.known(name) ?? (await topics.topic(name));
     checkPartition(topic, partition);
     checkUnbound(name, topic.intake);
-    if (topic.shared === undefined) return { topic: name, topicId: topic.id, partition };
+    if (topic.external === undefined) return { topic: name, topicId: topic.id, partition };
     throw new KafkaRefusal(
       KafkaError.policyViolation,
       `topic ${name} is one of Kafka: its transactions are made there`,

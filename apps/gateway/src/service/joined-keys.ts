@@ -65,4 +65,4 @@ export class JoinedKeys {
   }
 }
 
-const mayBeMarked = ({ view, shared }: LogTopic): boolean => view.kind !== 'none' && shared === undefined;
+const mayBeMarked = ({ view, external }: LogTopic): boolean => view.kind !== 'none' && external === undefined;

@@ -305,8 +305,8 @@ export class TopicDirectory extends ViewDirectory {
   /** The id of the topic whose first partition is described with this group. */
   idOf(group: GroupId): string | undefined {
     const { clusterId, topics } = this.ports.cluster?.describe() ?? { topics: [] };
-    const shared = topics.find(({ sharedId, partitions }) => sharedId !== undefined && partitions[0].group === group);
-    return shared?.sharedId ?? (clusterId && topicIdOf(clusterId, group));
+    const external = topics.find(({ sharedId, partitions }) => sharedId !== undefined && partitions[0].group === group);
+    return external?.sharedId ?? (clusterId && topicIdOf(clusterId, group));
   }
 
   /** Returns the last known leader. It has NO_NODE and NO_TERM if no leader is known or the log is not a Tideline cluster. */

@@ -153,7 +153,7 @@ export class Transactor {
     { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
     const { admission, system, commits } = this.parts;
-    const foreign = [...readsOf(given), ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
+    const foreign = [...readsOf(given), ...given.writes].find(({ topic }) => topics.get(topic)!.external !== undefined);
     if (foreign !== undefined)
       throw new TidelineError(
         'cross-partition',

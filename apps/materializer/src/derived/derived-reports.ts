@@ -92,7 +92,7 @@ export const derivedDescriptionOf = (
 
 /** Returns nothing while the view is changing, or lacks a row whose call was stopped. Hosts of an external topic have their own log times, and are not compared. */
 export const derivedDigestsOf = ({ name, newest }: DerivedVersions): DerivedDigest[] => {
-  if (newest === null || !newest.isSettled || newest.placement.topics.some(({ shared }) => shared)) return [];
+  if (newest === null || !newest.isSettled || newest.placement.topics.some(({ external }) => external)) return [];
   const { dataflow, feeds, placement } = newest;
   if (dataflow.deadRows.hasOverrun) return [];
   const positions = feeds.map(({ target, input }) => [target.id, target.partition, input.sourceId, input.offset]);

@@ -140,7 +140,7 @@ export class DerivedVersions implements ServedView {
     const sources = topics.map((topic, i): SourceLayout => {
       const { view, partials } = plan.sources[i];
       const isScattered =
-        partials === null && (topic.shared?.hasKeysInAnyPartition === true || this.scatteredTopics.has(topic.id));
+        partials === null && (topic.external?.hasKeysInAnyPartition === true || this.scatteredTopics.has(topic.id));
       // A stream's states are not stored as its readers get them.
       const isFed = isImpure || isScattered || partials !== null || view.startsWith(viewOfStream(''));
       const isHere = hostedOf(topic, topic.partitions).length === topic.partitions;
@@ -157,7 +157,8 @@ export class DerivedVersions implements ServedView {
     const { partitions } = topics.find(({ name }) => name === firstTopicOf(plan))!;
     const named = `publishTo names ${plan.publishTo}, which`;
     if (target === undefined) return `${named} is no topic: create it first`;
-    if (target.shared !== undefined || this.host.bookmarks === undefined) return `${named} is a topic of another Kafka`;
+    if (target.external !== undefined || this.host.bookmarks === undefined)
+      return `${named} is a topic of another Kafka`;
     if (target.intake !== undefined) return `${named} follows ${sourceNameOf(target.intake)} and takes no writes`;
     const { kind, defaultTtlMs, maxIdleMs, maxEntries, maxBytes } = target.view;
     if (kind === 'none') return `${named} has no view to compare the rows with`;

@@ -123,7 +123,7 @@ export class DerivedViews {
   /** Returns the partition that a reader asks for. @throws TidelineError if this host does not have it so */
   sourceOf({ view, partition, partitions, topicId, minOffset, versionMin }: FeedRequest): HostedPartition {
     const hosted = this.hosted.partition(view, partition, versionMin);
-    if (hosted.shared === null) assertCount(view, partitions, hosted.view.partitions);
+    if (hosted.external === null) assertCount(view, partitions, hosted.view.partitions);
     if (!hosted.isClosed && hosted.source.topicId === topicId && hosted.view.offset >= minOffset) return hosted;
     const message = `view ${view}, partition ${partition} has not reached offset ${minOffset} on this host`;
     throw hosted.haltedError ?? new TidelineError('not-ready', message);

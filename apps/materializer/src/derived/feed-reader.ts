@@ -49,7 +49,7 @@ export class FeedReader extends SourceReader<FedPartition> {
       const candidates = hosts.of(target);
       const isNextDue = this.hasStalled || this.failures >= NEAREST_ATTEMPTS;
       this.host = candidates[isNextDue ? (candidates.indexOf(this.host!) + 1) % candidates.length : 0];
-      return hosts.feed(this.host, this.requestFrom(this.isShared ? NO_OFFSET : this.offset));
+      return hosts.feed(this.host, this.requestFrom(this.isExternal ? NO_OFFSET : this.offset));
     }).pipe(
       takeUntil(this.changesOfHost),
       tap((chunk) => assertVersion(chunk, input.source.planned)),
@@ -70,7 +70,7 @@ export class FeedReader extends SourceReader<FedPartition> {
   private take(chunk: ReleasedChunk): void {
     this.chunks.push(chunk);
     this.problem = null;
-    if (chunk.isFirst && this.isShared) this.commitOffset = NO_OFFSET;
+    if (chunk.isFirst && this.isExternal) this.commitOffset = NO_OFFSET;
     this.failures = this.stalledChecks = 0;
     if (chunk.end === null) return;
     this.offset = chunk.end.offset;

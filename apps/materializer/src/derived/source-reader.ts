@@ -19,7 +19,7 @@ export abstract class SourceReader<Input extends SourcePartition = SourcePartiti
   /** Whether the input can never be brought up to date again, so that its view must be built anew. */
   isLost = false;
   /** Whether another Kafka has the topic. Its log can lose committed records, and its offsets then go back. */
-  protected readonly isShared: boolean;
+  protected readonly isExternal: boolean;
 
   constructor(
     readonly input: Input,
@@ -27,7 +27,7 @@ export abstract class SourceReader<Input extends SourcePartition = SourcePartiti
     protected readonly parts: { readonly hosts: SourceHosts; readonly scheduler: Scheduler },
   ) {
     this.target = { topic: topic.name, id: topic.id, partition: input.partition };
-    this.isShared = topic.shared !== undefined;
+    this.isExternal = topic.external !== undefined;
   }
 
   /** Whether `applyNext` has something to do. */
@@ -42,14 +42,14 @@ export abstract class SourceReader<Input extends SourcePartition = SourcePartiti
   /** Called once a second. */
   maintain(): void {}
 
-  /** Whether the changes up to the offset are applied. An interrupted feed of a shared topic may have delivered records that are lost. */
+  /** Whether the changes up to the offset are applied. An interrupted feed of an external topic may have delivered records that are lost. */
   hasReached(offset: Offset): boolean {
-    return this.input.offset >= offset && !(this.isShared && this.problem !== null);
+    return this.input.offset >= offset && !(this.isExternal && this.problem !== null);
   }
 
   /** Why the source of an external topic gets no further, or null if no cause is known. */
   get stall(): TidelineError | null {
-    if (!this.isShared) return null;
+    if (!this.isExternal) return null;
     try {
       return this.parts.hosts.local.derived.sourceOf(this.requestFrom(NO_OFFSET)).haltedError;
     } catch (error) {

@@ -118,7 +118,7 @@ export class DigestCheck {
     const answers = await this.options.peers!.askAll(snapshotServiceV1.marks, undefined);
     for (const [hosted, start] of this.served()) {
       // Hosts of 0.4.0 also give digests of external topics that cannot be compared.
-      if (hosted.shared !== null && hosted.level < LEVEL_OF.boundary) continue;
+      if (hosted.external !== null && hosted.level < LEVEL_OF.boundary) continue;
       const theirs = answers.flatMap(({ answer }) =>
         answer.parts.filter((part) => isSamePart(part, hosted.source)).map(({ marks }) => marks),
       );
@@ -144,7 +144,7 @@ export class DigestCheck {
     if (agreed > offset) comparison.differences = 0;
     if (agreed !== offset) this.options.differences.note(start, { ...hosted.source, agrees: agreed > offset });
     // On an external topic the minority may have the only complete states, so a difference is only reported.
-    if (agreed >= offset || hosted.shared !== null) return;
+    if (agreed >= offset || hosted.external !== null) return;
     if (comparison.differences === 0 && !(await this.checkMemory(hosted, start))) return;
     comparison.differences++;
     const digests = [own.get(offset)!, ...common.filter((mark) => mark.offset === offset).map(({ digest }) => digest)];

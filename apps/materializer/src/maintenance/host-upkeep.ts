@@ -68,7 +68,7 @@ export class HostUpkeep implements ViewUpkeep {
       const hosted = this.open(view, partition);
       if (snapshots === null || rounds === null) throw new TidelineError('not-ready', 'this host keeps no snapshots');
       // A Kafka partition may have no records at all, and then there is nothing to write.
-      if (hosted.shared !== null && hosted.view.offset === 0) continue;
+      if (hosted.external !== null && hosted.view.offset === 0) continue;
       const entry = await rounds.take(hosted);
       const newest = entry ?? (await snapshots.store.list(hosted.source)).find(({ verified }) => verified);
       if (newest === undefined) {

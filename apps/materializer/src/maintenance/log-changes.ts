@@ -12,7 +12,7 @@ export const followLogChanges = (start: PartitionStart): void => {
     partition.trimmed.subscribe(() => {
       if (!start.isNewest(partition)) return;
       // Kafka trims without waiting for any snapshot, so none may come. The projection is withdrawn, and its readers get the reason.
-      const isStranded = partition.shared !== null && partition.projection !== null;
+      const isStranded = partition.external !== null && partition.projection !== null;
       const fault = { partition, reason: 'Kafka has removed events that it has not read' };
       const hasBegun = !isStranded || partition === start.served || partition.startOffset > 0;
       void start.rebuild({ wanted: hasBegun ? { after: partition.view.offset } : {}, ...(isStranded && { fault }) });

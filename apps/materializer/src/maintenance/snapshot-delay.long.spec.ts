@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
-import type { SharedTopic } from '#command-log';
+import type { ExternalTopic } from '#command-log';
 import { asOffset, asPartitionId, type Clock, type Retention } from '#kernel';
 import { encodeBatch } from '#wire';
 import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
@@ -175,12 +175,12 @@ test('a backup, an operator and a stop get their snapshots of a large view at on
 
 test("the snapshot of an external topic's map view stays young enough to be used, and that of a projection does not wait", async () => {
   const { clock, passHour, host, store } = await start();
-  const shared: SharedTopic = { snapshotAgeMsMax: 2 * HOUR_MS, hasKeysInAnyPartition: false, findings: [] };
+  const external: ExternalTopic = { snapshotAgeMsMax: 2 * HOUR_MS, hasKeysInAnyPartition: false, findings: [] };
   const waits = (fields: Partial<Record<keyof HostedPartition, unknown>>): boolean => {
     const hosted: HostedPartition = Object.assign(Object.create(host.hosted.partition(TOPIC, 0)), fields);
     return delayedAmong(new Set([hosted]), { store, clock, retentionOf: () => null }).has(hosted);
   };
-  expect([waits({ shared }), waits({ shared, projection: {} })]).toEqual([true, false]);
+  expect([waits({ external }), waits({ external, projection: {} })]).toEqual([true, false]);
   await passHour();
-  expect(waits({ shared })).toBe(false);
+  expect(waits({ external })).toBe(false);
 });

@@ -47,9 +47,9 @@ const canWait = (hosted: HostedPartition, { store, clock, retentionOf }: Snapsho
 };
 
 /** Returns the time for which the partition's log keeps a record; Infinity: no limit; 0: it is not known. */
-const logKeptMsOf = ({ shared, projection, view }: HostedPartition, retention: Retention | null): number => {
-  if (shared === null) return retention === null ? 0 : retention === 'state' ? Infinity : (retention.ms ?? Infinity);
+const logKeptMsOf = ({ external, projection, view }: HostedPartition, retention: Retention | null): number => {
+  if (external === null) return retention === null ? 0 : retention === 'state' ? Infinity : (retention.ms ?? Infinity);
   // An external log may be trimmed by size without waiting for snapshots, and a projection cannot be computed again without its events.
   if (projection !== null) return 0;
-  return Math.min(shared.snapshotAgeMsMax ?? Infinity, view.defaultTtlMs ?? Infinity);
+  return Math.min(external.snapshotAgeMsMax ?? Infinity, view.defaultTtlMs ?? Infinity);
 };

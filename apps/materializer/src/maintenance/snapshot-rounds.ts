@@ -189,7 +189,7 @@ export class SnapshotRounds {
     // The view began elsewhere than at a snapshot of this host, or replaced one whose snapshots may be wrong.
     if (hosted.snapshotOffset < hosted.startOffset) this.request(hosted);
     // Only a snapshot tells the next start that a projection of an external topic has begun.
-    else if (hosted.shared !== null && hosted.projection !== null && hosted.snapshotOffset === 0)
+    else if (hosted.external !== null && hosted.projection !== null && hosted.snapshotOffset === 0)
       hosted.applied
         .pipe(
           startWith(hosted.view.offset),

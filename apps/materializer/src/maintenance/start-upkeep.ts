@@ -16,7 +16,7 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
   const { version } = start.sources;
   if (version === null || host.bookmarks === undefined) return;
   start.opened.subscribe((partition) => {
-    if (partition.shared !== null) return;
+    if (partition.external !== null) return;
     partition.applied.pipe(first(() => partition.projection!.isOverruled, null)).subscribe(() => {
       if (partition.isClosed) return;
       const { cause, reason, goodThrough } = partition.projection!.overruled!;

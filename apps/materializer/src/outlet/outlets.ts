@@ -50,7 +50,7 @@ export class Outlets {
   get problems(): NodeProblem[] {
     return [...this.byTopic].flatMap(([name, { problem }]) => {
       const topic = this.host.log.topics.find((each) => each.name === name);
-      const lacksView = topic !== undefined && (topic.view.kind !== 'map' || topic.shared !== undefined);
+      const lacksView = topic !== undefined && (topic.view.kind !== 'map' || topic.external !== undefined);
       const detail = lacksView
         ? `topic ${name} has no outlet, which needs a topic of this cluster with a view`
         : problem;

@@ -148,7 +148,7 @@ export class TopicOutlet implements Sender, PartitionHolder {
 
   private get served(): HostedPartition[] {
     const view = this.host.views.get(this.declaration.topic.name);
-    return view?.shared === null ? view.partitions.filter(isOpen) : [];
+    return view?.external === null ? view.partitions.filter(isOpen) : [];
   }
 
   private settledOf(hosted: HostedPartition): SettledOffset {

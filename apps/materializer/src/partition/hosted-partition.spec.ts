@@ -28,9 +28,9 @@ test('a view that waits for memory does not accumulate the timers of its retries
     memory,
   } as unknown as PartitionHost;
   const source = { topicId: 'orders', view: 'orders', partition: asPartitionId(0) };
-  const shared = { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] };
+  const external = { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] };
   const view = new MapView({ dataTypes: BUILT_IN_TYPES });
-  const partition = new HostedPartition(host, { topic: 'orders', partition: 0 }, source, view, null, null, shared);
+  const partition = new HostedPartition(host, { topic: 'orders', partition: 0 }, source, view, null, null, external);
   await time.advance(600_000);
   expect(partition.haltedError).toBe(memory.error);
   const before = cancelled;

@@ -1,5 +1,5 @@
 import type { Archive } from '#catalog';
-import type { BookmarkedLog, ClusterAdmin, CommandLog, SharedTopic, Target } from '#command-log';
+import type { BookmarkedLog, ClusterAdmin, CommandLog, ExternalTopic, Target } from '#command-log';
 import {
   LEVEL_OF,
   THIS_PROGRAM,
@@ -39,7 +39,7 @@ import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
 import type { SenderLoop } from './sender-loop.js';
-import { SharedOrigin } from './shared-origin.js';
+import { ExternalOrigin } from './external-origin.js';
 import { TransactionWatch } from './transaction-watch.js';
 import { LateEvents } from './late-events.js';
 import { VersionHandover } from './version-handover.js';
@@ -124,7 +124,7 @@ export class HostedPartition implements LogReader {
   /** Null if the view has no archive. */
   readonly archiver: ArchiveWriter | null;
   /** Null for a topic of this cluster. */
-  readonly origin: SharedOrigin | null;
+  readonly origin: ExternalOrigin | null;
   readonly split: PartitionSplit;
   readonly handover: VersionHandover;
   readonly lateEvents: LateEvents;
@@ -174,7 +174,7 @@ export class HostedPartition implements LogReader {
     /** Null if the view has no archive that could need entries from other hosts. */
     readonly copy: ArchiveCopy | null,
     /** Null for a topic of this cluster. */
-    readonly shared: SharedTopic | null = null,
+    readonly external: ExternalTopic | null = null,
   ) {
     const { clock, scheduler } = host;
     this.partition = source.partition;
@@ -184,7 +184,7 @@ export class HostedPartition implements LogReader {
     this.stream = projection instanceof StreamProjection ? projection : null;
     this.codeChange = projection && noteCode(view, projection.definition);
     const hasMap = host.log.topics.some(({ id, view: { kind } }) => id === target.id && kind === 'map');
-    this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
+    this.input = projection !== null && external === null && hasMap ? new ProjectionInput(this, host) : null;
     if (projection === null) this.followCompaction();
     this.backlog = new Backlog(this.applier);
     this.creditBytes = this.stream === null ? LOG_CREDIT_BYTES : STREAM_CREDIT_BYTES;
@@ -193,7 +193,7 @@ export class HostedPartition implements LogReader {
     this.lateEvents = new LateEvents(this, clock);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;
-    this.origin = shared && new SharedOrigin(host.log, target, view, projection !== null);
+    this.origin = external && new ExternalOrigin(host.log, target, view, projection !== null);
     this.snapshotViewBytes = view.bytes;
     this.evictedCount = view.evictedCount;
     this.lastTime = { logTime: this.logTime, atMs: clock.monotonicMs() };
@@ -202,7 +202,7 @@ export class HostedPartition implements LogReader {
       look: () => watch.look(),
       errorFor: (awaited: Offset) => watch.errorFor({ reached: view.offset, awaited }),
     };
-    this.waiters = new PositionWaiters(clock, scheduler, shared === null ? cause : null);
+    this.waiters = new PositionWaiters(clock, scheduler, external === null ? cause : null);
     this.recentChanges = new RecentChanges(this.content, scheduler);
     this.archiver = view.archives ? new ArchiveWriter({ ...host, archive: host.archive!, source, view }) : null;
     this.archiver?.written.subscribe(() => this.resumeWithRoom());
@@ -321,7 +321,7 @@ export class HostedPartition implements LogReader {
     if (this.projection?.halt) this.backlog.pause('halt');
     if (this.view.fence !== null) this.backlog.pause('fence');
     if (this.stream?.isStopping === true && !this.stream.passage.isWithinTimers) this.backlog.pause('stop');
-    if (this.shared !== null && this.memoryError === null) this.pauseWithoutMemory();
+    if (this.external !== null && this.memoryError === null) this.pauseWithoutMemory();
   }
 
   /** Pauses the view while the memory limit is reached, and polls until memory is free again. */
@@ -411,7 +411,7 @@ export class HostedPartition implements LogReader {
     const { view, host } = this;
     const due = view.nextExpiry();
     const goesByLogTime = this.stream?.clock?.goesByLogTime ?? true;
-    if (due === null || !goesByLogTime || (due > view.logTime && this.shared !== null)) return Infinity;
+    if (due === null || !goesByLogTime || (due > view.logTime && this.external !== null)) return Infinity;
     if (due <= view.logTime) return 0;
     const nowMs = host.clock.monotonicMs();
     const dueMs = Math.min(due - this.estimatedTime, Math.max(due - host.clock.wallMs(), this.askByClockAtMs - nowMs));
@@ -437,7 +437,7 @@ export class HostedPartition implements LogReader {
 
   /** Makes sure that a snapshot gets the note that a large view is scanned. There is only one snapshot per offset. */
   keepScanNote({ entries }: MapView): void {
-    if (entries >= SLOW_SORT_KEYS && this.shared === null && this.view.offset === this.snapshotOffset)
+    if (entries >= SLOW_SORT_KEYS && this.external === null && this.view.offset === this.snapshotOffset)
       this.askForTimeRecord();
   }
 

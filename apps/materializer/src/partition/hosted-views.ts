@@ -112,9 +112,9 @@ export class HostedViews extends Map<string, HostedView> {
     for (const partition of view.starts.keys()) closePartition(view, partition, why);
   }
 
-  /** Until all partitions of a shared topic have been loaded once, it is not known where its keys are, and none of them answers. */
+  /** Until all partitions of an external topic have been loaded once, it is not known where its keys are, and none of them answers. */
   isLoaded(view: HostedView): boolean {
-    if (view.shared === null || this.loaded.has(view)) return true;
+    if (view.external === null || this.loaded.has(view)) return true;
     if (!view.partitions.includes(null)) this.loaded.add(view);
     return this.loaded.has(view);
   }

@@ -10,7 +10,7 @@ const FORGET_EVERY_MS = 60_000;
 const LAG_RECORDS_MAX = 1_000;
 
 /**
- * Returns the partition of a shared topic's view that has the key's latest record. That may be a deletion, which hides an older entry
+ * Returns the partition of an external topic's view that has the key's latest record. That may be a deletion, which hides an older entry
  * in another partition. The usual partition wins a tie, and is the place of a key that no partition has.
  */
 export const placeOfKey = (partitions: readonly HostedPartition[], key: Buffer): number => {

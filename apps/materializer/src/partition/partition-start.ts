@@ -18,7 +18,7 @@ import {
   type PartitionHealth,
   type ProjectionDefinition,
 } from '#views';
-import type { SharedTopic } from '#command-log';
+import type { ExternalTopic } from '#command-log';
 import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { codeChangeText } from '../host-events.js';
@@ -40,7 +40,7 @@ export interface PartitionedView {
   readonly topic: string;
   readonly topicId: string;
   /** Null for a topic of this cluster. */
-  readonly shared: SharedTopic | null;
+  readonly external: ExternalTopic | null;
   /** The served partitions. An element is null while that partition is being built, or is on other nodes. */
   readonly partitions: (HostedPartition | null)[];
   readonly settings: MapViewOptions;
@@ -141,7 +141,7 @@ export class PartitionStart {
       const needsRecord = version !== null && (version.beginsAtRecord || version.isRecordKnown);
       if (
         store === null &&
-        hosted.shared === null &&
+        hosted.external === null &&
         wanted.after === undefined &&
         inheritance === null &&
         !needsRecord
@@ -255,7 +255,7 @@ export class PartitionStart {
     const { host, hosted, source, copy } = this.options;
     const projection = prepared ?? (hosted.definition && projectionOf(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
-    const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
+    const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.external);
     this.problem = null;
     if (isShare || isFetched || isNew) partition.snapshotOffset = asOffset(0);
     if (isNew) partition.startOffset = asOffset(0);
@@ -265,11 +265,11 @@ export class PartitionStart {
     this.opened.next(partition);
     partition.open();
     if (build.cancelled) return;
-    if (hosted.shared !== null) void this.askEnd(build, partition);
+    if (hosted.external !== null) void this.askEnd(build, partition);
     else this.serveIfReady(build);
   }
 
-  /** Polls for the end of a shared topic's log. Even stale reads are not served until the view has reached it. */
+  /** Polls for the end of an external topic's log. Even stale reads are not served until the view has reached it. */
   private async askEnd(build: Build, { target }: HostedPartition): Promise<void> {
     const { log } = this.options.host;
     // The view may catch up by its tail first. Its build is then over, and nothing would ever cancel it.
@@ -292,7 +292,7 @@ export class PartitionStart {
     const { partition } = build;
     if (partition === null) return;
     if (partition !== served) {
-      if (served === null && this.options.hosted.shared !== null && !build.hasCaughtUp) return;
+      if (served === null && this.options.hosted.external !== null && !build.hasCaughtUp) return;
       if (served !== null && partition.view.offset < served.view.offset) {
         // At the memory limit both views have stopped, and only the served one's memory lets the new one go on.
         if (partition.memoryError === null) return;

@@ -11,7 +11,7 @@ const SWITCH = { stage: 'named', firstOffset: asOffset(1), partitions: 0, migrat
 /** Decides by which rule the projection begins, if that is known without asking the log. */
 const decideAtOnce = (hosted: HostedPartition, rule: StepRule, host: PartitionHost): void => {
   // No node appends to the log of an external topic, and each host reads it independently.
-  if (hosted.shared !== null || host.bookmarks === undefined) rule.begin({ isFirst: false });
+  if (hosted.external !== null || host.bookmarks === undefined) rule.begin({ isFirst: false });
   else if (rule.isUndecided && hosted.level < rule.change.level) rule.begin({ isFirst: true });
 };
 

@@ -17,14 +17,14 @@ export type ServedVersionsHost = Pick<PartitionHost, 'log' | 'bookmarks' | 'clus
 export class ServedVersions {
   constructor(
     private readonly host: ServedVersionsHost,
-    private readonly topic: Pick<LogTopic, 'name' | 'id' | 'shared'>,
+    private readonly topic: Pick<LogTopic, 'name' | 'id' | 'external'>,
     private readonly view: string,
     /** Calls are repeated while this holds. */
     private readonly isWanted: () => boolean,
   ) {}
 
   get canRemember(): boolean {
-    return this.topic.shared === undefined && this.host.bookmarks !== undefined;
+    return this.topic.external === undefined && this.host.bookmarks !== undefined;
   }
 
   /** Whether a later version than this one has served in one of these partitions. It is true if the answer is no longer wanted. */

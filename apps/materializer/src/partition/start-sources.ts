@@ -1,5 +1,5 @@
 import type { SnapshotEntry } from '#catalog';
-import { stableOffsetOf, type CommandLog, type SharedTopic, type Target } from '#command-log';
+import { stableOffsetOf, type CommandLog, type ExternalTopic, type Target } from '#command-log';
 import {
   TidelineError,
   asLogTime,
@@ -21,7 +21,7 @@ import type { PeerHosts, PeerSnapshot } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { StartRecords } from './start-records.js';
-import { outdatedBy } from './shared-origin.js';
+import { outdatedBy } from './external-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 
 const LOG_END_RETRY_MS = 200;
@@ -117,7 +117,7 @@ export interface StartSourcesOptions {
   readonly share: TurnBudget;
   readonly topic: string;
   /** Null for a topic of this cluster. */
-  readonly shared: SharedTopic | null;
+  readonly external: ExternalTopic | null;
   readonly source: SnapshotSource;
   readonly mapOptions: MapViewOptions;
   /** Null: every start reads the log from its beginning. */
@@ -178,7 +178,7 @@ export class StartSources {
       return this.ofShare(share ?? (await inheritance.computed(request, wanted)));
     }
     const start = this.empty();
-    if (this.options.shared === null) return start;
+    if (this.options.external === null) return start;
     const { firstOffset } = await this.options.log.extent(this.target);
     this.logStartOffset = firstOffset;
     start.view.advance({ offset: asOffset(firstOffset - 1), logTime: asLogTime(0) }, null);
@@ -259,7 +259,7 @@ export class StartSources {
    */
   private async isLogWhole({ after }: Wanted): Promise<boolean> {
     return (
-      this.options.shared !== null ||
+      this.options.external !== null ||
       (after === undefined && (await this.logHas((this.inheritance?.birth.fence ?? 0) + 1)))
     );
   }
@@ -286,13 +286,13 @@ export class StartSources {
 
   /** Returns the usable snapshots, cheapest first. */
   private async candidates(): Promise<Candidate[]> {
-    const { store, peers, source, shared, clock } = this.options;
+    const { store, peers, source, external, clock } = this.options;
     if (store === null) return [];
     // A map view can be loaded again, but a projection's snapshot may be all that is left of its events.
-    const notBefore = this.version === null ? clock.wallMs() - (shared?.snapshotAgeMsMax ?? Infinity) : -Infinity;
+    const notBefore = this.version === null ? clock.wallMs() - (external?.snapshotAgeMsMax ?? Infinity) : -Infinity;
     const own = (await store.list(source)).filter(({ verified, createdAt }) => verified && createdAt >= notBefore);
-    // Each host reads a shared topic independently, and uses another's snapshot only if Kafka lacks events.
-    const others = shared === null ? peers : null;
+    // Each host reads an external topic independently, and uses another's snapshot only if Kafka lacks events.
+    const others = external === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
     const theirs = (await others?.snapshots(source)) ?? [];
     return fastestFirst([
@@ -310,7 +310,7 @@ export class StartSources {
 
   /** Returns null if the request was cancelled, or if the snapshot is unusable, which is reported. */
   private async read(candidate: Candidate, request: StartRequest): Promise<MapView | null> {
-    const { store, report, mapOptions, shared, source, topic } = this.options;
+    const { store, report, mapOptions, external, source, topic } = this.options;
     if (request.cancelled) return null;
     request.reading(candidate.name, candidate.offset);
     let from: SnapshotBytes | null = null;
@@ -320,7 +320,7 @@ export class StartSources {
       if (view.offset !== candidate.offset) throw new TidelineError('storage-damaged', 'it is of another offset');
       // A projection keeps its snapshots, because they may hold the effects of records that Kafka has deleted since.
       const outdated =
-        shared !== null && source.view === topic ? outdatedBy(view, mapOptions.defaultTtlMs ?? null) : null;
+        external !== null && source.view === topic ? outdatedBy(view, mapOptions.defaultTtlMs ?? null) : null;
       if (outdated !== null) throw new TidelineError('unsupported-version', outdated);
       return view;
     } catch (error) {

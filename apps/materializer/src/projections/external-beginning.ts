@@ -1,7 +1,7 @@
 import { asLogTime, asOffset, asPartitionId, viewVersionOf, type TidelineError } from '#kernel';
 import { mayForget, noteStart, startOf, versionRejection } from '#views';
 import { batchLogTime } from '#wire';
-import { flawsOf, isSince050, noteTrimmed } from '../partition/shared-origin.js';
+import { flawsOf, isSince050, noteTrimmed } from '../partition/external-origin.js';
 import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
 import { VersionBeginning } from './version-beginning.js';
 
@@ -77,7 +77,7 @@ export class ExternalBeginning extends VersionBeginning {
   private async isCompactedFrom(first: number, request: StartRequest): Promise<boolean> {
     const { log } = this.options.host;
     if (first <= this.gapFrom) return true;
-    if ((await log.topic(this.target.topic)).shared?.compacts !== true) return false;
+    if ((await log.topic(this.target.topic)).external?.compacts !== true) return false;
     const { lastOffset } = await log.extent(this.target);
     for (let from = asOffset(first); from <= lastOffset && !request.cancelled;) {
       const { nextOffset, hasGaps } = await log.fetch(this.target, from, PAGE);

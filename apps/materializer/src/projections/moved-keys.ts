@@ -16,8 +16,8 @@ export class MovedKeys {
 
   constructor(private readonly host: PartitionHost) {}
 
-  static concerns({ shared, definition }: HostedView): boolean {
-    return shared !== null && definition !== null && ownerOfPartials(definition.name) === null;
+  static concerns({ external, definition }: HostedView): boolean {
+    return external !== null && definition !== null && ownerOfPartials(definition.name) === null;
   }
 
   follow(hosted: HostedPartition): void {
@@ -27,7 +27,7 @@ export class MovedKeys {
     hosted.subscriptions.add(() => this.open.delete(hosted));
     hosted.subscriptions.add(
       this.host.log.topicChanges.subscribe((topics) => {
-        isScattered ||= topics.some(({ id, shared }) => id === hosted.target.id && shared!.hasKeysInAnyPartition);
+        isScattered ||= topics.some(({ id, external }) => id === hosted.target.id && external!.hasKeysInAnyPartition);
       }),
     );
     origin.lackedState = (key, time, isStored) => {

@@ -8,13 +8,13 @@ import { StartRecords } from '../partition/start-records.js';
  * rejection in one partition holds for the whole view. Never rejects.
  */
 export const canBeginElsewhere = async (
-  { definition, topic, topicId: id, shared, partitions, starts }: HostedView,
+  { definition, topic, topicId: id, external, partitions, starts }: HostedView,
   host: { readonly log: CommandLog; readonly bookmarks?: BookmarkedLog },
 ): Promise<boolean> => {
   const { from, migration } = definition!;
   // Each partition of a stream changes its version by itself.
   if (definition instanceof StreamDefinition) return true;
-  if (from !== null || shared !== null || host.bookmarks === undefined) return true;
+  if (from !== null || external !== null || host.bookmarks === undefined) return true;
   const canBegin = async (partition: number): Promise<boolean> => {
     const target = { topic, id, partition };
     if (migration === null && (await host.log.extent(target)).firstOffset === 1) return true;

@@ -272,10 +272,11 @@ const rejectionOf = (
     return `topic ${definition.name} has a map view of that name`;
   if (topic === undefined) return `there is no topic ${definition.topic}`;
   const stream = definition instanceof StreamDefinition ? definition : null;
-  const shared =
-    stream && topics.find(({ name, shared: origin }) => origin && [topic.name, ...stream.writtenTopics].includes(name));
-  if (shared)
-    return `topic ${shared.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
+  const external =
+    stream &&
+    topics.find(({ name, external: origin }) => origin && [topic.name, ...stream.writtenTopics].includes(name));
+  if (external)
+    return `topic ${external.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
   const followed = topics.find(({ name, intake }) => intake !== undefined && stream?.writtenTopics.includes(name));
   if (followed !== undefined)
     return `its ${followed.name === stream!.target ? 'target' : 'lateTo'} ${followed.name} follows ${sourceNameOf(followed.intake!)} and takes no writes`;

@@ -521,7 +521,7 @@ test('a host gives up the earlier version only when the partitions of other host
   const host = { log, bookmarks: log };
   const target = { topic: 'events', partition: 1 };
   const canBegin = (type: ViewType): Promise<boolean> => {
-    const view = { definition: definitionOf(type), topic: 'events', topicId, shared: null, partitions: [null, null] };
+    const view = { definition: definitionOf(type), topic: 'events', topicId, external: null, partitions: [null, null] };
     return time.until(canBeginElsewhere({ ...view, starts: new Map([[0, null]]) } as never, host));
   };
   expect([await canBegin(totals(2)), await canBegin(inCents())]).toEqual([true, false]);

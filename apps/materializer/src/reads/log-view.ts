@@ -48,9 +48,9 @@ export class LogView implements ServedView {
           const hosted = views.partition(name, partition, request.versionMin);
           const { haltedError } = hosted;
           if (isMisrouted(hosted, request)) return reject(repartitioned(hosted.view.partitions));
-          if (hosted.shared === null) assertCount(name, request.statedCount, hosted.view.partitions);
+          if (hosted.external === null) assertCount(name, request.statedCount, hosted.view.partitions);
           // Until a parent has passed its fence, it still has the keys of its children.
-          const isBeforeFence = hosted.shared === null && (at?.partitions ?? 0) > hosted.view.partitions;
+          const isBeforeFence = hosted.external === null && (at?.partitions ?? 0) > hosted.view.partitions;
           const needsNext = isBeforeFence || (at !== undefined && hosted.view.isClearing);
           const awaited = asOffset(Math.max(offset ?? 0, needsNext ? hosted.view.offset + 1 : 0));
           // Only a barrier has a time, and its offset is the end of the log.

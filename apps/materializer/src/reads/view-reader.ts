@@ -70,8 +70,8 @@ export class ViewReader implements ViewQuery {
     return this.parts.views.served(view)?.isReady(partition) === true;
   }
 
-  isShared(view: string): boolean {
-    return Boolean(this.parts.views.find(view)?.shared);
+  isExternal(view: string): boolean {
+    return Boolean(this.parts.views.find(view)?.external);
   }
 
   get(request: RequestOf<'get'>): ReturnType<ViewQuery['get']> {

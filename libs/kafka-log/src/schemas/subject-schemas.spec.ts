@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { SharedFinding } from '#command-log';
+import type { ExternalFinding } from '#command-log';
 import type { KafkaRecord } from '#kafka';
 import { Documents } from './documents.js';
 import { SchemaRegistry } from './schema-registry.js';
@@ -15,7 +15,7 @@ const server = createServer((request, response) => {
   if (typeof answer === 'number') response.writeHead(answer).end('{}');
   else response.end(JSON.stringify(answer));
 });
-const findings = new Set<SharedFinding>();
+const findings = new Set<ExternalFinding>();
 let url: string;
 let documents: Documents;
 let nowMs = 0;

@@ -1,4 +1,4 @@
-import type { SharedFinding } from '#command-log';
+import type { ExternalFinding } from '#command-log';
 import { TidelineError, type Clock } from '#kernel';
 import { decoderOf, type Decode } from './formats.js';
 import { LOST_SCHEMAS, type SchemaRegistry } from './schema-registry.js';
@@ -23,7 +23,7 @@ export interface SchemaName {
 export interface SubjectOptions {
   readonly topic: string;
   readonly clock: Clock;
-  readonly findings: { has(finding: SharedFinding): boolean; add(finding: SharedFinding): void };
+  readonly findings: { has(finding: ExternalFinding): boolean; add(finding: ExternalFinding): void };
 }
 
 interface Miss {

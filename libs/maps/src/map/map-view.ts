@@ -78,7 +78,7 @@ export interface MadeValue {
 }
 
 /** Sees the plain records of a topic that other programs write, before they are applied. */
-export interface SharedRecords {
+export interface ExternalRecords {
   deleted(key: Buffer, time: LogTime): void;
   /** Called when a projection's event has found no state under its key. */
   lackedState?(key: Buffer, time: LogTime, isStored: boolean): void;
@@ -119,7 +119,7 @@ export class MapView {
   /** Digests at offsets that are the same on all hosts. */
   readonly marks = new DigestMarks();
   /** Null for a topic of this cluster. */
-  sharedRecords: SharedRecords | null = null;
+  externalRecords: ExternalRecords | null = null;
   /** Set once the view has met a fence. It has the fence's log time, stays before its offset, and is replaced by its shares. */
   fence: Fence | null = null;
   /** The erasures that wait for the archive, oldest first. The host takes them out. Like its queue, they are in no snapshot. */
@@ -424,13 +424,13 @@ export class MapView {
     if (keyStart < 0) return; // A record without a key is an event, and does not change the map.
     const { writer } = this;
     const { bytes } = cursor;
-    const isCompletable = this.sharedRecords !== null && cursor.headerCount > 1 && cursor.valueStart >= 0;
-    const completed = isCompletable ? this.sharedRecords!.completed(cursor, asLogTime(logTime)) : null;
+    const isCompletable = this.externalRecords !== null && cursor.headerCount > 1 && cursor.valueStart >= 0;
+    const completed = isCompletable ? this.externalRecords!.completed(cursor, asLogTime(logTime)) : null;
     const hash = hashKey(bytes, keyStart, keyEnd);
     const slot = this.state.slot(slotOf(hash));
     const bucket = slot.find(hash, bytes, keyStart, keyEnd);
     if (cursor.valueStart < 0) {
-      this.sharedRecords?.deleted(cursor.key!, asLogTime(logTime));
+      this.externalRecords?.deleted(cursor.key!, asLogTime(logTime));
       writer.applyTombstone(slot, bucket, cursor);
       if (this.archives && isErasureIn(this.topic, cursor)) this.noteErasure(cursor.key!, cursor.offset);
       return;

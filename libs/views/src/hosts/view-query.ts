@@ -119,7 +119,7 @@ export interface ViewQuery extends Reads, Partial<IntakeCalls> {
   /** A synchronous `readCommands`, under the conditions of `getNow`. If it returns null, the caller uses `readCommands`. */
   readCommandsNow?(request: ReadCommandsRequest): Answer<'readCommands'> | null;
   /**
-   * For a shared topic, whose partitions are all in this process: waits until each has reached its point. The result then gives the
+   * For an external topic, whose partitions are all in this process: waits until each has reached its point. The result then gives the
    * partition with a key's latest record.
    */
   keyPlaces?(request: KeyPlacesRequest): Promise<(key: Buffer) => number>;

@@ -276,7 +276,7 @@ export class Projection {
     if (typeStart >= 0 || this.boundaryRule.isFirst) return 'as-is';
     if (definition.untyped !== 'as-is' || definition.takes(null)) return definition.untyped;
     // An undeclared topic of ours may have puts among its events. In an external Kafka, the producers have left the header out.
-    return this.map.sharedRecords !== null || batchIsOfIntake(bytes, batchStart) ? 'skipped' : 'as-is';
+    return this.map.externalRecords !== null || batchIsOfIntake(bytes, batchStart) ? 'skipped' : 'as-is';
   }
 
   /** Whether the event at the cursor, which has this type, is to be applied or listed. */
@@ -316,7 +316,7 @@ export class Projection {
     const step = this.partialsRule?.isFirst
       ? definition.firstStep!(event, read)
       : definition.step(event, read, deferred);
-    if (lacked !== null) this.map.sharedRecords?.lackedState?.(lacked, logTime, step.effect === 'put');
+    if (lacked !== null) this.map.externalRecords?.lackedState?.(lacked, logTime, step.effect === 'put');
     return this.store(step, offset, logTime);
   }
 

@@ -30,7 +30,7 @@ const bytesAsText: Codec<string> = {
 };
 
 /**
- * The latest state of a key. `value` is null if the key has no entry. `logTime` is then 0, or that of a tombstone in a shared topic, which
+ * The latest state of a key. `value` is null if the key has no entry. `logTime` is then 0, or that of a tombstone in an external topic, which
  * hides older entries of the key in other partitions.
  */
 const change = message({ key: bytesAsText, value: optional(text), expiresAt: optional(logTime), logTime });

@@ -120,7 +120,7 @@ export class Scripts {
     const { level, topics, ownNode } = this.server.services;
     const topic = topics.known(name);
     const isAlone = topics.nodeCount === 1 && topics.leaderOf({ topic: name, partition }).node === ownNode;
-    return !isAlone && level.has(LEVEL_OF.scriptReceipts) && topic !== null && topic.shared === undefined;
+    return !isAlone && level.has(LEVEL_OF.scriptReceipts) && topic !== null && topic.external === undefined;
   }
 
   /** Waits for the split that has stopped a job. @throws (rejects) RedisError `CROSSSLOT` · `TRYAGAIN` if this node knows of none */

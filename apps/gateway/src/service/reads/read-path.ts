@@ -187,7 +187,7 @@ export class ReadPath {
     const leader = this.parts.topics.leaderOf({ topic: topic.name, partition });
     const isLatest = topic.derived
       ? at.maxLagMs === 0 && !topic.derived.hasOneSource
-      : topic.shared && at.time !== null;
+      : topic.external && at.time !== null;
     return isLatest ? { ...leader, consistency: 'latest' } : leader;
   }
 
@@ -331,7 +331,7 @@ export class ReadPath {
   changedKeys(place: { readonly view: string; readonly partition: number }): Observable<readonly ChangedKey[]> {
     const topic = this.parts.topics.known(place.view);
     // Only in a map view of this cluster's log does each change have the offset of its own record.
-    const hasOffsets = topic !== null && topic.shared === undefined;
+    const hasOffsets = topic !== null && topic.external === undefined;
     return defer(() => {
       let lastOffset = 0;
       return this.parts.views.watch({ ...place, prefix: Buffer.alloc(0), current: false }).pipe(

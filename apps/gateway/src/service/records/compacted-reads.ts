@@ -100,7 +100,7 @@ export class CompactedReads {
       page = { ...page, logStartOffset: start.earliest };
     }
     const hasCommands =
-      effects && page.recordsEnd === undefined && topic.view.kind === 'map' && topic.shared === undefined;
+      effects && page.recordsEnd === undefined && topic.view.kind === 'map' && topic.external === undefined;
     return hasCommands ? this.withEffects(topic, target, from, page, patience) : page;
   }
 

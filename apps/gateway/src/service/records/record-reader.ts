@@ -204,7 +204,7 @@ export class RecordReader {
     const topic = await this.readable(user, target);
     compacted.announceReader(topic, target);
     // Only a barrier proves that a new leader knows of every open record.
-    const barrier = hasOpen && topic.shared === undefined ? await log.barrier(target, { isUntimed: true }) : null;
+    const barrier = hasOpen && topic.external === undefined ? await log.barrier(target, { isUntimed: true }) : null;
     return barrier?.held === undefined ? recordsEnd.withMarkers(user, target) : asOffset(barrier.offset + 1);
   }
 

@@ -1,4 +1,4 @@
-import { checkSharedRecord, type LogTopic, type Target } from '#command-log';
+import { checkExternalRecord, type LogTopic, type Target } from '#command-log';
 import { hasCompactPolicy } from '#kernel';
 import { mayGrowView } from '#maps';
 import { KeyPlaces, checkPartition, isScattered } from '#view-reads';
@@ -114,14 +114,14 @@ export class Admission {
     const lacksView = except.view ?? topic.view.kind === 'none';
     const needsKeys = except.keys ?? topic.compaction?.needsKeys;
     const isExternal =
-      (topic.intake !== undefined && except.intake !== false) || (except.external ?? topic.shared !== undefined);
+      (topic.intake !== undefined && except.intake !== false) || (except.external ?? topic.external !== undefined);
     const full = except.memory === false ? null : hostMemory.refusalOf({ topic: topic.name, partition });
     if (!hasOlderNodes && !lacksView && !needsKeys && !isExternal && full === null) return null;
     return (record) => {
       if (hasOlderNodes) level.assertKnowsRecord(record);
       if (lacksView) rules.checkUnconditional(topic.name, record);
       if (needsKeys) rules.checkHasKey(topic.name, record);
-      if (isExternal) checkSharedRecord(record);
+      if (isExternal) checkExternalRecord(record);
       if (full !== null && mayGrowView(record)) throw full;
     };
   }

@@ -1,4 +1,4 @@
-import { rejectOnSharedTopic } from '#command-log';
+import { rejectOnExternalTopic } from '#command-log';
 import type { AppendOptions, AppendResult, CommandLog, LogTopic, ProducerSessions, Target } from '#command-log';
 import { KAFKA_INTAKE, TidelineError, sourceNameOf } from '#kernel';
 import type { ViewQuery } from '#views';
@@ -55,7 +55,7 @@ export class ClientLog implements ProducerSessions {
 
   private async passOn(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult> {
     const { views, limits } = this.parts;
-    if (batchSessionHigh(batch) !== 0) rejectOnSharedTopic('an Idempotency-Key has no effect');
+    if (batchSessionHigh(batch) !== 0) rejectOnExternalTopic('an Idempotency-Key has no effect');
     if (batchSessionLow(batch) !== 0)
       throw new TidelineError('session-expired', `topic ${target.topic} has moved to Kafka`);
     return views.kafkaWrites!.append(target, batch, options?.timeoutMs ?? limits.writeTimeoutMs);

@@ -8,7 +8,7 @@ import { DeclaredWrites } from './declared-writes.js';
 
 test('a gateway that does not know of a split yet does not call the keys of the new partitions misplaced', () => {
   const declared = new DeclaredTopics(new Map([['seats', topic('seats', { value: z.int() })]]));
-  const stale = { name: 'seats', partitions: 2, shared: null } as unknown as LogTopic;
+  const stale = { name: 'seats', partitions: 2, external: null } as unknown as LogTopic;
   const writes = new DeclaredWrites(declared, { known: () => stale });
   const key = [...'abcdefghij'].map((each) => Buffer.from(each)).find((each) => partitionOf(each, 4) === 3)!;
   const batch = encodeBatch([{ key, value: Buffer.from('1') }], { createTime: 0 });

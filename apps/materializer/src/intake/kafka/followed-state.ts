@@ -1,4 +1,4 @@
-import type { SharedFinding, TopicSource } from '#command-log';
+import type { ExternalFinding, TopicSource } from '#command-log';
 import { KAFKA_INTAKE } from '#kernel';
 import type { PartitionTimeState } from '#views';
 import { FencedRecord } from '../fenced-record.js';
@@ -52,7 +52,7 @@ export interface Followed {
   /** The wall times at which the intake last had all records, and last found added partitions. */
   heardAt: number;
   grownAt: number;
-  findings: readonly SharedFinding[];
+  findings: readonly ExternalFinding[];
   gap: Gap | null;
 }
 

@@ -209,7 +209,7 @@ export class TopicRun {
       const { topic, ends } = answer;
       if (topic.id !== state.sourceId) throw new TidelineError('not-ready', 'Kafka has another topic of the name');
       this.silence = null;
-      state.findings = [...new Set([...state.findings, ...(topic.shared?.findings ?? [])])];
+      state.findings = [...new Set([...state.findings, ...(topic.external?.findings ?? [])])];
       if (ends.length > state.lanes.length) {
         while (state.lanes.length < ends.length)
           state.lanes.push({ ...laneFrom(1, state.base), time: Math.max(0, this.time.before - 1) });

@@ -2,17 +2,17 @@ import {
   UNCHANGED_HEADER,
   completedRow,
   type CommandLog,
-  type SharedFinding,
+  type ExternalFinding,
   type TailChunk,
   type Target,
 } from '#command-log';
 import { toTidelineError, type LogTime, type Offset } from '#kernel';
-import type { MapView, SharedRecords } from '#maps';
+import type { MapView, ExternalRecords } from '#maps';
 import { batchFirstOffset, batchTerm, forEachBatch, type RecordCursor } from '#wire';
 import { Subject, tap, type Observable } from 'rxjs';
 
 /**
- * A snapshot of a shared topic's view has these notes, in JSON:
+ * A snapshot of an external topic's view has these notes, in JSON:
  *
  *     shared            Origin
  *     shared-deleted-N  [key in latin1, log time] of up to DELETIONS_PER_NOTE deletions
@@ -23,7 +23,7 @@ interface Origin {
   readonly partitions: number;
   /** The retention that the entries' expiry was computed with. */
   readonly ttlMs: number | null;
-  readonly findings: readonly SharedFinding[];
+  readonly findings: readonly ExternalFinding[];
   /** Absent before 0.5.0. */
   readonly flaws?: readonly Flaw[];
 }
@@ -56,8 +56,8 @@ export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | nu
   return origin.ttlMs === ttlMs ? null : 'the retention of the topic has changed, so the topic is loaded again';
 };
 
-/** The state that a view's partition keeps about its shared topic, beside its entries. Snapshots include it. */
-export class SharedOrigin implements SharedRecords {
+/** The state that a view's partition keeps about its external topic, beside its entries. Snapshots include it. */
+export class ExternalOrigin implements ExternalRecords {
   /** Emits the last offset that may still be in the log, if the log has lost records that the view has applied. */
   readonly diverged = new Subject<Offset>();
   /** Log times of deletions by key in latin1. They hide the older entry of a key that has moved between partitions. */
@@ -67,9 +67,9 @@ export class SharedOrigin implements SharedRecords {
   /** The offsets at which the term changes, rising. */
   private terms: { readonly from: number; readonly term: number }[];
   /** The findings of the snapshot that the view has started from. */
-  readonly findings: readonly SharedFinding[];
+  readonly findings: readonly ExternalFinding[];
   readonly flaws: Set<Flaw>;
-  lackedState?: NonNullable<SharedRecords['lackedState']>;
+  lackedState?: NonNullable<ExternalRecords['lackedState']>;
   /** False during a first load, which finds the gaps of earlier compactions. */
   private isLoaded: boolean;
   private readonly hasOnePartition: boolean;
@@ -99,7 +99,7 @@ export class SharedOrigin implements SharedRecords {
       if (!name.startsWith(DELETED_NOTE)) continue;
       for (const [key, time] of JSON.parse(note.toString()) as [string, LogTime][]) this.deletions.set(key, time);
     }
-    view.sharedRecords = this;
+    view.externalRecords = this;
   }
 
   /** Tails the log behind the view's offset, and makes the log check that it still has the view's records. */
@@ -128,8 +128,8 @@ export class SharedOrigin implements SharedRecords {
 
   /** Whether other nodes must have the same digests. A map view depends on when it was loaded, and early timestamps on the node's clock. */
   get isComparable(): boolean {
-    const { shared } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
-    return this.isProjection && shared?.findings.includes('early-times') === false;
+    const { external } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
+    return this.isProjection && external?.findings.includes('early-times') === false;
   }
 
   /** Returns a problem for each flaw. `name` is that of the view's partition. */
@@ -177,8 +177,8 @@ export class SharedOrigin implements SharedRecords {
   /** Writes the notes for a snapshot that begins in this turn. */
   writeNotes(): void {
     const { notes, defaultTtlMs: ttlMs } = this.view;
-    const { partitions = 1, shared } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
-    const findings = [...new Set([...this.findings, ...(shared?.findings ?? [])])];
+    const { partitions = 1, external } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
+    const findings = [...new Set([...this.findings, ...(external?.findings ?? [])])];
     const write = (name: string, value: unknown): unknown => notes.set(name, Buffer.from(JSON.stringify(value)));
     for (const name of notes.keys()) if (name.startsWith(DELETED_NOTE)) notes.delete(name);
     write(ORIGIN_NOTE, {
