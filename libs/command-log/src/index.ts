@@ -8,6 +8,7 @@ export { isCutOff, logTopicOf, originOf, successorIdOf, topicIdOf, wasDeleted, s
 export * from './command-log.js';
 export * from './group-relay.js';
 export * from './groups.js';
+export { abilitiesOf } from './topic-abilities.js';
 export { withExternalTopics } from './log-by-topic.js';
 export * from './log-node-directory.js';
 export * from './log-node-server.js';

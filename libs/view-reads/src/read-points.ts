@@ -1,5 +1,5 @@
 import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits, type Clock } from '#kernel';
-import { QuietBarriers, TopicMap, readPointOf, type CommandLog, type LogTopic } from '#command-log';
+import { abilitiesOf, QuietBarriers, TopicMap, readPointOf, type CommandLog, type LogTopic } from '#command-log';
 import type { ReadPoint, ViewQuery } from '#views';
 import { maxLagMsOf, type Consistency } from './consistency.js';
 import type { ViewTopic } from './view-directory.js';
@@ -153,7 +153,7 @@ export class ReadPoints {
 
   private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
     const askedMs = this.parts.time.clock.monotonicMs();
-    if (topic.intake !== undefined) await this.drainIntake(topic.name, deadlineMs);
+    if (abilitiesOf(topic).needsDrain) await this.drainIntake(topic.name, deadlineMs);
     const barrier = await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs));
     let ofTopic = this.barriers.get(topic.id);
     if (!ofTopic) this.barriers.set(topic.id, (ofTopic = []));

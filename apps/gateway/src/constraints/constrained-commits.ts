@@ -1,4 +1,4 @@
-import type { GroupCalls } from '#command-log';
+import { abilitiesOf, type GroupCalls } from '#command-log';
 import {
   COMMANDS_MAX,
   LEVEL_OF,
@@ -157,7 +157,7 @@ export class ConstrainedCommits implements ConstrainedCommitter {
   /** @throws (rejects) TidelineError `method-not-allowed` · `unsupported-version` · `request-too-large` */
   private async coordinator({ writes }: TransactionRequest): Promise<GroupCalls> {
     const { topics, level, system } = this.parts;
-    if (this.calls === undefined || writes.some(({ topic }) => topics.known(topic)?.external !== undefined))
+    if (this.calls === undefined || writes.some(({ topic }) => !abilitiesOf(topics.known(topic)).takesTransactions))
       throw new TidelineError('method-not-allowed', "unique and belongsTo need Tideline's own log, not a Kafka's");
     level.assert(LEVEL_OF.constraints, 'unique and belongsTo');
     if (writes.length > COMMANDS_MAX) throw tooLarge('writes');

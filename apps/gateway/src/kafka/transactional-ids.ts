@@ -1,3 +1,4 @@
+import { abilitiesOf } from '#command-log';
 import type { ProducerAt, TransactionPlace } from '#groups';
 import { TidelineError, isTidelineError } from '#kernel';
 import { checkPartition } from '#view-reads';
@@ -38,7 +39,7 @@ export class TransactionalIds {
     const topic = topics.known(name) ?? (await topics.topic(name));
     checkPartition(topic, partition);
     checkUnbound(name, topic.intake);
-    if (topic.external === undefined) return { topic: name, topicId: topic.id, partition };
+    if (abilitiesOf(topic).takesTransactions) return { topic: name, topicId: topic.id, partition };
     throw new KafkaRefusal(
       KafkaError.policyViolation,
       `topic ${name} is one of Kafka: its transactions are made there`,

@@ -1,4 +1,4 @@
-import type { CommandLog, GroupCalls, LogTopic } from '#command-log';
+import { abilitiesOf, type CommandLog, type GroupCalls, type LogTopic } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTidelineError, type Rng } from '#kernel';
 import type { ViewQuery } from '#views';
 import { decodeOp, encodeTransactionRequest } from '#wire';
@@ -122,7 +122,7 @@ export class Transactor {
     topics: ReadonlyMap<string, LogTopic>,
     timeoutMs: number,
   ): Promise<void> {
-    const bound = readsOf(request).filter(({ topic }) => topics.get(topic)!.intake !== undefined);
+    const bound = readsOf(request).filter(({ topic }) => abilitiesOf(topics.get(topic)).needsDrain);
     const drains = [...new Set(bound.map(({ topic }) => topic))].map((topic) =>
       this.parts.views.drainIntake!({ topic, timeoutMs, isForwarded: false }),
     );
@@ -153,7 +153,9 @@ export class Transactor {
     { calls, leftMs }: { readonly calls: GroupCalls; readonly leftMs: () => number },
   ): Promise<TransactionOutcome> {
     const { admission, system, commits } = this.parts;
-    const foreign = [...readsOf(given), ...given.writes].find(({ topic }) => topics.get(topic)!.external !== undefined);
+    const foreign = [...readsOf(given), ...given.writes].find(
+      ({ topic }) => !abilitiesOf(topics.get(topic)).takesTransactions,
+    );
     if (foreign !== undefined)
       throw new TidelineError(
         'cross-partition',

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LogTopic } from '#command-log';
-import { sourceNameOf, NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
+import { abilitiesOf, type LogTopic } from '#command-log';
+import { NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
   lastingRefusal,
@@ -157,9 +157,9 @@ export class DerivedVersions implements ServedView {
     const { partitions } = topics.find(({ name }) => name === firstTopicOf(plan))!;
     const named = `publishTo names ${plan.publishTo}, which`;
     if (target === undefined) return `${named} is no topic: create it first`;
-    if (target.external !== undefined || this.host.bookmarks === undefined)
-      return `${named} is a topic of another Kafka`;
-    if (target.intake !== undefined) return `${named} follows ${sourceNameOf(target.intake)} and takes no writes`;
+    if (this.host.bookmarks === undefined) return `${named} is a topic of another Kafka`;
+    const { targetRefusal } = abilitiesOf(target);
+    if (targetRefusal !== null) return `${named} ${targetRefusal}`;
     const { kind, defaultTtlMs, maxIdleMs, maxEntries, maxBytes } = target.view;
     if (kind === 'none') return `${named} has no view to compare the rows with`;
     if ((defaultTtlMs ?? maxIdleMs ?? maxEntries ?? maxBytes) !== null) return `${named} expires or evicts entries`;

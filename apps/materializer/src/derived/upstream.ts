@@ -1,4 +1,4 @@
-import { viewOffsetOf, type LogTopic } from '#command-log';
+import { abilitiesOf, viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
 import {
   isLasting,
@@ -84,7 +84,7 @@ export class Upstream {
   }
 
   private isBound(topic: string): boolean {
-    return this.parts.log.topics.some(({ name, intake }) => intake !== undefined && name === topic);
+    return abilitiesOf(this.parts.log.topics.find(({ name }) => name === topic)).needsDrain;
   }
 
   private leftMs({ deadlineMs }: Pick<Run, 'deadlineMs'>): number {

@@ -1,5 +1,5 @@
-import { sourceNameOf, TidelineError, pause, ownerOfPartials, viewNameOf, viewVersionOf } from '#kernel';
-import { stableOffsetOf, type LogTopic } from '#command-log';
+import { TidelineError, pause, ownerOfPartials, viewNameOf, viewVersionOf } from '#kernel';
+import { abilitiesOf, stableOffsetOf, type LogTopic } from '#command-log';
 import { StreamDefinition, type ProjectionDefinition } from '#views';
 import type { Subject } from 'rxjs';
 import { canBeginElsewhere } from './other-partitions.js';
@@ -277,9 +277,9 @@ const rejectionOf = (
     topics.find(({ name, external: origin }) => origin && [topic.name, ...stream.writtenTopics].includes(name));
   if (external)
     return `topic ${external.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
-  const followed = topics.find(({ name, intake }) => intake !== undefined && stream?.writtenTopics.includes(name));
+  const followed = topics.find((each) => abilitiesOf(each).targetRefusal && stream?.writtenTopics.includes(each.name));
   if (followed !== undefined)
-    return `its ${followed.name === stream!.target ? 'target' : 'lateTo'} ${followed.name} follows ${sourceNameOf(followed.intake!)} and takes no writes`;
+    return `its ${followed.name === stream!.target ? 'target' : 'lateTo'} ${followed.name} ${abilitiesOf(followed).targetRefusal}`;
   const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
   if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;

@@ -32,7 +32,7 @@ export const INTAKE_MUTANTS = {
     { file: RUN, find: '...writer.appended', replace: '...writer.received' },
   ],
   'read-skips-the-intake': [
-    { file: 'libs/view-reads/src/read-points.js', find: 'topic.intake !== undefined', replace: 'false' },
+    { file: 'libs/view-reads/src/read-points.js', find: 'abilitiesOf(topic).needsDrain', replace: 'false' },
   ],
   'derived-read-skips-the-intake': [
     { file: `${APP}/derived/upstream.js`, find: '(this.isBound(topic) ?', replace: '(false ?' },

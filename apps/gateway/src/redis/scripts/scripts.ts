@@ -1,5 +1,5 @@
 import { LEVEL_OF, TidelineError, partitionOf, pause, retryDelayMs } from '#kernel';
-import type { LogTopic } from '#command-log';
+import { abilitiesOf, type LogTopic } from '#command-log';
 import type { Interpreter, Reply } from '#redis';
 import type { ScriptIdentity } from '#wire';
 import { RedisError, TRY_AGAIN, isTryAgain } from '../errors.js';
@@ -120,7 +120,7 @@ export class Scripts {
     const { level, topics, ownNode } = this.server.services;
     const topic = topics.known(name);
     const isAlone = topics.nodeCount === 1 && topics.leaderOf({ topic: name, partition }).node === ownNode;
-    return !isAlone && level.has(LEVEL_OF.scriptReceipts) && topic !== null && topic.external === undefined;
+    return !isAlone && level.has(LEVEL_OF.scriptReceipts) && topic !== null && abilitiesOf(topic).hasOutcomes;
   }
 
   /** Waits for the split that has stopped a job. @throws (rejects) RedisError `CROSSSLOT` · `TRYAGAIN` if this node knows of none */

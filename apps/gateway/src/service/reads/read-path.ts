@@ -15,7 +15,7 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
-import type { CommandLog, LogTopic, PartitionLeader } from '#command-log';
+import { abilitiesOf, type CommandLog, type LogTopic, type PartitionLeader } from '#command-log';
 import {
   assertHasValue,
   otherKeysOf,
@@ -311,7 +311,7 @@ export class ReadPath {
     }
     const deadlineMs = this.points.deadlineMs(undefined);
     const point = (): Promise<ReadPoint> => this.points.timedPoint(topic, partition, deadlineMs);
-    return known?.intake === undefined ? point() : this.points.drainIntake(topic, deadlineMs).then(point);
+    return abilitiesOf(known).needsDrain ? this.points.drainIntake(topic, deadlineMs).then(point) : point();
   }
 
   /** Runs `copy-entry` for each key, from this byte of its value on. The caller must check the user's rights for each command of the script. */

@@ -8,7 +8,16 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
-import type { CommandLog, FetchResult, LogPage, LogTopic, LogReadOptions, TailChunk, Target } from '#command-log';
+import {
+  abilitiesOf,
+  type CommandLog,
+  type FetchResult,
+  type LogPage,
+  type LogTopic,
+  type LogReadOptions,
+  type TailChunk,
+  type Target,
+} from '#command-log';
 import { READER_HOLD_MS } from '#maps';
 import type { ViewDirectory } from '#view-reads';
 import type { ViewQuery } from '#views';
@@ -100,7 +109,7 @@ export class CompactedReads {
       page = { ...page, logStartOffset: start.earliest };
     }
     const hasCommands =
-      effects && page.recordsEnd === undefined && topic.view.kind === 'map' && topic.external === undefined;
+      effects && page.recordsEnd === undefined && topic.view.kind === 'map' && abilitiesOf(topic).hasOutcomes;
     return hasCommands ? this.withEffects(topic, target, from, page, patience) : page;
   }
 

@@ -1,5 +1,6 @@
 import type { Offset } from '#kernel';
 import {
+  abilitiesOf,
   filterPage,
   filterTail,
   type CommandLog,
@@ -70,7 +71,7 @@ export class OutcomeLog {
   private async filterOf(asked: Target, form: RecordForm, waitMs: number): Promise<OutcomeFilterOptions | null> {
     const { log } = this.parts;
     const topic = await log.topic(asked.topic);
-    if (topic.view.kind === 'none' || topic.external !== undefined) return null;
+    if (topic.view.kind === 'none' || !abilitiesOf(topic).hasOutcomes) return null;
     const target = { topic: asked.topic, partition: asked.partition, id: asked.id ?? topic.id };
     const source = { outcomes: (request: OutcomesRequest) => this.outcomes(target, request, waitMs) };
     return { log, target, source, form };

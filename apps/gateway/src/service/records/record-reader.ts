@@ -1,6 +1,7 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset, isTidelineError, type LogTime, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, decodeRecords, forEachBatch, type LogRecord } from '#wire';
 import {
+  abilitiesOf,
   viewOffsetOf,
   type Barrier,
   type CommandLog,
@@ -204,7 +205,8 @@ export class RecordReader {
     const topic = await this.readable(user, target);
     compacted.announceReader(topic, target);
     // Only a barrier proves that a new leader knows of every open record.
-    const barrier = hasOpen && topic.external === undefined ? await log.barrier(target, { isUntimed: true }) : null;
+    const barrier =
+      hasOpen && abilitiesOf(topic).takesTransactions ? await log.barrier(target, { isUntimed: true }) : null;
     return barrier?.held === undefined ? recordsEnd.withMarkers(user, target) : asOffset(barrier.offset + 1);
   }
 

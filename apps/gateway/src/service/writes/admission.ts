@@ -1,4 +1,4 @@
-import { checkExternalRecord, type LogTopic, type Target } from '#command-log';
+import { abilitiesOf, checkExternalRecord, type LogTopic, type Target } from '#command-log';
 import { hasCompactPolicy } from '#kernel';
 import { mayGrowView } from '#maps';
 import { KeyPlaces, checkPartition, isScattered } from '#view-reads';
@@ -108,7 +108,7 @@ export class Admission {
   /** Returns the check of one record, or null if no rule asks for the records. */
   private rulesOf(topic: LogTopic, partition: number, except: Exception): ((record: RecordInput) => void) | null {
     const { level, hostMemory } = this.parts;
-    if (topic.intake !== undefined && this.needsUnbound(topic.name, except))
+    if (abilitiesOf(topic).writeRefusal !== null && this.needsUnbound(topic.name, except))
       return () => checkUnbound(topic.name, topic.intake);
     const hasOlderNodes = !level.supportsAllFeatures;
     const lacksView = except.view ?? topic.view.kind === 'none';

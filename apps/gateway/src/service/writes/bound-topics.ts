@@ -1,6 +1,6 @@
-import { rejectOnExternalTopic } from '#command-log';
+import { abilitiesOf, rejectOnExternalTopic } from '#command-log';
 import type { AppendOptions, AppendResult, CommandLog, LogTopic, ProducerSessions, Target } from '#command-log';
-import { KAFKA_INTAKE, TidelineError, sourceNameOf } from '#kernel';
+import { KAFKA_INTAKE, TidelineError } from '#kernel';
 import type { ViewQuery } from '#views';
 import { batchSessionHigh, batchSessionLow } from '#wire';
 import type { GatewayLimits } from '../gateway-options.js';
@@ -8,14 +8,9 @@ import type { TopicDirectory } from '../topic-directory.js';
 
 /** Only its intake changes a bound topic. Deletions of records and Kafka's transactions ask this too, since they pass no admission. @throws TidelineError `method-not-allowed` */
 export const checkUnbound = (name: string, intake: string | undefined): void => {
-  if (intake === undefined) return;
-  const rule =
-    intake === KAFKA_INTAKE
-      ? 'is written there. With --kafka-write, nodes pass on plain puts, deletes and appends'
-      : 'takes no writes: write there';
-  throw new TidelineError('method-not-allowed', `topic ${name} follows ${sourceNameOf(intake)} and ${rule}`, {
-    details: { topic: name, intake },
-  });
+  const { writeRefusal } = abilitiesOf({ intake });
+  if (writeRefusal === null) return;
+  throw new TidelineError('method-not-allowed', `topic ${name} ${writeRefusal}`, { details: { topic: name, intake } });
 };
 
 interface ClientLogParts {
