@@ -26,7 +26,7 @@ export type {
 } from '#wire';
 
 export interface TopicDescription extends TopicDescriptionMessage {
-  /** The id of an external topic. The id of the cluster's own topics is made from their first group. */
+  /** The id of an external topic. The id of the cluster's own topics is made from their first group. REST's answers have the field under this name. */
   readonly sharedId?: string;
 }
 
