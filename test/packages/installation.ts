@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { SHORT_LIVED_COMPILER } from '../support/short-life-flags.js';
 
 /** The folders of this Node binary and of those that TIDELINE_TEST_NODES lists, as PATH does. */
 export const NODE_FOLDERS = [
@@ -24,6 +25,10 @@ export const run = (
     (error: Error & { stdout: string; stderr: string }) =>
       Promise.reject(Object.assign(new Error(error.message + error.stdout), { stderr: error.stderr })),
   );
+
+/** Runs a program of Node that spends its time in TypeScript's compiler. */
+export const runCompiler = (args: readonly string[], cwd?: string): Promise<unknown> =>
+  run(process.execPath, [...SHORT_LIVED_COMPILER, ...args], { cwd });
 
 /** Returns the folder of an installed package, as Node resolves it from another folder. */
 const folderOf = (name: string, from: string): string | null => {
@@ -66,9 +71,7 @@ export const compile = async (project: string, ...filesAndFlags: string[]): Prom
     '--skipDefaultLibCheck',
   ];
   const types = ['--types', 'node', '--typeRoots', resolve('node_modules/@types')];
-  await run('node', [resolve('node_modules/typescript/bin/tsc'), ...options, ...types, ...filesAndFlags], {
-    cwd: project,
-  });
+  await runCompiler([resolve('node_modules/typescript/bin/tsc'), ...options, ...types, ...filesAndFlags], project);
 };
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
@@ -84,7 +87,7 @@ export class Installations {
   }
 
   async pack(): Promise<void> {
-    await run('node', ['apps/package/build/client-package.mjs', this.folder]);
+    await runCompiler(['apps/package/build/client-package.mjs', this.folder]);
   }
 
   /** Returns the folder of a project of ES modules that has these packages, but not their dependencies. */

@@ -11,7 +11,15 @@ import { hasPostgres, startPostgres } from '../support/postgres-server.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { startNodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
-import { Installations, NODE_FOLDERS, compile, envWithNode, installFromHere, run } from './installation.js';
+import {
+  Installations,
+  NODE_FOLDERS,
+  compile,
+  envWithNode,
+  installFromHere,
+  run,
+  runCompiler,
+} from './installation.js';
 import { describeNestVersions } from './nest-versions.js';
 import { PACKED_FILES, filesIn } from './packed-files.js';
 import { snippetsOf } from './page-steps.js';
@@ -56,7 +64,7 @@ describe('the npm packages, installed outside the repository,', () => {
 
   test('pass the checks of arethetypeswrong and publint', async () => {
     for (const file of installations.tarballs) {
-      await run('node', ['node_modules/@arethetypeswrong/cli/dist/index.js', file]);
+      await runCompiler(['node_modules/@arethetypeswrong/cli/dist/index.js', file]);
       const lint = await run('node', ['node_modules/publint/src/cli.js', file]);
       expect(lint.stdout).toContain('All good!');
     }

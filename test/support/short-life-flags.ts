@@ -1,8 +1,22 @@
 /**
+ * With this flag, V8 optimizes a function only after fifteen times the usual work, since most functions of a short-lived process never repay
+ * the compiler. Later versions of Node refuse the flag.
+ */
+const LATE_OPTIMIZATION: readonly string[] = process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : [];
+
+/**
  * Node's flags for a server that lives as long as a test. It ends before inlining repays the compiler's work, and the collector's threads
  * would only compete with the other servers. The chaos runs, the benchmarks and `processes/command` keep production's flags.
  */
-export const SHORT_LIVED_NODE = ['--no-turbo-inlining', '--single-threaded-gc'];
+export const SHORT_LIVED_NODE = ['--no-turbo-inlining', '--single-threaded-gc', ...LATE_OPTIMIZATION];
+
+/** Node's flags for a compiler. It keeps most of what it allocates, so early collections would free little. */
+export const SHORT_LIVED_COMPILER: readonly string[] = [
+  ...SHORT_LIVED_NODE,
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=512',
+];
 
 /** Java's options under which a process that lives for a minute takes much less CPU time. They are not for benchmarks. */
 export const SHORT_LIVED_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
