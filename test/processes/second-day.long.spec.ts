@@ -212,6 +212,10 @@ const startRelease = async (version: string, folder: string, views = '', ...opti
   return nodes;
 };
 
+/** A load pauses between its rounds, except while a node stops, so that requests are in flight when that node hands its work over. */
+const pace = (nodes: readonly LaunchedProcess[]): Promise<void> =>
+  pause(nodes.some(({ child }) => child!.killed) ? 0 : ROUND_MS);
+
 /** Follows the manual's rolling upgrade, and fails if a write or a read of a projection is refused or wrong meanwhile. */
 const upgradeWhileCounting: typeof upgrade = async (nodes, beforeStop) => {
   const client = await connect(...nodes);
@@ -220,6 +224,7 @@ const upgradeWhileCounting: typeof upgrade = async (nodes, beforeStop) => {
     async (count) => {
       await client.set('beats', 'k', '1');
       expect(await client.view('writes').get('k')).toBe(count);
+      await pace(nodes);
     },
   );
   expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
@@ -259,7 +264,7 @@ const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
       await expect(found()).rejects.toMatchObject({ code: 'unsupported-version', outcome: 'rejected' });
       let [transfers, isUpgrading] = [0, true];
       const loads = clients.map(async (client) => {
-        for (; isUpgrading; transfers++) await transfer(client, 'ann', 'bob');
+        for (; isUpgrading; transfers++) await transfer(client, 'ann', 'bob').then(() => pace(nodes));
       });
       await Promise.all([...loads, upgradeWhileCounting(nodes).finally(() => (isUpgrading = false))]);
       expect((await statusOf(nodes[0])).problems).toEqual([]);
