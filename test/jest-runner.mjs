@@ -7,8 +7,9 @@ const STARTS_BY_KIND = {
   alone: ['test/chaos/life/'],
   // Each of these starts up to seven servers, so more of them than cores would starve each other.
   clusters: ['test/chaos/', 'test/processes/', 'test/bench/', 'test/e2e/kafka-topics/round-trip/'],
-  // These mostly compute on one core, and have no deadline that a cluster beside them could make them miss.
-  computing: ['test/packages/', 'test/sim/'],
+  // These mostly compute on one core, and have no deadline that a cluster beside them could make them miss. In a run of
+  // PostgreSQL's specs alone, the migrations take longest, and would otherwise end it beside an idle core.
+  computing: ['test/packages/', 'test/sim/', 'test/e2e/postgres/migrations.'],
   others: [''],
 };
 
