@@ -9,7 +9,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { CappedNode } from './capped-node.js';
 import { times } from './greedy-clients.js';
 
-const ROUNDS = 600;
+const ROUNDS = 1000;
 /** The first rounds fill caches and compile code. */
 const WARM_ROUNDS = 200;
 const AT_ONCE = 10;
@@ -71,7 +71,7 @@ const CACHED = /^(Object|Array|Buffer|ArrayBuffer|Float32Array)$/;
     }
   };
 
-  test('leaves nothing in memory, in open files, on disk or in an answer after hundreds of rounds', async () => {
+  test('leaves nothing in memory, in open files, on disk or in an answer after a thousand rounds', async () => {
     await rounds(0, WARM_ROUNDS);
     const before = { objects: await node.liveObjects(), files: node.openFiles };
     await rounds(WARM_ROUNDS, ROUNDS);
