@@ -26,7 +26,7 @@ export const headersWithout = (
   headers: readonly RecordHeader[],
   isUnwanted: (header: { readonly name: string }) => boolean,
 ): RecordHeader[] => {
-  const isKept = (header: NullableHeader): boolean => !isUnwanted(header);
+  const isKept = (header: { readonly name: string }): boolean => !isUnwanted(header);
   if (headers.every(isKept) || !headers.some(({ name }) => name === NULLS_HEADER)) return headers.filter(isKept);
   return [
     ...storedHeaders(nullableHeaders(headers).filter(isKept)),

@@ -25,6 +25,7 @@ interface Past {
   /** The last outage. Events go by their timestamps until its end, and throughout the history. */
   readonly outage: {
     readonly from: number;
+    readonly backAt: number;
     readonly until: number;
     readonly untilMax: number;
     readonly isHandover: boolean;
@@ -37,7 +38,7 @@ interface Past {
   readonly sent: number;
 }
 
-const NO_OUTAGE = { from: Infinity, until: 0, untilMax: 0, isHandover: false };
+const NO_OUTAGE = { from: Infinity, backAt: 0, until: 0, untilMax: 0, isHandover: false };
 const NO_PAST: Past = {
   offset: 0,
   logTime: 0,
@@ -53,15 +54,19 @@ const outageAt = ({ outage: last, logTime: before }: Past, batch: Buffer, logTim
   const record = before === 0 ? null : outageIn(batch);
   if (record === null) return last;
   const aheadMs = record.lastedMs > 0 ? 0 : Math.min(Math.max(0, logTime - batchCreateTime(batch)), 1000);
-  const [from, backAt] = [record.lastedMs > 0 ? logTime - record.lastedMs : before, logTime - aheadMs];
-  const isHandover = record.retryMs === RETRY_MS_AFTER.handover;
+  const [isHandover, backAt] = [record.retryMs === RETRY_MS_AFTER.handover, logTime - aheadMs];
+  const from =
+    record.lastedMs > 0 ? logTime - record.lastedMs : Math.max(before, isHandover ? backAt - PUNCTUAL_MS : 0);
   const until = backAt + Math.max(record.retryMs, 2 * aheadMs);
-  const open = last.until > before && last.until >= from ? last : NO_OUTAGE;
+  const overlaps = last.until > before && last.until >= from;
+  const isEndless = overlaps && from - last.backAt > CATCH_UP_MS_MAX;
+  const [open, ownBackAt] = [overlaps && !isEndless ? last : NO_OUTAGE, isHandover ? from : backAt];
   return {
-    from: Math.min(from, open.from),
+    from: Math.min(isEndless ? from - OLD_MS : from, open.from),
+    backAt: open === NO_OUTAGE || ownBackAt - from > OLD_MS ? ownBackAt : open.backAt,
     until: Math.max(until, open.until),
     untilMax: Math.max(until + (isHandover ? 0 : Math.min(Math.max(0, backAt - from), CATCH_UP_MS_MAX)), open.untilMax),
-    isHandover: isHandover && (open.until <= backAt || open.isHandover),
+    isHandover: isHandover && (last.until <= Math.max(before, backAt) || last.isHandover),
   };
 };
 

@@ -319,6 +319,9 @@ export class Timekeeper implements StreamTime {
     // A history must end once its events are recent, however far off the first timer is.
     if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0)
       return Math.max(nextDue, Math.min(waiting.latestUpTo(Infinity), reachable));
+    // After a crash, all the time since a log's last batch counts as the outage. So the logs get one now and then while a delay runs.
+    const isIdle = hosted.estimatedTime - clock.logTime > Math.max(SLEEP_MS_MAX, behindMs / 10);
+    if (isIdle && dueMs <= behindMs && clock.time < reachable) return reachable;
     const atMs = host.clock.monotonicMs() + Math.min(dueMs, SLEEP_MS_MAX);
     if (atMs < (this.wake?.atMs ?? Infinity)) {
       this.wake?.cancel();

@@ -221,22 +221,27 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     const stored = partOf(state, { endsFrom: at - gapMs + 1, beginsBy: at + gapMs - 1, closesBy: nextClock - afterMs });
     const { open } = stored;
     const hasOverdue = context.hasOwnTime && open.length > 0 && open[0].end + afterMs <= clock;
+    const isMisplaced = context.lateness?.isMisplaced === true;
     // Most events only prolong their key's one session.
-    if (open.length === 1 && at >= open[0].end && at < open[0].end + gapMs && at + afterMs > clock) {
+    if (!isMisplaced && open.length === 1 && at >= open[0].end && at < open[0].end + gapMs && at + afterMs > clock) {
       summaries.add(open[0], summaries.of(value, event));
       open[0].end = at;
       return closeUntil(nextClock, withClock(stored, clock), event, context);
     }
     const isNear = (start: number, end: number): boolean => at > start - gapMs && at < end + gapMs;
     const near = open.filter(({ start, end }) => isNear(start, end));
-    // A key without a state knows its earlier sessions only as far as they are remembered.
-    const knownFrom = Math.min(context.now, context.remembersFrom) - context.delays.maxMs;
-    if (near.length === 0 && at + afterMs <= (clock || knownFrom)) event.late();
-    // Only an event that is older than the grace and than the open sessions can belong to a session that has been sent.
-    if (at + graceMs < Math.max(clock, context.now) && at < (open[0]?.start ?? Infinity)) {
+    const { now, delays, remembersFrom, lateness } = context;
+    // The session before this event may have been sent too long ago to be remembered.
+    const mayBeForgotten =
+      lateness === null
+        ? clock === 0 && at + afterMs <= now - delays.maxMs
+        : at - gapMs + afterMs < remembersFrom - delays.maxMs;
+    if (near.length === 0 && (mayBeForgotten || (clock !== 0 && at + afterMs <= clock))) event.late();
+    // Only an event that is older than the grace can belong to a session that has been sent.
+    if (at + graceMs < Math.max(clock, now) && (isMisplaced || at < (open[0]?.start ?? Infinity))) {
       const remembered = context.sentSessions();
       const sent = remembered.filter(([start, end]) => isNear(start, end));
-      const isBeforeAll = context.lateness !== null && remembered.length === SESSIONS_MAX && at < remembered[0][0];
+      const isBeforeAll = lateness !== null && remembered.length === SESSIONS_MAX && at < remembered[0][0];
       if (sent.length > 0 || isBeforeAll) event.late();
       if (sent.some(([start, end]) => at >= start && at <= end)) return undefined;
     }
@@ -281,8 +286,12 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
     const starts = windowsOf(paneOf(at, shape), shape);
     const summary = summaries.of(value, event);
     const inTime = starts.filter((start) => start + sizeMs - 1 > closedOf(spans));
-    // A key without a state may have forgotten that it has sent this window.
-    const mayBeForgotten = stored.clock === 0 && at + sizeMs + graceMs + keepMs <= context.now - context.delays.maxMs;
+    // The key may have forgotten that it has sent a window which this event opens.
+    const forgottenBy = context.now - context.delays.maxMs - sizeMs - graceMs - keepMs;
+    const mayBeForgotten =
+      context.lateness === null
+        ? stored.clock === 0 && at <= forgottenBy
+        : inTime.some((start) => start <= forgottenBy && !open.some((window) => window.start === start));
     if (inTime.length < starts.length || mayBeForgotten) event.late();
     if (inTime.length === 0) return undefined;
     for (const start of inTime) {

@@ -1,6 +1,6 @@
 import type { Delays } from '#wire';
 import type { RuleNote } from './clock-note.js';
-import { PUNCTUAL_MS } from './partition-time.js';
+import { OLD_MS, PUNCTUAL_MS } from './partition-time.js';
 
 /** How the stream time at which an event is applied differs from the event's own time. Each kind of fold judges by it whether the event is late. */
 export interface Lateness {
@@ -26,8 +26,14 @@ interface Applied {
   readonly keepsOrder: boolean;
 }
 
-/** With `delayMs`, an event in time is applied exactly at its timestamp. Without it, the event is applied when it comes. */
-export const toleranceMsOf = ({ settings }: RuleNote): number => (settings.isExact ? 0 : PUNCTUAL_MS);
+/**
+ * With `delayMs`, an event in time is applied exactly at its timestamp. Without it, the event is applied when it comes. That still happens
+ * to prompt events while a release that declares `delayMs` takes effect, and must not make them late.
+ */
+export const toleranceMsOf = (
+  { settings }: RuleNote,
+  { timestamp, logTime }: Pick<Applied, 'timestamp' | 'logTime'>,
+): number => (settings.isExact && logTime - timestamp > PUNCTUAL_MS / 2 ? 0 : PUNCTUAL_MS);
 
 export const latenessOf = (
   event: Applied,
@@ -35,10 +41,10 @@ export const latenessOf = (
   { now, delays }: { readonly now: number; readonly delays: Delays },
 ): Lateness => {
   const { settings, passed } = rule;
-  const [{ timestamp, logTime, sendTime, keepsOrder }, toleranceMs] = [event, toleranceMsOf(rule)];
+  const [{ timestamp, logTime, sendTime, keepsOrder }, toleranceMs] = [event, toleranceMsOf(rule, event)];
   const behindMs = now - (settings.isRestamped ? sendTime : timestamp + delays.maxMs);
   // In a history, an event that is ahead of its neighbours is applied at their time.
-  const aheadMs = settings.isRestamped || timestamp > logTime ? 0 : timestamp - now;
+  const aheadMs = settings.isRestamped || timestamp > logTime - OLD_MS ? 0 : timestamp - now;
   const excessMs = Math.max(0, behindMs, aheadMs);
   const isOutOfOrder = !keepsOrder && Math.max(aheadMs, passed - timestamp) > toleranceMs;
   return { excessMs, toleranceMs, isMisplaced: excessMs > toleranceMs, isOutOfOrder, passed };

@@ -20,7 +20,9 @@ const append = (time: PartitionTime, at: number, timestamp: number, keepsOrder =
 describe('a live partition', () => {
   test('gives an event within delayMs its timestamp, and a later one the watermark', () => {
     const time = liveAtNow(5000);
-    expect([-100, -5000, 200, -5001].map((timestamp) => append(time, 0, timestamp))).toEqual([-100, -5000, 200, -5000]);
+    expect([-100, -5000, 9000, -5001].map((timestamp) => append(time, 0, timestamp))).toEqual([
+      -100, -5000, 9000, -5000,
+    ]);
   });
 
   test('does not count the time of outages against delayMs', () => {
@@ -29,6 +31,12 @@ describe('a live partition', () => {
     time.meetOutage(outage(12_000, 19_000, 20_000));
     const watermarks = [9000, 11_000, 19_000, 22_999, 23_000, 24_999, 25_000].map((ms) => watermarkAt(time, ms));
     expect([watermarks, time.heldUntil]).toEqual([[-5000, -4000, -3000, -1, 10_000, 11_999, 20_000], 0]);
+  });
+
+  test('moves on although it stalls again and again', () => {
+    const time = liveAtNow(0);
+    for (let ms = 0; ms < 10 * MINUTE; ms += 1500) time.meetOutage(outage(ms, ms + 750, ms + 1750));
+    expect(watermarkAt(time, 10 * MINUTE)).toBeGreaterThan(9 * MINUTE);
   });
 
   test('keeps few outages, and forgets no unhealthy time for that', () => {
@@ -75,7 +83,9 @@ describe.each([0, 20 * SECOND])('in a history with a delayMs of %d', (delayMs) =
     ['of 1970, in the second event', 1, [5], 100],
     ['of next year', 30, [NOW + 365 * DAY], 1],
     ['ahead in five events of one device', 30, [1, 2, 3, 4, 5].map((i) => NOW - DAY + i), 100],
-    ['ahead, in a batch of its own', 30, [sorted[30] + 50 * MINUTE], 1],
+    ['ahead, and last but one in its batch', 28, [sorted[28] + 50 * MINUTE], 30],
+    ['seven seconds behind', 30, [sorted[30] - 7 * SECOND], 100],
+    ['ahead, in a batch of its own', 5, [sorted[30] + 50 * MINUTE], 1],
   ])('a timestamp %s moves no other event', (_, at, wrong, batchSize) => {
     expect(timesOf(sorted.toSpliced(at, 0, ...wrong), batchSize).toSpliced(at, wrong.length)).toEqual(sorted);
   });

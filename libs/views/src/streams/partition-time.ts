@@ -13,10 +13,14 @@ const OUTAGES_MAX = 16;
 const CATCH_UP_MS_MAX = 30_000;
 /** An event without later neighbours is doubted if it is this many times further from its predecessor than recent events were. */
 const STEP_FACTOR = 10;
+/** That needs this many earlier events. */
+const STEPS_MIN = 4;
 
 /** A time in which producers could not append. It includes the time for their next attempt. */
 interface Outage {
   readonly from: number;
+  /** When the partition first took writes again. */
+  readonly backAt: number;
   readonly until: number;
   readonly untilMax: number;
 }
@@ -32,9 +36,11 @@ export interface PartitionTimeState {
   latest: number;
   /** The outages that the watermark has not passed, the oldest first. */
   outages: readonly Outage[];
-  /** How many events have moved the present, up to NEIGHBOURS, and about the greatest of their recent steps. */
+  /** How many events have moved the present, up to STEPS_MIN, and about the greatest of their recent steps. */
   steps: number;
   stepMs: number;
+  /** The timestamp of the last event if it was doubted, and otherwise 0. */
+  doubted: number;
   /** Whether the last event was old. */
   isOld: boolean;
 }
@@ -54,6 +60,7 @@ export const timeStateAt = (time: number): PartitionTimeState => ({
   outages: [],
   steps: 0,
   stepMs: 0,
+  doubted: 0,
   isOld: false,
 });
 
@@ -105,17 +112,15 @@ export class PartitionTime {
   }
 
   /** Notes that the partition took no writes between `from` and `backAt`, and that producers try again by `until`. */
-  meetOutage({
-    from,
-    backAt,
-    until,
-  }: {
-    readonly from: number;
-    readonly backAt: number;
-    readonly until: number;
-  }): void {
+  meetOutage({ from, backAt, until }: Omit<Outage, 'untilMax'>): void {
     const outages = [...this.state.outages];
-    let added = { from, until, untilMax: until + Math.min(Math.max(0, backAt - from), CATCH_UP_MS_MAX) };
+    let added = { from, backAt, until, untilMax: until + Math.min(Math.max(0, backAt - from), CATCH_UP_MS_MAX) };
+    const last = outages.at(-1);
+    // A partition that keeps stalling takes writes in between, so its time must not stand still for ever.
+    if (last !== undefined && last.until >= from && from - last.backAt > CATCH_UP_MS_MAX) {
+      outages[outages.length - 1] = { ...last, until: last.backAt };
+      added.from -= OLD_MS;
+    }
     while (outages.length > 0 && outages.at(-1)!.until >= added.from) added = merged(outages.pop()!, added);
     if (outages.push(added) > OUTAGES_MAX) outages.splice(0, 2, merged(outages[0], outages[1]));
     this.state.outages = outages;
@@ -128,13 +133,15 @@ export class PartitionTime {
     // A wrong clock cannot tell the time, and so must not end an import.
     const isWrong = timestamp < 0 || timestamp > appendedBy + AHEAD_MS_MAX;
     if (!isWrong) state.isOld = appendedBy - timestamp > delayMs + OLD_MS;
-    let own = isWrong ? (state.isOld ? state.present : appendedBy) : Math.min(timestamp, appendedBy + delayMs);
+    let own = isWrong ? (state.isOld ? state.present : appendedBy) : timestamp;
+    if (delayMs === 0) own = Math.min(own, appendedBy);
+    if (state.doubted > 0 && own >= state.doubted - this.toleranceMs) this.stepTo(Math.min(state.doubted, appendedBy));
+    state.doubted = 0;
     if (own - state.present > this.toleranceMs && !this.isOfOutage(own)) {
       const ofNeighbours = this.timeOfNeighbours(own, timestamps, at);
-      const isLoneLeap = at === timestamps.length - 1 && !keepsOrder && this.isLeap(own);
-      // The event waits for its own time, and does not take the other keys there.
-      if (isLoneLeap) this.noteStep(own);
-      if (isLoneLeap || (ofNeighbours !== null && delayMs > 0)) return own;
+      // Until the next event confirms it, such an event waits for its own time, and does not take the other keys there.
+      if (at >= timestamps.length - 2 && !keepsOrder && this.isLeap(own)) return (state.doubted = own);
+      if (ofNeighbours !== null && delayMs > 0) return own;
       own = ofNeighbours ?? own;
     }
     if (state.outages.length > 0) this.awaitBacklog(own, appendedBy);
@@ -142,10 +149,7 @@ export class PartitionTime {
     const slackMs = delayMs > 0 ? 0 : keepsOrder ? Infinity : PUNCTUAL_MS;
     const time = Math.max(state.watermark, own, Math.min(state.latest, own + slackMs));
     state.latest = Math.max(state.latest, time);
-    const reached = Math.min(own, appendedBy);
-    if (reached <= state.present) return time;
-    this.noteStep(reached);
-    this.passPresent(reached);
+    this.stepTo(Math.min(own, appendedBy));
     return time;
   }
 
@@ -153,17 +157,19 @@ export class PartitionTime {
     return this.delayMs || PUNCTUAL_MS;
   }
 
-  /** Returns the earliest timestamp of the later events if this time would make the next one late, or a third of them. Otherwise null. */
+  /** Returns the earliest timestamp of the later events if they show that this time is ahead, and otherwise null. */
   private timeOfNeighbours(own: number, timestamps: readonly number[], at: number): number | null {
     const end = Math.min(timestamps.length, at + 1 + NEIGHBOURS);
-    let [earliest, votes] = [own, 0];
+    let [earliest, count, hasNext] = [own, 0, false];
     for (let i = at + 1; i < end; i++) {
       if (timestamps[i] < this.state.watermark || timestamps[i] >= own - this.toleranceMs) continue;
       earliest = Math.min(earliest, timestamps[i]);
-      // Before the first event, the next one is as likely to be the wrong one.
-      votes += i === at + 1 && this.state.present > 0 ? NEIGHBOURS : 1;
+      hasNext ||= i === at + 1;
+      count++;
     }
-    return votes > 1 && 3 * votes >= end - at - 1 ? earliest : null;
+    // One earlier event is as likely to be the wrong one. With `delayMs` that does not matter, since each gets its own time.
+    const isAhead = this.delayMs > 0 ? count > 0 : count > 1 && (hasNext || 3 * count >= end - at - 1);
+    return isAhead ? earliest : null;
   }
 
   /** The events of an outage come in any order, so one that is ahead of the others has no wrong clock. */
@@ -174,13 +180,15 @@ export class PartitionTime {
 
   private isLeap(time: number): boolean {
     const { steps, stepMs, present } = this.state;
-    return steps === NEIGHBOURS && time - present > STEP_FACTOR * Math.max(stepMs, this.toleranceMs);
+    return this.delayMs > 0 || (steps === STEPS_MIN && time - present > STEP_FACTOR * Math.max(stepMs, PUNCTUAL_MS));
   }
 
-  private noteStep(time: number): void {
+  private stepTo(time: number): void {
     const { state } = this;
+    if (time <= state.present) return;
     if (state.steps > 0) state.stepMs = Math.max(time - state.present, Math.floor(0.9 * state.stepMs));
-    state.steps = Math.min(state.steps + 1, NEIGHBOURS);
+    state.steps = Math.min(state.steps + 1, STEPS_MIN);
+    this.passPresent(time);
   }
 
   /** A delayed event of the last outage shows that its producer is still catching up. */
@@ -209,8 +217,10 @@ export class PartitionTime {
   }
 }
 
+/** `other` is the later outage. If it was long, the partition is back only at its end. */
 const merged = (one: Outage, other: Outage): Outage => ({
   from: Math.min(one.from, other.from),
+  backAt: other.backAt - other.from > OLD_MS ? other.backAt : one.backAt,
   until: Math.max(one.until, other.until),
   untilMax: Math.max(one.untilMax, other.untilMax),
 });

@@ -305,7 +305,8 @@ export class StreamClock {
     const backAt = logTime - aheadMs;
     const isHandover = retryMs <= RETRY_MS_AFTER.handover;
     rule.resumesAt = isHandover && (time.heldUntil <= backAt || rule.resumesAt !== null) ? backAt + retryMs : null;
-    const from = lastedMs > 0 ? logTime - lastedMs : time.state.clock;
+    // The old leader of a handover has worked until a moment ago, however long the log was idle.
+    const from = lastedMs > 0 ? logTime - lastedMs : Math.max(time.state.clock, isHandover ? backAt - PUNCTUAL_MS : 0);
     time.meetOutage({ from, backAt: isHandover ? from : backAt, until: backAt + Math.max(retryMs, 2 * aheadMs) });
   }
 

@@ -159,7 +159,7 @@ export class StreamProjection extends Projection implements FoldTime {
   }
 
   get remembersFrom(): number {
-    return Math.max(this.note.remembersFrom ?? Infinity, this.now - SESSIONS_KEPT_MS);
+    return Math.max(this.note.remembersFrom ?? 0, this.now - SESSIONS_KEPT_MS);
   }
 
   sentSessions(key: Buffer): readonly Extent[] {
@@ -366,7 +366,7 @@ export class StreamProjection extends Projection implements FoldTime {
     if (rule === null || isReplayed || !rule.settings.reachesState) return event;
     const { timestamp, logTime } = event;
     const sendTime = this.releasedTime ?? this.passage.sendTimes?.[cursor.index] ?? this.now;
-    if ((cursor.attributes & RecordAttribute.Timestamp) === 0 && sendTime - timestamp > toleranceMsOf(rule))
+    if ((cursor.attributes & RecordAttribute.Timestamp) === 0 && sendTime - timestamp > toleranceMsOf(rule, event))
       return { ...event, timestamp: sendTime };
     if (!this.definition.isStateless)
       this.lateness = latenessOf(

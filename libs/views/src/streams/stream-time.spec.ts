@@ -129,6 +129,30 @@ describe.each([
     expect(run(chain, NOW, after(MINUTE), NOW + MINUTE, NOW + 1).note.lateEvents).toBe(1);
   });
 
+  test.each<[string, Events<unknown>, Parameters<typeof run>[1][], number]>([
+    [
+      'a daily window that is forgotten',
+      source.finalWindows({ sizeMs: DAY }, n),
+      [after(26 * HOUR), NOW + 23 * HOUR],
+      1,
+    ],
+    [
+      'each of two forgotten windows',
+      source.finalWindows({ sizeMs: MINUTE }, n),
+      [after(3 * HOUR), NOW, NOW + MINUTE],
+      2,
+    ],
+    ['a session that is forgotten', source.sessions(30 * MINUTE, n), [after(100 * MINUTE), NOW + 20 * MINUTE], 1],
+    [
+      'the gap before a sent session',
+      source.sessions(MINUTE, n),
+      [after(5 * MINUTE), NOW - 90 * SECOND, NOW - 40 * SECOND],
+      1,
+    ],
+  ])('an event for %s is late', (_name, chain, steps, late) => {
+    expect(run(chain, NOW, ...steps).note.lateEvents).toBe(late);
+  });
+
   test('a delayed repeat is dropped, and is not late', () => {
     expect(run(source.deduplicate(HOUR), NOW, after(MINUTE), NOW)).toMatchObject({
       values: [{ at: NOW }],

@@ -15,8 +15,9 @@ export const INTAKE_MUTANTS = {
     {
       file: TARGET,
       find: 'this.noteMove(partition, await writer.append(records, to ?? writer.bookmark));',
+      // A leader on the same node refuses at once, so without a pause no simulated time would pass.
       replace:
-        'while (!await writer.read() || !await writer.append(records, to ?? writer.bookmark)); this.noteMove(partition, true);',
+        'while (!await writer.read() || !await writer.append(records, to ?? writer.bookmark)) await pause(this.parts.scheduler, POLL_MS); this.noteMove(partition, true);',
     },
   ],
   'changes-are-appended-again': [

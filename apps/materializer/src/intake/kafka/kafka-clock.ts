@@ -34,6 +34,8 @@ export class KafkaClock {
   /** All records with an earlier send time are appended. */
   before = 0;
   private answeredAt: number;
+  /** About how long Kafka's last answers have taken. */
+  private usualMs = 0;
   /** The oldest and the newest answer whose end each partition has not reached. */
   private readonly pending = new Map<Lane, Ends[]>();
   /** The present of the partitions that are at their ends, while the topic is a history. */
@@ -62,11 +64,13 @@ export class KafkaClock {
   /** Takes Kafka's answer. Returns whether it shows something that a later run must know. */
   meet(answer: Ends, { tookMs, hasFailed }: { readonly tookMs: number; readonly hasFailed: boolean }): boolean {
     const [from, backAt] = [this.answeredAt, this.clock.wallMs()];
+    // A Kafka that is always slow, as under a quota, has no outage.
+    const isSlow = tookMs > PUNCTUAL_MS + this.usualMs;
+    if (!hasFailed) this.usualMs = (this.usualMs + tookMs) / 2;
     let hasNews = false;
     for (const lane of this.run.lanes) {
       const { term } = (lane.end = answer.ends[lane.partition]);
       const hasBroken = hasFailed || term !== (lane.progress.leaderTerm ?? term);
-      const isSlow = tookMs > PUNCTUAL_MS;
       const wasDown = hasBroken && (isSlow || backAt - from > WATCHED_MS);
       // Producers double their pauses, so they stay away for longer the longer Kafka did.
       const retryMs = Math.min(
