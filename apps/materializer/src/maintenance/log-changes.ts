@@ -20,6 +20,9 @@ export const followLogChanges = (start: PartitionStart): void => {
     partition.diverged
       .pipe(first())
       .subscribe((offset) => wrongAfter(offset, 'other hosts left out rejected writes only from a later offset on'));
+    partition.cutBack.subscribe((offset) =>
+      wrongAfter(offset, `the records after offset ${offset} were lost with their region`),
+    );
     partition.origin?.diverged.subscribe((offset) =>
       wrongAfter(offset, `Kafka has lost the records after offset ${offset}`),
     );

@@ -115,6 +115,7 @@ export class HostedPartition implements LogReader {
   /** Emits the view's offset after each turn of applying. Completes when the partition is closed. */
   readonly applied = new Subject<Offset>();
   readonly trimmed = new Subject<void>();
+  readonly cutBack = new Subject<Offset>();
   /** Emits when the indexes of `by` have room again after a halt. */
   readonly indexesResumed = new Subject<void>();
   /** Emits the last good offset if a projection finds that it has applied other records than the other hosts. */

@@ -9,6 +9,7 @@ import {
 } from '#kernel';
 import type { CommandLog, TailChunk, Target } from '#command-log';
 import { WholeTransactions, batchIsContinued, batchIsControl, batchLength, BATCH_HEADER_BYTES } from '#wire';
+import { ControlKind, batchControlKind, batchFirstOffset } from '#wire';
 import { BehaviorSubject, Observable, defer, map, repeat, retry, tap, type Observer } from 'rxjs';
 import { after } from './scheduled.js';
 
@@ -138,6 +139,8 @@ export interface LogReader {
   readonly waiters: { readonly size: number };
   /** Notified when the log no longer has the next offset. The tail is retried regardless. */
   readonly trimmed: Observer<void>;
+  /** Gets the last offset that is left if the recovery from a lost region has dropped records which the view has read. */
+  readonly cutBack?: Observer<Offset>;
   /** Default: `LOG_CREDIT_BYTES`. */
   readonly creditBytes?: number;
   /** Stands between the log and a view that does not apply every record. */
@@ -151,7 +154,7 @@ export interface LogReader {
  * saves a linearizable read one turn of the event loop. Larger ones share the turn budget with the host's other work.
  */
 export const applyLog = (
-  { target, applier, backlog, waiters, trimmed, input, creditBytes = LOG_CREDIT_BYTES }: LogReader,
+  { target, applier, backlog, waiters, trimmed, cutBack, input, creditBytes = LOG_CREDIT_BYTES }: LogReader,
   {
     log,
     share,
@@ -162,9 +165,15 @@ export const applyLog = (
   const chunks = defer(() => {
     backlog.clear();
     const transactions = new WholeTransactions();
-    const whole = log
-      .tail(target, asOffset(applier.offset + 1), { creditBytes })
-      .pipe(map((chunk) => withBatches(chunk, transactions.take(chunk.batches))));
+    let nextOffset = 0;
+    const checkOverlap = (chunk: TailChunk): void => {
+      if (beginsRevivalBefore(chunk.batches, nextOffset)) cutBack?.next(asOffset(batchFirstOffset(chunk.batches) - 1));
+      if (chunk.batches.length > 0) ({ nextOffset } = chunk);
+    };
+    const whole = log.tail(target, asOffset(applier.offset + 1), { creditBytes }).pipe(
+      tap(checkOverlap),
+      map((chunk) => withBatches(chunk, transactions.take(chunk.batches))),
+    );
     return input?.filter(whole) ?? whole;
   }).pipe(
     tap({ error: (error) => toTidelineError(error).code === 'offset-out-of-range' && trimmed.next() }),
@@ -202,6 +211,16 @@ export const applyLog = (
     return () => backlog.clear();
   });
 };
+
+/**
+ * A revived log goes on with a configuration that takes many offsets. A tail gets it for offsets that it has had already if it was reading
+ * from a replica of the lost region, and that one was ahead of the survivors.
+ */
+const beginsRevivalBefore = (batches: Buffer, offset: number): boolean =>
+  batches.length > 0 &&
+  batchIsControl(batches) &&
+  batchControlKind(batches) === ControlKind.Configuration &&
+  batchFirstOffset(batches) < offset;
 
 const hasRecords = (batches: Buffer): boolean => {
   for (let at = 0; at < batches.length; at += batchLength(batches, at)) if (!batchIsControl(batches, at)) return true;
