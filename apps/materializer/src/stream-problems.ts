@@ -14,7 +14,7 @@ const LATE_TO = 'give to() the option lateTo in a new version';
 const lateAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
   if (lateDelay === undefined) {
     const hasGrace = form?.shape !== 'fold' && form?.shape !== 'deduplicate';
-    return `No delay of their records was measured. ${hasGrace ? 'A greater graceMs keeps results open for longer. ' : ''}To set late events aside, ${LATE_TO}`;
+    return `No delay of their records was measured. ${hasGrace ? "A greater graceMs keeps results open for longer. delayMs covers a time of the option at only if it is also the record's timestamp. " : ''}To set late events aside, ${LATE_TO}`;
   }
   const { measuredMs, coveringMs, topics } = lateDelay;
   const seen = `The greatest delay was ${measuredMs} ms`;

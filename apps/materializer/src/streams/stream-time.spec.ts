@@ -4,6 +4,7 @@ import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset } from '#kernel';
 import { encodeErasure } from '#maps';
 import { STREAM_SIZES, count, events, topic as declare, type Events, type StreamOptions } from '#views';
 import { batchHasBookmark, batchWriter, decodeFrom, encodeBatch, type RecordInput } from '#wire';
+import { SampleProducer } from '../../../../libs/wire/src/testing/index.js';
 import { World, errorOf } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';
 
@@ -181,6 +182,22 @@ describe('a default read', () => {
     world.time.after(3000, () => void world.log.append({ topic: 'events', partition: 1 }, batch));
     expect((await errorOf(world.count(host))).message).toContain('old events are being loaded');
     expect([await world.count(host), await world.sent()]).toEqual([4, [0, 1, 4, 8]]);
+  });
+
+  test('fails with the name of an open transaction, whose events keep their place', async () => {
+    const world = new Chains();
+    const host = await world.start(counted(inOrder(rekeyed())));
+    const producer = new SampleProducer(1);
+    const append = (batch: Buffer) => world.time.until(world.log.append({ topic: 'events', partition: 1 }, batch));
+    await world.write([0]);
+    await world.time.advance(4000);
+    await append(producer.begin());
+    await append(producer.batch({ key: Buffer.from('all'), value: Buffer.from('1'), timestamp: world.time.wallMs() }));
+    await world.time.advance(2000);
+    await world.write([2]);
+    expect((await errorOf(world.count(host))).message).toContain('tideline transaction abort producer-1');
+    await append(producer.marker('commit'));
+    expect([await world.count(host), await world.sent()]).toEqual([3, [0, 1, 2]]);
   });
 
   test('is answered beside idle partitions, while the producers are steadily behind', async () => {

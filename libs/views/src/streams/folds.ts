@@ -56,9 +56,11 @@ type Columns = AggregateStep['aggregates'];
 const durationProblem = (call: string, ms: unknown): string | null =>
   isTtl(ms) ? null : `${call} takes a whole number of ms from 1, not ${shown(ms)}`;
 
-/** Other stream processors take the topic for late events at the window, so users will try that. */
-export const misplacedProblem = (options: object | undefined): string | null =>
-  'lateTo' in { ...options } ? 'lateTo is an option of to(): write to(topic, { name, version, lateTo })' : null;
+/** Other stream processors take these two options at the window, so users will try that. */
+export const misplacedProblem = (options: object | undefined): string | null => {
+  if ('delayMs' in { ...options }) return 'delayMs is an option of the topic: write topic(name, { events, delayMs })';
+  return 'lateTo' in { ...options } ? 'lateTo is an option of to(): write to(topic, { name, version, lateTo })' : null;
+};
 
 const timeProblem = (options: TimeOptions<unknown>): string | null => {
   const { at, graceMs = 0 } = options;

@@ -206,6 +206,10 @@ test.each([0, -1, 1.5, '5m', null, 31 * DAY])('a delayMs of %p is refused', (del
   );
 });
 
+test('delayMs among the options of a call is refused', () => {
+  expect(() => run(readings.sessions(SECOND, n, { delayMs: 1 } as never))).toThrow('an option of the topic');
+});
+
 describe('behind a join with unmatched', () => {
   const checkouts = (type: string) => events<{ id: number }>('checkouts', type);
   const settled = checkouts('order')
