@@ -1,4 +1,4 @@
-import type { Target } from '#command-log';
+import { stableOffsetOf, type Target } from '#command-log';
 import { asLogTime, asOffset, isTidelineError } from '#kernel';
 import {
   OLD_MS,
@@ -91,7 +91,8 @@ export class Arrivals {
   private async samplePartition(target: Target, delayMs: number, agesMs: readonly number[]): Promise<Sample> {
     const { log, clock } = this.parts;
     const beganMs = clock.monotonicMs();
-    const { time, unloggedTime: now = time, offset: end, held } = await log.barrier(target, { isUntimed: true });
+    const barrier = await log.barrier(target, { isUntimed: true });
+    const [{ time, unloggedTime: now = time, held }, end] = [barrier, stableOffsetOf(barrier)];
     // A slow answer has waited for an election, as the producers have.
     if (held !== undefined || clock.monotonicMs() - beganMs > PUNCTUAL_MS)
       this.troubledAt.set(target.topic, clock.wallMs());

@@ -381,13 +381,13 @@ describe('a topic with delayMs', () => {
     const world = new Chains();
     const failing = delayed(12_000).map((n) => (n === 1 ? (null as any).n : n));
     const host = await world.start(inOrder(failing, 1, { onError: 'halt' }));
-    await world.write([2, 1, 0, 30], { topic: 'more', from: world.yesterday });
+    await world.write([2, 1, 0, 30, 31], { topic: 'more', from: world.yesterday });
     await world.time.advance(1000);
     expect([await world.sent(), orderOf(host).haltedError?.code]).toEqual([[0], 'view-halted']);
     await world.stop(host);
     await world.start(inOrder(delayed(12_000), 2));
     await world.time.advance(25_000);
-    expect(await world.sent()).toEqual([0, 1, 2, 30]);
+    expect(await world.sent()).toEqual([0, 1, 2, 30, 31]);
   });
 
   test('counts from its note on for a stream that began without it, or by the rule of 0.5.0, also in a replay', async () => {
