@@ -162,7 +162,8 @@ export const describeNestVersions = (installations: Installations): void => {
     });
 
     test('compile the examples of the pages on topics, views and streams', async () => {
-      const runner = 'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void };';
+      const runner =
+        'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void; toMatchObject(part: object): void };';
       const programs = {
         ...Object.fromEntries(PROGRAM_PAGES.map((page) => [`${page}.ts`, programOf(page)])),
         ...Object.fromEntries(snippetsOf('docs/changing.md', 'ts').map((code, i) => [`release-${i}.ts`, code])),
