@@ -89,7 +89,9 @@ describe('five nodes, none of which has all partitions', () => {
       }
       return keys;
     };
-    await untilTrue('all to be archived', async () => (await archived(first)).length === KEYS.length);
+    // The two nodes may ask different hosts, each of which fills an archive of its own.
+    for (const node of [first, second])
+      await untilTrue('all to be archived', async () => (await archived(node)).length === KEYS.length);
     expect((await archived(second)).sort()).toEqual(KEYS);
     expect((await ask(second, `/v1/views/wide/archive?key=${KEYS[3]}`)).json()['entries']).toHaveLength(1);
   });
