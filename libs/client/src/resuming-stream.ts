@@ -106,7 +106,9 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
         },
       );
     } catch (thrown) {
-      // A gateway that is down is chosen only when no connected one is left to try.
+      // A gateway that is down is chosen only when no connected one is left to try. The others now get another turn, or a
+      // node that stays down would be chosen for ever.
+      avoided.clear();
       const [refusal] = refusals.values();
       if (refusal !== undefined && !router.isClosed) fail(refusal);
       else onStreamError(toTidelineError(thrown));
