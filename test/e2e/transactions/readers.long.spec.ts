@@ -79,7 +79,7 @@ describe('an open transaction', () => {
     const paths = [entry, `${entry}/history`, `${entry}?at=1`, '/views/held/entries'];
     const [ofRest, ofClient, ofNest, ofGrpc, ofRedis] = await Promise.all([
       Promise.all(paths.map((path) => callRest(node, 'GET', path))),
-      rejectionOf(node.client.get('held', key, { timeoutMs: LIMIT_MS + 500 })),
+      rejectionOf(node.client.get('held', key, { timeoutMs: 2 * LIMIT_MS })),
       rejectionOf(firstValueFrom(nest.send({ cmd: 'get' }, { view: 'held', key }))),
       grpc.failure('Get', { view: 'held', key }),
       rejectionOf(redis.get(key)),
@@ -96,7 +96,7 @@ describe('an open transaction', () => {
   });
 
   test('fails conditions and commands by its name, with an unknown outcome, since they apply after it', async () => {
-    const client = await TidelineClient.connect({ addresses: [node.address], timeoutMs: LIMIT_MS + 500 });
+    const client = await TidelineClient.connect({ addresses: [node.address], timeoutMs: 2 * LIMIT_MS });
     const scripts = redis.duplicate();
     const incr = { view: 'held', key: counter, op: 'incrby', args: ['1'] };
     const [ofRest, ofClient, ofNest, ofGrpc, ofRedis, ofScript] = await Promise.all([
