@@ -63,7 +63,7 @@ export interface ExternalTopic {
 }
 
 /**
- * What an external topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
+ * A fact that an external topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, a change
  * whose key is JSON without a schema, any change of a table, or a timestamp ahead of the clock, after which nodes have different log times.
  * They also show whether the keys and the values have schemas of a registry, or are binary data that only looks so.
  * A log learns this only from the records that it reads, so snapshots keep it.
