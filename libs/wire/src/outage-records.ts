@@ -22,7 +22,7 @@ export const RETRY_MS_AFTER = {
   stall: 1_000,
   /** The leader's connections were closed. A client avoids that node for up to two seconds, and then connects again. */
   restart: 3_000,
-  /** Nobody was told. A client's attempt takes four seconds, and its next gateway may try the old leader for three more. */
+  /** The leader has fallen silent. A client waits four seconds for it, and the next gateway may try it for three more. */
   silence: 8_000,
 } as const;
 
