@@ -1,5 +1,6 @@
 export * from './bookmark.js';
 export type { Pieces } from './codec.js';
+export * from './continued-crc.js';
 export * from './frame-v1.js';
 export * from './messages/archive-service-v1.js';
 export * from './messages/backup-service-v1.js';

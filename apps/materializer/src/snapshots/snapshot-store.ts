@@ -1,5 +1,4 @@
 import { dirname, join, win32 } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { ALL_SLOTS, type SnapshotCatalog, type SnapshotEntry, type SnapshotSlot } from '#catalog';
 import {
   NO_TERM,
@@ -28,6 +27,7 @@ import {
   type FileSystem,
 } from '#storage';
 import type { SnapshotInfo } from '#views';
+import { continuedCrc } from '#wire';
 import type { SnapshotPace } from './snapshot-pace.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 
@@ -298,7 +298,7 @@ export class SnapshotStore {
       for (const block of frozen) {
         if (cancelled()) return null;
         if (file.bytes === 0) await this.turn();
-        checksum = crc32(block, checksum);
+        checksum = continuedCrc(block, checksum);
         await diskCall((callback) => file.append(block, callback));
         await pace?.rest();
       }
@@ -325,7 +325,7 @@ export class SnapshotStore {
     const file = LargeFileReader.openSync(this.options.fileSystem, path);
     let checksum = 0;
     const add = (bytes: Buffer): void => {
-      checksum = crc32(bytes, checksum);
+      checksum = continuedCrc(bytes, checksum);
     };
     try {
       for (let at = 0; at < file.bytes; at += READ_BYTES) {

@@ -1,8 +1,8 @@
-import { crc32 } from 'node:zlib';
-import { readU32 } from '#kernel';
+import { isTidelineError, readU32 } from '#kernel';
 import { LargeFileWriter, type DiskCallback, type DiskFile, type FileSystem } from '#storage';
+import { batchFirstOffset, batchHeaderIsValid, batchLastOffset, batchPayloadIsValid, continuedCrc } from '#wire';
 import { overlapping } from './long-work.js';
-import { damagedBackup, type BackupFile } from './manifest-v1.js';
+import { damagedBackup, headerCrcOf, type BackupFile, type LogFile } from './manifest-v1.js';
 
 const READ_BYTES = 4 * 1024 * 1024;
 
@@ -27,7 +27,7 @@ export const writePieces = async (
   let checksum = 0;
   try {
     await overlapping(pieces, (piece) => {
-      checksum = crc32(piece, checksum);
+      checksum = continuedCrc(piece, checksum);
       return piece.length === 0 ? Promise.resolve() : diskCall((done) => file.append(piece, done));
     });
     await diskCall((done) => file.sync(done));
@@ -59,7 +59,8 @@ export async function* piecesOf(
     for (let position = 0, turn = 0; position < bytes; turn = 1 - turn) {
       let piece = await readInto(file, buffers[turn].subarray(0, bytes - position), position);
       const length = wholeBytes(piece);
-      if (length > piece.length) piece = await readInto(file, Buffer.allocUnsafe(length), position);
+      if (length > piece.length && position + length <= bytes)
+        piece = await readInto(file, Buffer.allocUnsafe(length), position);
       if (length === 0 || piece.length < length) throw damagedBackup(`${root}/${path}`, 'is cut short');
       position += length;
       yield piece.subarray(0, length);
@@ -69,7 +70,7 @@ export async function* piecesOf(
   }
 }
 
-/** Yields the items of a checked file, a few at a time. Each item begins with its own length, as batches and archived entries do. */
+/** Yields the items of a file, a few at a time. Each item begins with its own length, as batches and archived entries do. */
 export async function* itemsOf(folder: BackupFolder, file: BackupFile): AsyncGenerator<Buffer[]> {
   let items: Buffer[] = [];
   const split = (piece: Buffer): number => {
@@ -104,17 +105,40 @@ export const checkSize = ({ fs, root }: BackupFolder, { path, bytes }: BackupFil
   if (size !== bytes) throw damagedBackup(whole, `has ${size} bytes instead of ${bytes}`);
 };
 
+/**
+ * Whether the file has exactly the batches that the manifest names, each with valid checksums of its own. Such a file is whole even if the
+ * manifest has another checksum for it. Releases 0.3.0 to 0.5.0 noted a wrong one when they had to wait for a replica that lagged.
+ */
+const hasAllBatches = async (folder: BackupFolder, file: LogFile): Promise<boolean> => {
+  let next: number = file.firstOffset;
+  let lastHeaderCrc = 0;
+  try {
+    for await (const batches of itemsOf(folder, file)) {
+      for (const batch of batches) {
+        if (!batchHeaderIsValid(batch) || !batchPayloadIsValid(batch) || batchFirstOffset(batch) !== next) return false;
+        next = batchLastOffset(batch) + 1;
+        lastHeaderCrc = headerCrcOf(batch);
+      }
+    }
+  } catch (error) {
+    if (isTidelineError(error, 'storage-damaged')) return false;
+    throw error;
+  }
+  return next === file.lastOffset + 1 && lastHeaderCrc === file.lastHeaderCrc;
+};
+
 /** Reads the whole file. @throws (rejects) TidelineError `storage-damaged` */
 export const checkFile = async (
   folder: BackupFolder,
-  file: BackupFile,
+  file: BackupFile | LogFile,
   onRead: (bytes: number) => void = () => undefined,
 ): Promise<void> => {
   checkSize(folder, file);
   let checksum = 0;
   for await (const piece of piecesOf(folder, file)) {
-    checksum = crc32(piece, checksum);
+    checksum = continuedCrc(piece, checksum);
     onRead(piece.length);
   }
-  if (checksum !== file.crc32) throw damagedBackup(`${folder.root}/${file.path}`, 'fails its checksum');
+  if (checksum === file.crc32 || ('lastHeaderCrc' in file && (await hasAllBatches(folder, file)))) return;
+  throw damagedBackup(`${folder.root}/${file.path}`, 'fails its checksum');
 };

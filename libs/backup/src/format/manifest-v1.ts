@@ -14,7 +14,16 @@
  * topic, so neither has a format here.
  */
 import { crc32 } from 'node:zlib';
-import { NO_OFFSET, THIS_PROGRAM, TidelineError, otherVersion, type GroupId, type LogTime, type Offset } from '#kernel';
+import {
+  NO_OFFSET,
+  THIS_PROGRAM,
+  TidelineError,
+  otherVersion,
+  readU32,
+  type GroupId,
+  type LogTime,
+  type Offset,
+} from '#kernel';
 import type { FileSystem } from '#storage';
 
 export const FORMAT_1 = 1;
@@ -36,6 +45,9 @@ export interface LogFile extends BackupFile {
   /** The header checksum of the last batch, by which the next run sees that the log still has that batch. */
   readonly lastHeaderCrc: number;
 }
+
+/** Reads the checksum in a batch's header (record-batch-v1.ts). */
+export const headerCrcOf = (batches: Uint8Array, at = 0): number => readU32(batches, at + 8);
 
 export interface BaseFile extends BackupFile {
   /** The last offset that was trimmed, and its log time. */

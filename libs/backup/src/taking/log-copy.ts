@@ -1,7 +1,7 @@
-import { TidelineError, asLogTime, asOffset, readU32, type LogTime, type Offset } from '#kernel';
+import { TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
 import { batchFirstOffset, batchLastOffset, forEachBatch, type OfferedSnapshot } from '#wire';
 import { encodeArchived } from '../format/archive-file-v1.js';
-import { endOffsetOf, type BackedUpLog, type LogFile, type SnapshotFile } from '../format/manifest-v1.js';
+import { endOffsetOf, headerCrcOf, type BackedUpLog, type LogFile, type SnapshotFile } from '../format/manifest-v1.js';
 import type { RunFolder } from './run-folder.js';
 import type { BackupSource } from './source.js';
 
@@ -10,7 +10,6 @@ const READ_BYTES = 2 * 1024 * 1024;
 const FILE_BYTES = 256 * 1024 * 1024;
 /** The most reads in a row that may return nothing because the replica lags. Each waits up to a second. */
 const EMPTY_READS_MAX = 150;
-const HEADER_CRC_AT = 8;
 
 /** A partition as the hosts of its views name it. */
 export interface PartitionName {
@@ -54,7 +53,7 @@ export class LogCopy {
   /** A log loses committed batches when its region is given up. The copy then has a history that the cluster no longer has. */
   private async isStillLogged({ lastOffset: from, lastHeaderCrc }: LogFile): Promise<boolean> {
     const { batches } = await this.source.readLog({ group: this.files.group, from, maxBytes: 1 });
-    return batches.length > 0 && readU32(batches, HEADER_CRC_AT) === lastHeaderCrc;
+    return batches.length > 0 && headerCrcOf(batches) === lastHeaderCrc;
   }
 
   /** Drops the snapshots and archives of an earlier run, which a whole log does not need. */
@@ -136,7 +135,7 @@ export class LogCopy {
         if (batchFirstOffset(batches, at) !== range.lastOffset + 1)
           throw new TidelineError('offset-out-of-range', `${name} has lost the batches before offset ${from}`);
         range.lastOffset = batchLastOffset(batches, at);
-        range.lastHeaderCrc = readU32(batches, at + HEADER_CRC_AT);
+        range.lastHeaderCrc = headerCrcOf(batches, at);
         end = at + length;
       });
       fileBytes += end;

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { WORD_COPY_BYTES_MAX, copyWords, hashKey, isHiddenKey, readU32, readU64, writeU32 } from '#kernel';
+import { continuedCrc } from '#wire';
 import type { ArenaChunk } from './arena.js';
 import type { BlockedValue } from './blocked-value.js';
 
@@ -442,7 +443,7 @@ const hashValue = (bytes: Buffer, start: number, end: number): number =>
 export const hashBlocks = (value: BlockedValue): number => {
   if (value.length < CHECKSUM_BYTES_MIN) return hashKey(value.toBuffer());
   let checksum = crc32(value.head);
-  for (const { bytes } of value.blocks) checksum = crc32(bytes, checksum);
+  for (const { bytes } of value.blocks) checksum = continuedCrc(bytes, checksum);
   return checksum;
 };
 

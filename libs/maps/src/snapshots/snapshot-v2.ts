@@ -11,6 +11,7 @@ import {
   readU64,
   writeU32,
 } from '#kernel';
+import { continuedCrc } from '#wire';
 
 /**
  * Snapshot of one partition of a map view, version 2. Little endian. A sequence of sections without gaps, and a footer:
@@ -188,7 +189,8 @@ export class SectionReader {
       }
       at = this.copy(piece, at, this.crc, bodyEnd);
       if (this.received < bodyEnd + CRC_BYTES) continue;
-      if (crc32(body, crc32(this.head.subarray(4))) !== readU32(this.crc, 0)) damaged('a checksum does not match');
+      if (continuedCrc(body, crc32(this.head.subarray(4))) !== readU32(this.crc, 0))
+        damaged('a checksum does not match');
       this.body = null;
       this.received = 0;
       if (visit(this.head[4], body) === false) break;

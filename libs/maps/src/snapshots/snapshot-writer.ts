@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter, assert, type LogTime, type Offset } from '#kernel';
-import { encodeResult } from '#wire';
+import { continuedCrc, encodeResult } from '#wire';
 import { EntryRun, type FrozenSlot } from '../memory/frozen-slot.js';
 import type { KeptResult } from '../state/result-ring.js';
 import { CHUNK_BYTES_MAX } from '../memory/slot.js';
@@ -200,7 +200,7 @@ export class SnapshotWriter implements Iterable<Buffer> {
     for (const part of parts) {
       if (!this.fits(part.length)) yield* this.block();
       this.out.bytes(part);
-      checksum = crc32(part, checksum);
+      checksum = continuedCrc(part, checksum);
     }
     if (!this.fits(0)) yield* this.block();
     this.out.u32(checksum);

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { asGroupId, asOffset, asTerm, readU32, readU64, writeU32, writeU64, type GroupId, type Offset } from '#kernel';
+import { continuedCrc } from '#wire';
 import type { DiskCallback, FileSystem } from '../disk/file-system.js';
 import type { Checkpoint, NewCheckpoint } from './partition-log.js';
 
@@ -35,7 +36,7 @@ const encodeHeader = (
   let payloadCrc = 0;
   for (const piece of payload) {
     length += piece.length;
-    payloadCrc = crc32(piece, payloadCrc);
+    payloadCrc = continuedCrc(piece, payloadCrc);
   }
   const header = Buffer.alloc(HEADER_BYTES);
   writeU32(header, 0, CHECKPOINT_MAGIC);
