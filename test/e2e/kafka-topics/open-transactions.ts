@@ -25,7 +25,9 @@ export const openTransactionsTest = (portOf: () => number): void =>
     const begin = async (id: string) => {
       const producer = await TransactionRequests.init(kafka, id);
       expect(await producer.add(target.topic)).toBe(KafkaError.none);
-      return { producer, offset: (await producer.send(target.topic, id)).baseOffset };
+      const { errorCode, baseOffset } = await producer.send(target.topic, id);
+      expect(errorCode).toBe(KafkaError.none);
+      return { producer, offset: baseOffset };
     };
     try {
       const [older, newer] = [await begin('older'), await begin('newer')];
