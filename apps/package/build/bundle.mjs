@@ -1,6 +1,6 @@
 // Settings and steps that the packages and the image have in common.
-import { copyFileSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { copyFileSync, existsSync, readFileSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { copy, sourcesIn } from './folders.mjs';
@@ -62,10 +62,14 @@ export const importsOf = ({ metafile }) => [
 /** The packages use the application's RxJS, so that their Observables are its own. */
 export const RXJS = ['rxjs', 'rxjs/*'];
 
+/** Whether Node would find the package from this folder. esbuild's `resolve` could tell too, but it lists all folders again at each call. */
+const isInstalled = (name, folder) =>
+  existsSync(join(folder, 'node_modules', name)) || (folder !== dirname(folder) && isInstalled(name, dirname(folder)));
+
 /** An esbuild plugin. Imports listed in `files` resolve to a sibling file instead of a copy. Uninstalled packages stay external. */
 export const packageFiles = (files = {}) => ({
   name: 'package-files',
-  setup: ({ onLoad, onResolve, resolve }) => {
+  setup: ({ onLoad, onResolve }) => {
     // @grpc/reflection looks for its proto files above its own folder.
     onLoad({ filter: pathPattern('@grpc/reflection/.*\\.js$') }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replace("'../../proto/", "'./proto/"),
@@ -93,14 +97,12 @@ export const packageFiles = (files = {}) => ({
           ? { path: files['#client'], external: true }
           : undefined,
       );
-    onResolve({ filter: /^[^./]/ }, async ({ path, pluginData, ...from }) => {
+    onResolve({ filter: /^[^./]/ }, ({ path, importer, resolveDir, kind }) => {
       // The gateway's producer comes from the client's library. In another bundle it would have another class of errors than the log.
-      if (path === '#client' && pathPattern('dist/apps/gateway/').test(from.importer)) return undefined;
+      if (path === '#client' && pathPattern('dist/apps/gateway/').test(importer)) return undefined;
       if (path in files) return { path: files[path], external: true };
-      if (pluginData === 'asked' || path.startsWith('#')) return undefined;
-      const { importer, namespace, resolveDir, kind } = from;
-      const found = await resolve(path, { importer, namespace, resolveDir, kind, pluginData: 'asked' });
-      return found.errors.length > 0 ? { path, external: true } : found;
+      if (kind === 'entry-point' || path.startsWith('#') || isBuiltin(path)) return undefined;
+      return isInstalled(/^(@[^/]+\/)?[^/]+/.exec(path)[0], resolveDir) ? undefined : { path, external: true };
     });
   },
 });
