@@ -61,6 +61,14 @@ export function* tableOfJson(json: Buffer, open: (table: StateTable) => LargeSta
   return checkedTable(table);
 }
 
+/** Does all steps of `tableOfJson` at once. */
+export const wholeTableOf = (...given: Parameters<typeof tableOfJson>): TableValue => {
+  const steps = tableOfJson(...given);
+  let made = steps.next();
+  while (made.done !== true) made = steps.next();
+  return made.value;
+};
+
 /** Returns the entry as its readers get it. The JSON of a table is made when it is first read, which is safe at any later time. */
 export const shownEntry = (entry: Entry): Entry => {
   if (!isTable(entry)) return entry;

@@ -21,7 +21,7 @@ import { limitOfTables, type LargeState, type Spans } from './large-states.js';
 import { PUNCTUAL_MS } from './partition-time.js';
 import { jsonOfSpans } from './span-json.js';
 import { STATE_SIZES, StateTable, type TableValue } from './state-table.js';
-import { checkedTable, tableOfJson, type StoredState } from './stored-states.js';
+import { checkedTable, wholeTableOf, type StoredState } from './stored-states.js';
 import { NO_DELAYS } from './stream-clock.js';
 import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
@@ -192,24 +192,33 @@ export class StreamChain {
   }
 
   /**
-   * Returns what becomes of a state whose timer has failed, and the state for its dead letter. A small state ends. A large one loses only the
-   * members that were due, since the list has no room for all.
+   * Returns what becomes of a state whose timer has failed, and the state for its dead letter. A built-in fold loses only the members that
+   * were due, so that the key's next window still has all its events. The state of a user's fold ends. With `endsSmallStates`, so does every
+   * state that is no table: 0.5.0 did that, and its logs must replay to the same records.
    */
   abandon(
     { key, state, logTime }: DueState,
     time: FoldTime,
+    { endsSmallStates }: { readonly endsSmallStates: boolean },
   ): { readonly step: StreamStateStep; readonly listed: string } {
     const { expired, openTable } = this.fold?.step ?? {};
-    if (typeof state === 'string' || expired === undefined)
-      return { step: { effect: 'delete', key }, listed: typeof state === 'string' ? state : '[]' };
+    const isSmall = typeof state === 'string';
+    const ended = { step: { effect: 'delete', key }, listed: isSmall ? state : '[]' } as const;
+    if (expired === undefined || openTable === undefined || (isSmall && endsSmallStates)) return ended;
     this.time = time;
-    const table = new StateTable(state);
-    const large = openTable!(table);
-    const context = { ...this.contextOf(this.fold!.step, key), isSilent: true };
-    const next = expired(large as never, { key: textOfKey(key), logTime, emit: () => undefined }, context);
-    const step = this.stepOfTable(key, table, large, next, 0);
-    this.time = NO_TIME;
-    return { step, listed: large.droppedState };
+    try {
+      const table = new StateTable(isSmall ? wholeTableOf(Buffer.from(state), openTable) : state);
+      const large = openTable(table);
+      const context = { ...this.contextOf(this.fold!.step, key), isSilent: true };
+      const next = expired(large as never, { key: textOfKey(key), logTime, emit: () => undefined }, context);
+      return { step: this.stepOfTable(key, table, large, next, 0), listed: large.droppedState };
+    } catch (thrown) {
+      // The user's `migrate` may have returned a state that the fold cannot read. A small one fits in the list as it is.
+      if (isSmall) return ended;
+      throw thrown;
+    } finally {
+      this.time = NO_TIME;
+    }
   }
 
   /** Takes up a value again that has failed at the sender, before a lookup or as a complete record. */
@@ -339,10 +348,7 @@ export class StreamChain {
     const open = this.time.hasOwnTime ? this.fold!.step.openTable : undefined;
     const step = (this.step = definition.putOf(key, next, definition.ttlMs, open && limitOfTables()));
     if (open === undefined || step.effect !== 'put' || step.value.length <= STATE_SIZES.jsonBytesMax) return;
-    const steps = tableOfJson(step.value, open);
-    let made = steps.next();
-    while (made.done !== true) made = steps.next();
-    this.step = { effect: 'table', key, value: made.value, ttlMs: step.ttlMs };
+    this.step = { effect: 'table', key, value: wholeTableOf(step.value, open), ttlMs: step.ttlMs };
   }
 
   /** Takes the result for a state that had the usual form (span-json.ts). Such JSON needs none of the checks of a state. */

@@ -288,7 +288,7 @@ export class StreamProjection extends Projection implements FoldTime {
     const outcome = this.skips.takes(this.at.offset, offset) ? SKIPPED_TIMER : chain.expire(due, this);
     let { step } = outcome;
     if (step.effect === 'error') {
-      const abandoned = chain.abandon(due, this);
+      const abandoned = chain.abandon(due, this, { endsSmallStates: !clock?.rule });
       this.park(batchOfTimer(entry, abandoned.listed), { ...step, key }, offset);
       ({ step } = abandoned);
     }
