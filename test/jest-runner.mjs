@@ -13,9 +13,6 @@ const STARTS_BY_KIND = {
   others: [''],
 };
 
-/** About so many specs of clusters pass while the worker beside them finishes one file. With more files, it would end up running alone. */
-const CLUSTERS_PER_COMPUTING = 5;
-
 const kindOf = ({ path }) =>
   path.endsWith('.long.spec.ts')
     ? Object.keys(STARTS_BY_KIND).find((kind) =>
@@ -55,8 +52,14 @@ export default class PoolsByKind {
     const [clusters, computing, others] = ['clusters', 'computing', 'others'].map(ofKind);
     await runInPool(ofKind('quick'), maxWorkers);
     await runInPool(ofKind('alone'), 1);
-    const besideClusters = computing.splice(0, Math.floor(clusters.length / CLUSTERS_PER_COMPUTING));
-    await Promise.all([runInPool(clusters, maxWorkers), runInPool(besideClusters, 1)]);
-    await runInPool([...computing, ...others], maxWorkers + 1);
+    // One worker takes computing specs while the clusters run. The last pool takes those that are left, so no core waits for that worker.
+    const runClustersAndRest = async () => {
+      if (clusters.length > 0) await runInPool(clusters, maxWorkers);
+      await runInPool([...computing.splice(0), ...others], maxWorkers + 1);
+    };
+    const runBesideClusters = async () => {
+      while (computing.length > 0) await runInPool([computing.shift()], 1);
+    };
+    await Promise.all([runClustersAndRest(), runBesideClusters()]);
   }
 }

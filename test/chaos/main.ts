@@ -39,7 +39,7 @@ const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPE
        [--regions 3]
        [--upgrade-from COMMIT|FOLDER]
 npm run chaos -- --groups [--minutes M] [--seed S]
-npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--keep]
+npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--quick] [--keep]
 
 Runs that many operating system processes as one cluster, does bad things to them under load for M minutes (default 5), and
 checks what clients saw, the logs and the views. --quick: short faults, one minute. --only: faults whose names contain the words.
@@ -48,6 +48,7 @@ Exits 1 if anything is wrong.
 --groups: consumer groups of the client, kcat and Java, where these are there, while nodes that coordinate them or lead are killed and frozen.
 
 --life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores.
+With --quick, the application writes less often.
 
 --regions 3: the nodes are in three regions, 40 to 75 ms apart, and each topic is spread over them.
 

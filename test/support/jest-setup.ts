@@ -1,13 +1,8 @@
 import { afterEach, expect } from '@jest/globals';
-import { SERVER_NODE_FLAGS, launchedServers } from '../../apps/cli/src/node-flags.js';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
-import { SHORT_LIVED_NODE } from './short-life-flags.js';
+import { launchShortLivedServers } from './short-life-flags.js';
 
-// Reading the source maps takes a fifth of a server's start. Without them, its stack traces still name the functions.
-launchedServers.nodeFlags = [
-  ...SERVER_NODE_FLAGS.filter((flag) => flag !== '--enable-source-maps'),
-  ...SHORT_LIVED_NODE,
-];
+launchShortLivedServers();
 
 /** By default Jest compares buffers slowly, as objects with a property for each byte. */
 expect.addEqualityTesters([(a, b) => (Buffer.isBuffer(a) && Buffer.isBuffer(b) ? a.equals(b) : undefined)]);

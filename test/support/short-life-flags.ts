@@ -1,3 +1,5 @@
+import { SERVER_NODE_FLAGS, launchedServers } from '../../apps/cli/src/node-flags.js';
+
 /**
  * With this flag, V8 optimizes a function only after fifteen times the usual work, since most functions of a short-lived process never repay
  * the compiler. Later versions of Node refuse the flag.
@@ -6,9 +8,18 @@ const LATE_OPTIMIZATION: readonly string[] = process.version.startsWith('v20.') 
 
 /**
  * Node's flags for a server that lives as long as a test. It ends before inlining repays the compiler's work, and the collector's threads
- * would only compete with the other servers. The chaos runs, the benchmarks and `processes/command` keep production's flags.
+ * would only compete with the other servers. The runs with faults in `chaos`, the benchmarks and `processes/command` keep production's flags.
  */
 export const SHORT_LIVED_NODE = ['--no-turbo-inlining', '--single-threaded-gc', ...LATE_OPTIMIZATION];
+
+/** Gives these flags to all servers that this process launches from now on. */
+export const launchShortLivedServers = (): void => {
+  // Reading the source maps takes a fifth of a server's start. Without them, its stack traces still name the functions.
+  launchedServers.nodeFlags = [
+    ...SERVER_NODE_FLAGS.filter((flag) => flag !== '--enable-source-maps'),
+    ...SHORT_LIVED_NODE,
+  ];
+};
 
 /** Node's flags for a compiler. It keeps most of what it allocates, so early collections would free little. */
 export const SHORT_LIVED_COMPILER: readonly string[] = [

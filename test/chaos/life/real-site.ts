@@ -14,13 +14,13 @@ import { payments } from './parts/payments.js';
 import { visits } from './parts/visits.js';
 import type { Site } from './site.js';
 
-/** Nodes and commands are processes of this machine, and all parts of the application run. */
-export const realSite = (folder: string, basePort: number): Site => ({
+/** Nodes and commands are processes of this machine, and all parts of the application run. Each writer pauses for `turnMs`. */
+export const realSite = (folder: string, basePort: number, turnMs: number): Site => ({
   folder,
   basePort,
   parts: [orders, payments, billing, carts, mailer, meter, jobs, visits, bank],
   memoryBytesMax: 48 * 1024 * 1024,
-  turnMs: () => 100,
+  turnMs: () => turnMs,
   launch: ({ name, basePort: port, args, views }) => {
     const file = join(folder, `${name}-views.ts`);
     writeFileSync(file, views);

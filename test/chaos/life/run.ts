@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRng } from '#kernel';
 import { freeBasePort } from '../../support/free-ports.js';
+import { launchShortLivedServers } from '../../support/short-life-flags.js';
 import type { Sleeper } from '../sleeper.js';
 import { Verdicts, counts } from '../verdicts.js';
 import { CHORES } from './chores.js';
@@ -13,12 +14,15 @@ import { realSite } from './real-site.js';
 
 /** A run of at least so many minutes ends with a restore of the whole cluster. */
 const WHOLE_RESTORE_MINUTES_MIN = 5;
+/** A writer's pause. The usual load fills two cores, so a quick run has less of it, and its restarts take less time. */
+const TURN_MS = { usual: 100, quick: 400 };
 
 export interface LifeOptions {
   readonly minutes: number;
   readonly seed: number;
   /** Only the chores whose names contain this text are done. */
   readonly only: string;
+  readonly quick: boolean;
   readonly keep: boolean;
 }
 
@@ -94,7 +98,8 @@ class LifeRun {
 export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text: string) => void): Promise<number> => {
   const folder = mkdtempSync(join(tmpdir(), 'tideline-life-'));
   say(`seed ${options.seed}, ${options.minutes} minutes from ${new Date().toISOString()}, data in ${folder}`);
-  const site = realSite(folder, await freeBasePort(MACHINES));
+  if (options.quick) launchShortLivedServers();
+  const site = realSite(folder, await freeBasePort(MACHINES), options.quick ? TURN_MS.quick : TURN_MS.usual);
   const operator = new Operator(site, new Journal(say), new SeededRng(options.seed));
   const killAll = (): Promise<unknown> => Promise.all(operator.machines.map((machine) => machine.kill()));
   process.once('exit', () => void killAll());

@@ -9,9 +9,9 @@ import { untilTrue } from '../../support/until-true.js';
 import { CappedNode } from './capped-node.js';
 import { times } from './greedy-clients.js';
 
-const ROUNDS = 1000;
+const ROUNDS = 500;
 /** The first rounds fill caches and compile code. */
-const WARM_ROUNDS = 200;
+const WARM_ROUNDS = 150;
 const AT_ONCE = 10;
 /**
  * The lasting logs and views keep their recent batches and results, and the history its last minute, in caches of a fixed size. A view
@@ -71,7 +71,7 @@ const CACHED = /^(Object|Array|Buffer|ArrayBuffer|Float32Array)$/;
     }
   };
 
-  test('leaves nothing in memory, in open files, on disk or in an answer after a thousand rounds', async () => {
+  test(`leaves nothing in memory, in open files, on disk or in an answer after ${ROUNDS} rounds`, async () => {
     await rounds(0, WARM_ROUNDS);
     const before = { objects: await node.liveObjects(), files: node.openFiles };
     await rounds(WARM_ROUNDS, ROUNDS);

@@ -1,18 +1,24 @@
 import { expect, test } from '@jest/globals';
 import { expectNoFailure, simulate } from '../simulate.js';
 import { NODE_MUTANTS } from './mutants.js';
-import { CHORE_NAMES, SEEDS_OF_ALL_CHORES } from './run.js';
+import { CHORE_NAMES, runLife, seedsOfAllChores } from './run.js';
 
-/** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
+/** With SIM_SEEDS set, the suite also runs that many seeds and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
 /** This mutant is found at the first stop of a node. ../mutants.spec.ts checks that the others still apply. */
 const QUICK_MUTANTS = ['stopping-node-is-ready'];
 const MUTANT_SEEDS = 50;
 
 test('whole nodes live through every chore', async () => {
-  const result = await simulate('--nodes', '--seeds', String(Math.max(SEEDS, SEEDS_OF_ALL_CHORES)));
-  expectNoFailure(result);
-  for (const chore of CHORE_NAMES) expect(result.output).toMatch(new RegExp(`^chores: .*${chore} [1-9]`, 'm'));
+  const done: string[] = [];
+  for (const seed of seedsOfAllChores()) {
+    const { failure, faults } = await runLife(seed);
+    if (failure !== null)
+      throw new Error([failure.message, `again: npm run sim -- --nodes --seed ${seed}`, ...failure.last].join('\n'));
+    done.push(...Object.keys(faults));
+  }
+  expect(done).toEqual(expect.arrayContaining(CHORE_NAMES));
+  if (SEEDS > 0) expectNoFailure(await simulate('--nodes', '--seeds', String(SEEDS)));
 });
 
 test.each(SEEDS > 0 ? Object.keys(NODE_MUTANTS) : QUICK_MUTANTS)(

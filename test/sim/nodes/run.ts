@@ -65,8 +65,6 @@ const SEEDED_CHORES: Readonly<Record<string, SeededChore>> = {
 export const CHORE_NAMES = Object.keys(SEEDED_CHORES);
 const MILD_CHORES = CHORE_NAMES.filter((name) => !SEEDED_CHORES[name].isRough);
 const ROUGH_CHORES = CHORE_NAMES.filter((name) => SEEDED_CHORES[name].isRough);
-/** So many consecutive seeds do every chore. */
-export const SEEDS_OF_ALL_CHORES = 2 * Math.max(MILD_CHORES.length, ROUGH_CHORES.length);
 
 export interface LifeOptions {
   /** The one chore of the run, instead of those that the seed draws. */
@@ -82,6 +80,20 @@ const choresOf = (seed: number, simulation: Simulation): string[] => {
   while (names.size < CHORES_PER_RUN) names.add(simulation.pick(isMild ? ofKind : CHORE_NAMES));
   return [...names];
 };
+
+/** Returns the fewest seeds that do every mild chore in a mild run, and every rough one. */
+export const seedsOfAllChores = (): number[] =>
+  [MILD_CHORES, ROUGH_CHORES].flatMap((ofKind, parity) => {
+    const left = new Set(ofKind);
+    const seeds: number[] = [];
+    for (let seed = 2 + parity; left.size > 0; seed += 2) {
+      const added = choresOf(seed, new Simulation(seed)).filter((name) => left.has(name));
+      if (added.length < Math.min(CHORES_PER_RUN, left.size)) continue;
+      seeds.push(seed);
+      for (const name of added) left.delete(name);
+    }
+    return seeds;
+  });
 
 /** A run has few parts, because many short runs meet more starts, stops and changes than few long ones. */
 const partsOf = (chores: readonly string[], simulation: Simulation): Part[] => {
