@@ -50,3 +50,16 @@ test('a read whose last attempt gets no answer names why an earlier one was not 
     message: 'no answer in time; before that: topic orders is being copied',
   });
 });
+
+test('after one append has shown an election, a silent former leader delays no other partition', async () => {
+  const { time, cluster, client, one, two } = await setUp();
+  const write = (topic: string) => time.until(client.set(topic, 'key', 'value'));
+  for (const topic of ['orders', 'wide']) await write(topic);
+  cluster.elect(two.id);
+  await write('orders');
+  await time.advance(100);
+  one.request = () => undefined;
+  const beganMs = time.monotonicMs();
+  await write('wide');
+  expect(time.monotonicMs() - beganMs).toBeLessThan(100);
+});

@@ -291,6 +291,16 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     }
   }
 
+  /**
+   * An election that the client has missed seldom comes alone, so it asks for the other partitions' leaders too. Otherwise it would write
+   * through their former leaders until its next poll, and a stall of such a node would delay the events of a healthy partition.
+   */
+  private learnFromAppend(target: AppendTarget, { node, term }: GatewayAppendResponse): void {
+    const knownTerm = this.leaders.get(target.topic)?.[target.partition]?.term ?? 0;
+    this.learnLeader(target, node, term);
+    if (knownTerm > 0 && term > knownTerm) void this.refresh();
+  }
+
   /* ---- requests ---- */
 
   append(target: AppendTarget, batch: Buffer, options: BatchOptions): Promise<GatewayAppendResponse> {
@@ -309,7 +319,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       },
     ).then(
       (response) => {
-        if (!response.duplicate) this.learnLeader(target, response.node, response.term);
+        if (!response.duplicate) this.learnFromAppend(target, response);
         return response;
       },
       async (error: unknown) => {
