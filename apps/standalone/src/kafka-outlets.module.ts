@@ -2,13 +2,24 @@ import { Logger, Module, type DynamicModule } from '@nestjs/common';
 import { GatewayServices, KafkaOutlets } from '#apps/gateway';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
-import { BrokerSink, type TopicSinks } from '#kafka-log';
+import { BrokerSink, SchemaRegistry, latestAvroEncoder, type TopicSinks, type ValueEncoder } from '#kafka-log';
+import { TidelineError } from '#kernel';
 import { reportOutletMetrics, type Platform } from '#platform';
 import { kafkaAccessOf } from './kafka-access.js';
 
 const brokerSinksOf = ({ options, machine }: Platform): TopicSinks => {
   const { access } = kafkaAccessOf(options);
   return (names) => new BrokerSink(names, access, machine.scheduler);
+};
+
+/** Returns, for each topic of `--kafka-avro`, the function that fetches its encoder. @throws TidelineError `bad-option` */
+const encodersOf = ({ options }: Platform): Map<string, () => Promise<ValueEncoder>> => {
+  if (options.kafkaAvro.length === 0) return new Map();
+  const { registry: access } = kafkaAccessOf(options);
+  if (access === null)
+    throw new TidelineError('bad-option', '--kafka-avro needs schema.registry.url in the file of --kafka-config');
+  const registry = new SchemaRegistry(access);
+  return new Map(options.kafkaAvro.map((topic) => [topic, () => latestAvroEncoder(registry, topic)]));
 };
 
 const warn = (line: string): void => new Logger('Outlet').warn(line);
@@ -20,10 +31,12 @@ export class KafkaOutletsModule {
   static forRoot(platform: Platform, imports: DynamicModule[], sinks = brokerSinksOf(platform)): DynamicModule {
     const names = [...new Set(platform.options.kafkaPublish)];
     const skipping = platform.options.kafkaSkipRefused;
+    const encoders = encodersOf(platform);
     const useFactory = ({ log, cluster, beats }: LogPorts, services: GatewayServices): KafkaOutlets => {
       const outlets = new KafkaOutlets({
         names,
         skipping,
+        encoders,
         services,
         log,
         cluster: cluster!,

@@ -3,6 +3,7 @@ import { BrokerSink, type BrokerAddress } from '#kafka-log';
 import { systemScheduler } from '#kernel';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { MemoryKafka } from '../../../libs/kafka-log/src/testing/index.js';
+import { publishingAvroTest } from './publishing-avro.js';
 import { publishingTest, topicSinkConformance } from './publishing.js';
 
 describe('Kafka in memory', () => {
@@ -18,4 +19,5 @@ describe("another cluster's Kafka port", () => {
     (names) => new BrokerSink(names, { seeds: [address()], tls: null, sasl: null }, systemScheduler),
   );
   publishingTest(address);
+  publishingAvroTest(address);
 });

@@ -1,7 +1,8 @@
 import { BATCH_HEAD_BYTES, BatchWriter, type BatchProperties } from '#kafka';
+import type { ValueEncoder } from '#kafka-log';
 import { wordsOf, type Offset } from '#kernel';
 import { RecordCursor, forEachBatch } from '#wire';
-import { ShownHeaders, addShown } from '../kafka/records.js';
+import { ShownHeaders, addShown, toKafka } from '../kafka/records.js';
 import { batchConcerns } from '../service/records/record-reader.js';
 
 /** Batches of our log, whose records from `from` on are unpublished. */
@@ -24,6 +25,8 @@ export interface BatchRules {
   readonly bytesMax: number;
   readonly isAppendTime: boolean;
   readonly expiringBefore: number;
+  /** Without it, values keep their bytes. */
+  readonly encode: ValueEncoder | undefined;
   stamp(count: number): BatchProperties;
 }
 
@@ -33,6 +36,8 @@ interface RecordChoice {
   readonly below: number;
   readonly except: { has(offset: number): boolean };
   readonly recordsMax: number;
+  /** Is called for a value that cannot be encoded. Returns whether the batch goes on without it. */
+  passesMisfit(offset: number, reason: string): boolean;
 }
 
 /** Returns a producer's batch of the first chosen records, as Kafka's consumers get them from our own port; null if there are none. */
@@ -42,7 +47,7 @@ export const outletBatch = (
   rules: BatchRules,
 ): OutletBatch | null => {
   const { below, except, recordsMax } = choice;
-  const { bytesMax, isAppendTime, expiringBefore } = rules;
+  const { bytesMax, isAppendTime, expiringBefore, encode } = rules;
   const size = Math.min(
     bytesMax,
     pages.reduce((sum, { batches }) => sum + batches.length, BATCH_HEAD_BYTES),
@@ -63,7 +68,15 @@ export const outletBatch = (
         if (offset < from || except.has(offset)) continue;
         if (isAppendTime) cursor.timestamp = cursor.logTime;
         const { batchBytes, largestTimestamp } = writer;
-        addShown(writer, source, cursor, headers);
+        if (encode === undefined) addShown(writer, source, cursor, headers);
+        else {
+          const record = toKafka(cursor.toRecord());
+          const value = record.value && encode(record.value);
+          isFull = typeof value === 'string' && !choice.passesMisfit(offset, value);
+          if (isFull) return;
+          if (typeof value === 'string') continue;
+          writer.add({ ...record, value });
+        }
         isFull = writer.count > 1 && writer.batchBytes > bytesMax;
         if (isFull) return writer.dropLast(batchBytes, largestTimestamp);
         offsets.push(offset);

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CommandLog, Target } from '#command-log';
-import type { SinkTopic, SinkWriter, TopicSink } from '#kafka-log';
+import type { SinkTopic, SinkWriter, TopicSink, ValueEncoder } from '#kafka-log';
 import { LEVEL_OF, TidelineError, asOffset, isTidelineError, pause, waitAtMost } from '#kernel';
 import type { OutletServices } from './outlet-services.js';
 import { isRefusal, type OutletGap, type OutletPosition, type OutletState, type StoredState } from './outlet-states.js';
@@ -33,6 +33,8 @@ export interface RunOwner {
   readonly pace: OutletPace;
   /** Whether `--kafka-skip-refused` names the topic. */
   readonly skipsRefused: boolean;
+  /** Fetches the encoder of the topic's latest schema, if `--kafka-avro` names the topic. */
+  readonly latestEncoder: (() => Promise<ValueEncoder>) | undefined;
   /** When a run has last looked for other clusters that publish to Kafka's topic. */
   searchedAtMs: number;
   /** Called after a commit of records, and when none is waiting. */
@@ -56,6 +58,7 @@ export class OutletRun {
   private isClosed = false;
   private progress: readonly PartitionProgress[] = [];
   private described!: { readonly target: SinkTopic; readonly atMs: number };
+  private encode: ValueEncoder | undefined;
   private wake: () => void = () => undefined;
 
   constructor(
@@ -67,6 +70,7 @@ export class OutletRun {
   async run(): Promise<void> {
     const { owner, topic } = this;
     const { scheduler } = owner.services.time;
+    this.encode = await owner.latestEncoder?.();
     const writer = await this.claim();
     if (this.isClosed) return;
     this.backlogs = this.positions.map(
@@ -83,7 +87,8 @@ export class OutletRun {
         await this.send(writer);
         const gaps = this.progress.flatMap(({ gap }) => gap ?? []);
         if (gaps.length > 0) return this.pass(gaps);
-        owner.succeeded();
+        // The next transaction may stop at the doubted value again, and the problem must not vanish in between.
+        if (!this.doubtsSchema) owner.succeeded();
         await pause(scheduler, Math.max(0, Math.ceil(beganMs + COMMIT_EVERY_MS - this.nowMs)));
       } else {
         if (this.backlogs.every(({ isKnown }) => isKnown)) owner.succeeded();
@@ -113,6 +118,10 @@ export class OutletRun {
 
   private get keepsReports(): boolean {
     return this.owner.services.level.has(LEVEL_OF.outletReports);
+  }
+
+  private get doubtsSchema(): boolean {
+    return this.progress.some((each) => each.doubtsSchema);
   }
 
   /** An operator accepts a report by changing the stored state, which an idle run would not notice. */
@@ -228,7 +237,7 @@ export class OutletRun {
     const reasons = open.slice(0, REASONS_SHOWN_MAX).map(({ reason }) => reason);
     if (open.length > reasons.length) reasons.push(`${open.length - reasons.length} more`);
     const skipping = this.keepsReports
-      ? "Change Kafka's topic, or have such records always skipped with --kafka-skip-refused. To skip all that the topic has by now"
+      ? `Change Kafka's topic${this.encode ? ' or its schema' : ''}, or have such records always skipped with --kafka-skip-refused. To skip all that the topic has by now`
       : "Change Kafka's topic. Until all nodes run 0.6.0 or later, each such record is skipped by hand";
     const way = `${open.some(isRefusal) ? skipping : 'To go on'}: tideline outlet accept-gap ${this.topic.name}`;
     throw new TidelineError('bad-request', `${reasons.join('; and ')}. ${way}`);
@@ -263,10 +272,16 @@ export class OutletRun {
     const members = this.progress.filter(({ partition }) => this.backlogs[partition].pages.length > 0);
     // Another topic of the same name shows in its offsets, unless none is known yet.
     const isFirst = members.some(({ position }) => position.end === 0);
+    const { doubtsSchema } = this;
     for (const member of members) {
       const skipsBelow = skipsRefused ? Infinity : (this.state.skipsBelow?.[member.partition] ?? 0);
-      member.begin(this.backlogs[member.partition].pages, this.keepsReports ? skipsBelow : 0);
+      member.begin(this.backlogs[member.partition].pages, {
+        skipsBelow: this.keepsReports ? skipsBelow : 0,
+        hasLatestSchema: doubtsSchema,
+      });
     }
+    // This follows `begin`, so the registry is asked after each record of the transaction was appended.
+    if (doubtsSchema) this.encode = await this.owner.latestEncoder!();
     const [{ writesMax }, endMs] = [pace, this.nowMs + WRITING_MS_MAX];
     let batches = this.nextBatches(writer, members);
     for (let writes = 1; batches.size > 0 && writes <= writesMax && pace.waitMs === 0 && this.nowMs < endMs; writes++) {
@@ -293,6 +308,7 @@ export class OutletRun {
     const rules = {
       bytesMax: Math.min(target.batchBytesMax, BATCH_BYTES.max, share),
       isAppendTime: usesAppendTime(services.topics.known(this.topic.name) ?? this.topic),
+      encode: this.encode,
       expiringBefore: expiringBefore(target, services.time.clock.wallMs()),
     };
     const batches = new Map<PartitionProgress, OutletBatch>();

@@ -5,9 +5,17 @@ import { outletBatch, type BatchRules, type OutletBatch, type OutletPage } from 
 import type { OutletPace } from './outlet-pace.js';
 import type { OutletGap, OutletPosition } from './outlet-states.js';
 
+interface TransactionRules {
+  /** The transaction may skip the refused records before this offset. */
+  readonly skipsBelow: number;
+  /** Whether the registry is asked for the schema after the pages were read. */
+  readonly hasLatestSchema: boolean;
+}
+
 /**
  * Chooses the batches of one partition during a run, and follows Kafka's answers to them. Only Kafka decides that a record is refused:
  * it names the record, or the batch is halved until the record is alone. The other records are then sent again without it.
+ * With `--kafka-avro`, a value that does not fit the registry's latest schema counts as refused too.
  */
 export class PartitionProgress {
   /** The refused record that the partition has reached and may not skip. */
@@ -16,8 +24,10 @@ export class PartitionProgress {
   skipped: SkippedRecord[] = [];
   /** The number of the open transaction's records that Kafka will soon delete. */
   expiring = 0;
+  /** Whether the partition has stopped at a value that does not fit the remembered schema. A newer version may take it. */
+  doubtsSchema = false;
   private pages: readonly OutletPage[] = [];
-  private skipsBelow = 0;
+  private rules: TransactionRules = { skipsBelow: 0, hasLatestSchema: false };
   /** The reasons of the refused records after the position, by their offsets. */
   private readonly refused = new Map<number, string>();
 
@@ -28,20 +38,29 @@ export class PartitionProgress {
     private readonly pace: OutletPace,
   ) {}
 
-  /** Begins a transaction with the records of these pages. It may skip the refused records before the offset `skipsBelow`. */
-  begin(pages: readonly OutletPage[], skipsBelow: number): void {
-    [this.pages, this.skipsBelow, this.skipped, this.expiring] = [[...pages], skipsBelow, [], 0];
+  /** Begins a transaction with the records of these pages. */
+  begin(pages: readonly OutletPage[], rules: TransactionRules): void {
+    [this.pages, this.rules, this.skipped, this.expiring, this.doubtsSchema] = [[...pages], rules, [], 0, false];
   }
 
-  /** Returns null at the end of the pages, and at a gap. */
+  /** Returns null at the end of the pages, at a gap, and where it doubts the schema. */
   nextBatch(rules: BatchRules): OutletBatch | null {
     const { partition, refused } = this;
+    const { skipsBelow, hasLatestSchema } = this.rules;
     let below = Infinity;
-    for (const offset of refused.keys()) if (offset >= this.skipsBelow) below = Math.min(below, offset);
+    for (const offset of refused.keys()) if (offset >= skipsBelow) below = Math.min(below, offset);
     const recordsMax = this.pace.recordsMax.get(partition) ?? Infinity;
-    const batch = outletBatch(this.pages, { from: this.position.next, below, except: refused, recordsMax }, rules);
+    const passesMisfit = (offset: number, reason: string): boolean => {
+      if (hasLatestSchema) refused.set(offset, reason);
+      else this.doubtsSchema = true;
+      if (hasLatestSchema && offset < skipsBelow) return true;
+      below = offset;
+      return false;
+    };
+    const choice = { from: this.position.next, below, except: refused, recordsMax, passesMisfit };
+    const batch = outletBatch(this.pages, choice, rules);
     this.skipBefore(batch?.offsets[0] ?? below);
-    if (batch === null && below < Infinity) {
+    if (batch === null && refused.has(below)) {
       const reason = `Kafka refuses the record at offset ${below} of partition ${partition}: ${refused.get(below)}`;
       this.gap = { reason, remedy: { partition, next: asOffset(below + 1) } };
       // Each later run asks Kafka again, for which the one record is enough.

@@ -10,18 +10,19 @@ import { VARIABLE_SCALE_DECIMAL, decimalOfStruct, decimalText } from './decimal.
  * Bytes become Base64. Decimals, longs beyond 2^53 and numbers that JSON lacks become text. Names and defaults are not validated, as in
  * Confluent's deserializer: the registry has accepted the schema.
  */
-type Schema = string | readonly Schema[] | ComplexSchema;
+export type Schema = string | readonly Schema[] | ComplexSchema;
 
-interface ComplexSchema {
+export interface ComplexSchema {
   readonly type: Schema;
   readonly name?: string;
   readonly namespace?: string;
-  readonly fields?: readonly { readonly name: string; readonly type: Schema }[];
+  readonly fields?: readonly { readonly name: string; readonly type: Schema; readonly default?: unknown }[];
   readonly symbols?: readonly string[];
   readonly items?: Schema;
   readonly values?: Schema;
   readonly size?: number;
   readonly logicalType?: string;
+  readonly precision?: number;
   readonly scale?: number;
 }
 
@@ -166,7 +167,7 @@ class AvroTypes {
   }
 }
 
-const fullName = (name: string, namespace: string): string =>
+export const fullName = (name: string, namespace: string): string =>
   name.includes('.') || namespace === '' ? name : `${namespace}.${name}`;
 
 /** @throws for a schema that cannot be read. The decoder throws for bytes that do not match it. */

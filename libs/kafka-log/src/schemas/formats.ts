@@ -7,6 +7,9 @@ export type Decode = (bytes: Buffer) => unknown;
 
 export interface RegisteredSchema {
   readonly schema: string;
+  /** The registry gives these two only for a version of a subject. */
+  readonly id?: number;
+  readonly version?: number;
   /** Absent: Avro. */
   readonly schemaType?: string;
   /** Other schemas of the registry that this one uses. */

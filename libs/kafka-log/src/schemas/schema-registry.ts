@@ -32,6 +32,8 @@ export interface SchemaWithImports {
   readonly missing: string[];
 }
 
+const latestPathOf = (subject: string): string => `subjects/${encodeURIComponent(subject)}/versions/latest`;
+
 /** A client of Confluent's schema registry API. It keeps no schemas. */
 export class SchemaRegistry {
   /** The index of the address that answered last. */
@@ -50,7 +52,12 @@ export class SchemaRegistry {
 
   /** Resolves with false also if the login may not read the subject, since decoding does not need that right. It rejects as `find` does. */
   async hasSubject(subject: string): Promise<boolean> {
-    return (await this.ask(`subjects/${encodeURIComponent(subject)}/versions/latest`, { mayRefuse: true })) !== null;
+    return (await this.ask(latestPathOf(subject), { mayRefuse: true })) !== null;
+  }
+
+  /** Returns the subject's latest version, or null if the registry has no such subject. It rejects as `find` does. */
+  async latest(subject: string): Promise<SchemaWithImports | null> {
+    return this.withImports(await this.ask(latestPathOf(subject)));
   }
 
   /**
@@ -60,6 +67,10 @@ export class SchemaRegistry {
   async find(path: string, subject: string): Promise<SchemaWithImports | null> {
     const schema =
       (await this.ask(`schemas/${path}`)) ?? (await this.ask(`schemas/${path}?subject=${encodeURIComponent(subject)}`));
+    return this.withImports(schema);
+  }
+
+  private async withImports(schema: RegisteredSchema | null): Promise<SchemaWithImports | null> {
     if (schema === null) return null;
     const found: SchemaWithImports = { schema, imports: [], missing: [] };
     await this.addImports(schema, found, new Set());

@@ -52,8 +52,13 @@ export function checkTogether(options: TidelineOptions): Conflict[] {
       options.kafkaPublish.includes(twice) ? 'kafka-publish' : 'kafka-follow',
       `names ${twice}, which can be in only one of kafka-topics, kafka-follow and kafka-publish`,
     );
-  const unpublished = options.kafkaSkipRefused.find((name) => !options.kafkaPublish.includes(name));
-  if (unpublished !== undefined) reject('kafka-skip-refused', `names ${unpublished}, which is not in kafka-publish`);
+  for (const [option, names] of [
+    ['kafka-skip-refused', options.kafkaSkipRefused],
+    ['kafka-avro', options.kafkaAvro],
+  ] as const) {
+    const unpublished = names.find((name) => !options.kafkaPublish.includes(name));
+    if (unpublished !== undefined) reject(option, `names ${unpublished}, which is not in kafka-publish`);
+  }
   checkPorts(options, reject);
   checkSizes(options, reject);
   if (needsLog(options.app) && options.join.length === 0) {

@@ -146,6 +146,13 @@ export const OPTION_TABLE = {
     'topics of --kafka-publish that skip and list a record which Kafka refuses, as for its size or timestamp, instead of stopping at it',
     { fallbackText: 'none' },
   ),
+  'kafka-avro': shared(
+    ['standalone'],
+    kind.viewNames,
+    [],
+    'topics of --kafka-publish whose JSON values are written as Avro, by the latest schema of the subject TOPIC-value in the schema registry',
+    { fallbackText: 'none' },
+  ),
   'kafka-config': shared(
     ['standalone'],
     kind.optionalPath,
