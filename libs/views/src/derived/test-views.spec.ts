@@ -1,9 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { Apply, View } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import { viewDefinitionOf } from './plan.js';
 import { events, table } from './sources.js';
 import { avg, count, countDistinct, max, min, sum, top, type RowOf } from './table.js';
-import { testViews } from './test-views.js';
+import { testViews, triedViews } from './test-views.js';
 
 interface Order {
   customer: string;
@@ -267,5 +268,36 @@ describe('a wrong definition is refused with the name of its view', () => {
     const shop = testViews([wrong]);
     shop.put('orders', 'o1', order('ann', 1));
     expect(shop.deadLetters(wrong)).toEqual([{ key: 'ann', error: 'TypeError: map returned undefined' }]);
+  });
+});
+
+describe('a time that would lose events', () => {
+  const stream = events('in').sessions(1000, { n: count() }).to('out', { name: 's', version: 1 });
+
+  test.each<[unknown, string]>([
+    [-5, "not -5. The test's clock begins at 0"],
+    [NaN, 'not NaN'],
+    ['x', 'not "x"'],
+    [1.5, 'not 1.5'],
+    [Infinity, 'not Infinity'],
+    [new Date(5), 'not a Date'],
+  ])('is refused as the timestamp %p', (timestamp, words) => {
+    const event = { key: 'k', value: 1, timestamp: timestamp as number };
+    expect(() => testViews([stream]).append('in', event)).toThrow(words);
+  });
+
+  test.each<[unknown]>([[NaN], ['5'], [-5], [new Date(5)]])('is refused as now and by advance: %p', (ms) => {
+    expect(() => testViews([stream], { now: ms as number })).toThrow('now is a number of ms from 0');
+    const views = testViews([stream]);
+    views.append('in', { key: 'k', value: 1 });
+    expect(() => views.advance(ms as number)).toThrow(/^advance /);
+    views.advance(0.5);
+    views.advance(Infinity);
+    expect(views.records(stream)).toHaveLength(1);
+  });
+
+  test('is taken in a trial, since a node has stored it', () => {
+    const [views] = triedViews([viewDefinitionOf(stream)]);
+    expect(() => views.append('in', { key: 'k', value: 1, timestamp: -5 })).not.toThrow();
   });
 });

@@ -9,7 +9,7 @@ import {
   revealed,
 } from '#kernel';
 import type { ScanPage, ViewChange } from '#maps';
-import { batchRecordCount, type FeedChange } from '#wire';
+import { batchRecordCount, isRecordMs, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
@@ -30,6 +30,7 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from './plan.js';
+import { shown } from './rows.js';
 import type { FedPartition } from './source-partition.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 
@@ -55,6 +56,13 @@ interface Folded {
 
 const NO_BYTES = Buffer.alloc(0);
 const ALL = Number.MAX_SAFE_INTEGER;
+
+const CLOCK_HINT = ". The test's clock begins at 0 unless you give testViews(views, { now }) a later time";
+
+const wrongTime = (rule: string, given: unknown): TidelineError => {
+  const hint = typeof given === 'number' && given < 0 ? CLOCK_HINT : '';
+  return new TidelineError('bad-request', `${rule}, not ${given instanceof Date ? 'a Date' : shown(given)}${hint}`);
+};
 
 const jsonOf = <Row>(rows: IndexedTable): Record<string, Row> => {
   const found: [string, Row][] = [];
@@ -107,13 +115,18 @@ export class TestViews {
   private readonly time: TestTime;
   /** The records that `publishTo` and `lateTo` have yet to append, each with its topic. */
   private readonly unpublished: [string, FoldedEvent][] = [];
+  /** A trial takes what a node has stored, which the checks of a test's input must not refuse. */
+  private readonly isTrial: boolean;
   private isPublishing = false;
   private offset = 0;
   private now: number;
 
   constructor(views: readonly ViewDeclaration[], now: number | undefined) {
     this.now = now ?? 0;
+    if (typeof this.now !== 'number' || Number.isNaN(this.now) || this.now < 0)
+      throw wrongTime('now is a number of ms from 0', now);
     const tried = TRIED.get(views);
+    this.isTrial = tried !== undefined;
     const planned = tried ?? new PlannedViews(views.map((view) => viewDefinitionOf(view)));
     this.boundaries = tried === undefined ? planned.boundaries : [];
     const newest = planned.projections.filter(({ name, version }) =>
@@ -165,8 +178,10 @@ export class TestViews {
     this.append(topic, { key });
   }
 
-  /** Appends a record. One with a key also changes the topic's map view. */
+  /** Appends a record. One with a key also changes the topic's map view. @throws TidelineError `bad-request` for a timestamp that a client refuses */
   append(to: string | DeclaredTopic, folded: FoldedEvent): void {
+    if (!this.isTrial && !isRecordMs(folded.timestamp ?? 0))
+      throw wrongTime('timestamp is a whole number of ms from 0 to 2^52', folded.timestamp);
     if ((folded.logTime ?? 0) > this.now) this.advance(folded.logTime! - this.now);
     this.write(nameOfTopic(to), folded, null);
     this.time.pass(this.now);
@@ -208,7 +223,9 @@ export class TestViews {
 
   /** Lets log time pass, so that rows and windows expire, and timers run in the order of their times. */
   advance(ms: number): void {
+    if (typeof ms !== 'number' || Number.isNaN(ms)) throw wrongTime('advance takes a number of ms', ms);
     const end = this.now + ms;
+    if (end < 0) throw wrongTime('advance must leave the clock at 0 or later', end);
     do {
       this.now = Math.min(end, this.time.nextDue(this.now));
       if (this.streams.length > 0) this.offset++;
