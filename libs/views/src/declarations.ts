@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { BehaviorSubject } from 'rxjs';
 import { TidelineError } from '#kernel';
+import { chosenDeclarations } from './derived/chosen-declarations.js';
 import {
   DerivedDefinition,
-  chainOf,
   isViewDeclaration,
   viewDefinitionOf,
   withImplied,
@@ -19,7 +19,6 @@ import {
   namesOfConstraints,
   ownWriterProblem,
   widthProblem,
-  withParents,
   type ConstrainedTopics,
 } from './topics/constraints.js';
 import { followedTopicOf, followsPostgres } from './topics/followed-topics.js';
@@ -56,16 +55,6 @@ export const joinedDeclarations = (one: Declarations, other: Declarations | null
   definitions: [...one.definitions, ...(other?.definitions ?? [])],
   topics: [...one.topics, ...(other?.topics ?? [])],
 });
-
-const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
-  const ofSteps = [...chainOf(definition)].flatMap((step) =>
-    step.kind === 'table' || step.kind === 'events' ? (step.declared ?? []) : [],
-  );
-  if (definition instanceof DerivedDefinition) return ofSteps;
-  const own = definition instanceof StreamDefinition ? definition.stream.target : definition.declared;
-  const lateTo = definition instanceof StreamDefinition ? definition.stream.options.lateTo : undefined;
-  return [...ofSteps, ...[own, lateTo].filter(isDeclaredTopic)];
-};
 
 const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, Schema>> =>
   declared.kind === 'events' ? declared.events : { '': declared.value };
@@ -154,36 +143,7 @@ const assertWritable = (declared: DeclaredTopic): void => {
  */
 export const topicsOf = ({ definitions: given, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
   const definitions = withImplied(given);
-  const versionsOf = ({ name }: ViewDefinition): number[] =>
-    definitions.filter((other) => other.name === name).map(({ version }) => version);
-  const ofViews = (isWanted: (versions: number[], version: number) => boolean) =>
-    definitions
-      .filter((view) => isWanted(versionsOf(view), view.version))
-      .flatMap((view) => topicsOfView(view).map((declared) => ({ declared, where: `in view ${view.name}` })));
-  const ranks = [
-    [...topics.map((declared) => ({ declared, where: 'exported' })), ...ofViews((all) => all.length === 1)],
-    ofViews((all, version) => all.length > 1 && version === Math.max(...all)),
-    ofViews((all, version) => version < Math.max(...all)),
-  ];
-  const found = new Map<string, DeclaredTopic>();
-  for (const rank of ranks) {
-    const open = rank
-      .flatMap(({ declared, where }) =>
-        withParents(declared).map((each) => ({
-          declared: each,
-          where: each === declared ? where : `in belongsTo of topic ${declared.name}`,
-        })),
-      )
-      .filter(({ declared }) => !found.has(declared.name));
-    for (const { declared, where } of open) {
-      const first = open.find((other) => other.declared.name === declared.name)!;
-      if (!isSame(first.declared, declared)) {
-        const message = `topic ${declared.name} has two different declarations, one ${first.where} and one ${where}: declare it once, and import it`;
-        throw new TidelineError('bad-option', message);
-      }
-      found.set(declared.name, first.declared);
-    }
-  }
+  const found = chosenDeclarations(definitions, topics, isSame);
   assertTargetsFit(definitions, found);
   found.forEach(assertWritable);
   found.forEach(followedTopicOf);

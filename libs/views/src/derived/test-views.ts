@@ -22,10 +22,12 @@ import { isStream, type AnyStream, type Stream } from '../streams/events.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { TestStream, type SentRecord, type TestDeadLetter, type TestLateEvent } from '../streams/test-stream.js';
 import { TestTime } from '../streams/test-time.js';
+import { chosenDeclarations } from './chosen-declarations.js';
 import { Dataflow } from './dataflow.js';
 import {
   PlannedViews,
   viewDefinitionOf,
+  withImplied,
   type ViewBoundary,
   type ViewDeclaration,
   type ViewDefinition,
@@ -99,6 +101,14 @@ const recordOfChange = (change: ViewChange): FoldedEvent =>
       }
     : { key: Buffer.from(change.key) };
 
+/** The order of the views would decide between two values of `delayMs`. Other differences pass, so that a test may make its schemas twice. */
+const plannedOf = (views: readonly ViewDeclaration[]): PlannedViews => {
+  const definitions = views.map((view) => viewDefinitionOf(view));
+  const planned = new PlannedViews(definitions);
+  chosenDeclarations(withImplied(definitions), [], (one, other) => one.delayMs === other.delayMs);
+  return planned;
+};
+
 /** The plans of `triedViews`, under the empty lists that stand for them. The public constructor takes no definitions. */
 const TRIED = new WeakMap<readonly ViewDeclaration[], PlannedViews>();
 
@@ -127,7 +137,7 @@ export class TestViews {
       throw wrongTime('now is a number of ms from 0', now);
     const tried = TRIED.get(views);
     this.isTrial = tried !== undefined;
-    const planned = tried ?? new PlannedViews(views.map((view) => viewDefinitionOf(view)));
+    const planned = tried ?? plannedOf(views);
     this.boundaries = tried === undefined ? planned.boundaries : [];
     const newest = planned.projections.filter(({ name, version }) =>
       planned.projections.every((other) => other.name !== name || other.version <= version),

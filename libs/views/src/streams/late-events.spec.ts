@@ -118,3 +118,13 @@ test('the advice has the greatest delay of the last hour, and names the first to
   expect(advice(5000, [NOW, NOW, NOW])).toMatchObject({ coveringMs: null });
   expect(advice(5000, [NOW, 0, 3])).toBeNull();
 });
+
+test('testViews refuses two values of delayMs for one topic, except in two versions of a stream', () => {
+  const streamOf = (name: string, version: number, delayMs: number) =>
+    toOut(events(topic('in', { value: z.number(), delayMs })).deduplicate(1), { name, version });
+  expect(() => testViews([streamOf('a', 1, 5), streamOf('b', 1, 9)])).toThrow(
+    'topic in has two different declarations, one in view stream.a and one in view stream.b',
+  );
+  expect(() => testViews([streamOf('a', 1, 5), streamOf('b', 1, 5)])).not.toThrow();
+  expect(() => testViews([streamOf('a', 1, 5), streamOf('a', 2, 9)])).not.toThrow();
+});
