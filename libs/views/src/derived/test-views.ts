@@ -15,7 +15,7 @@ import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
 import { NO_TYPE, typedBy } from '../projection/untyped-records.js';
-import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
+import { isDeclaredTopic, nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { IndexedTable } from '../projection/indexed-table.js';
 import { isStream, type AnyStream, type Stream } from '../streams/events.js';
@@ -65,6 +65,12 @@ const wrongTime = (rule: string, given: unknown): TidelineError => {
   const hint = typeof given === 'number' && given < 0 ? CLOCK_HINT : '';
   return new TidelineError('bad-request', `${rule}, not ${given instanceof Date ? 'a Date' : shown(given)}${hint}`);
 };
+
+const wrongArgument = (wanted: string, given: unknown): TidelineError =>
+  new TidelineError(
+    'bad-request',
+    `this call takes ${wanted}, not ${isDeclaredTopic(given) ? `topic ${given.name}` : shown(given)}`,
+  );
 
 const jsonOf = <Row>(rows: IndexedTable): Record<string, Row> => {
   const found: [string, Row][] = [];
@@ -154,9 +160,9 @@ export class TestViews {
       },
       (stream) => this.send((each) => (each === stream ? stream.lookUp() : [])),
     );
-    for (const { lookedUp, target } of streams) {
+    for (const { lookedUp, writtenTopics } of streams) {
       for (const view of lookedUp) this.tables.set(view, new Map());
-      this.written.set(target, []);
+      for (const topic of writtenTopics) this.written.set(topic, []);
     }
     for (const { definition, projection } of this.streams)
       projection.table.onChange((change) => this.publish(new Map([[definition.name, [changeOfState(change)]]])));
@@ -273,11 +279,13 @@ export class TestViews {
     return (row?.expiresAt ?? Infinity) > this.now ? (row?.value ?? null) : null;
   }
 
-  /** Returns all records of the stream's topic, or those of its `type`, oldest first. */
-  records<Value>(stream: Stream<Value>): TestRecord<Value>[] {
+  /** Returns all records of the stream's topic, or those of its `type`, oldest first. It also takes a topic that a stream writes, such as that of `lateTo`. */
+  records<Value>(stream: Stream<Value> | DeclaredTopic | string): TestRecord<Value>[] {
     this.time.release(this.now);
+    if (typeof stream === 'string' || isDeclaredTopic(stream))
+      return this.recordsIn(nameOfTopic(stream)) as TestRecord<Value>[];
+    const records = this.recordsIn(this.streamOf(stream).definition.target) as TestRecord<Value>[];
     const { type } = stream.stream.options;
-    const records = this.written.get(this.streamOf(stream).definition.target) as TestRecord<Value>[];
     return records.filter((record) => type === undefined || record.type === type);
   }
 
@@ -293,7 +301,15 @@ export class TestViews {
     return jsonOf(this.streamOf(stream).projection.table);
   }
 
-  private streamOf({ stream: { options } }: AnyStream): TestStream {
+  private recordsIn(topic: string): TestRecord<unknown>[] {
+    const records = this.written.get(topic);
+    if (records !== undefined) return [...records];
+    throw new TidelineError('unknown-topic', `no stream of this test writes to topic ${topic}`);
+  }
+
+  private streamOf(given: AnyStream): TestStream {
+    const options = given?.stream?.options;
+    if (options === undefined) throw wrongArgument('the stream that to() has returned', given);
     const found = this.streams.find(({ definition }) => definition.name === viewOfStream(options.name));
     if (found !== undefined) return found;
     throw new TidelineError('unknown-view', `stream ${options.name} was not given to testViews`);
@@ -323,7 +339,9 @@ export class TestViews {
     ];
   }
 
-  private dataflowOf({ step }: AnyDerivedView): Dataflow {
+  private dataflowOf(given: AnyDerivedView): Dataflow {
+    const step = given?.step;
+    if (step === undefined) throw wrongArgument('a view or a stream as it was given to testViews', given);
     const found = this.dataflows.find(({ plan }) => plan.definition.step === step);
     if (found !== undefined) return found;
     throw new TidelineError('unknown-view', `view ${step.options.name} was not given to testViews`);

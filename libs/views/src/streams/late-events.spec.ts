@@ -128,3 +128,17 @@ test('testViews refuses two values of delayMs for one topic, except in two versi
   expect(() => testViews([streamOf('a', 1, 5), streamOf('b', 1, 5)])).not.toThrow();
   expect(() => testViews([streamOf('a', 1, 5), streamOf('a', 2, 9)])).not.toThrow();
 });
+
+test('testViews reads the topic of lateTo, and says what a call takes in place of a name or a topic', () => {
+  const late = topic('late', { value: z.number() });
+  const views = testViews([toOut(windows, { lateTo: late })], { now: NOW });
+  views.append('in', { key: 'k', value: 1 });
+  views.advance(MINUTE);
+  views.append('in', { key: 'k', value: 2, timestamp: NOW });
+  const records = [{ key: 'k', type: null, value: 2, timestamp: NOW }];
+  expect([views.records(late), views.records('late')]).toEqual([records, records]);
+  expect(() => views.records('in')).toThrow('no stream of this test writes to topic in');
+  expect(() => views.lateEvents('stream.s' as never)).toThrow('the stream that to() has returned, not "stream.s"');
+  expect(() => views.lateEvents(late as never)).toThrow('not topic late');
+  expect(() => views.deadLetters('stream.s' as never)).toThrow('as it was given to testViews, not "stream.s"');
+});
