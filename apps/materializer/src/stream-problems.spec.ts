@@ -62,6 +62,21 @@ test('a stream has one problem for an hour, with its last late event, whose key 
   ]);
 });
 
+test('the advice says what a delayMs costs, what to do about a few very late events, and when the report ends', async () => {
+  const world = new LateWorld();
+  const host = world.host([windows]);
+  await world.passMinutes(2);
+  await world.appendLate(0, 'ann');
+  const [view] = await host.reader.projections();
+  const adviceFor = (coveringMs: number | null, topics: string[]): string => {
+    const stream = { ...view.stream!, lateDelay: { measuredMs: 1, coveringMs, topics } };
+    return streamProblems([{ ...view, stream }], host.streams.writers)[0].detail;
+  };
+  expect(adviceFor(2000, ['events'])).toMatch(/wait in memory for that long.* a smaller delayMs.* lateTo/);
+  expect(adviceFor(null, ['events'])).toMatch(/clock may be wrong.* a delayMs that covers the others.* lateTo/);
+  expect(adviceFor(2000, [])).toContain('This report ends an hour after the last late event');
+});
+
 test('a key at its limit is a problem while its event is listed, and the description counts its other events', async () => {
   const world = new LateWorld();
   const hoard = events('events')

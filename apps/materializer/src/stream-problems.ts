@@ -19,11 +19,19 @@ const lateAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
   const { measuredMs, coveringMs, topics } = lateDelay;
   const seen = `The greatest delay was ${measuredMs} ms`;
   const forOld = `${LATE_TO}, or load the events in the order of their timestamps into the topics of a new chain`;
-  if (coveringMs === null) return `${seen}. No delayMs covers more than 30 days: ${forOld}`;
-  if (topics.length === 0) return `${seen}, which the present delayMs covers`;
+  // Only the greatest delay is known here, and a single wrong clock can cause it.
+  const forFew = 'If only a few events are that late, see the delays in the list, and choose a';
+  if (coveringMs === null)
+    return (
+      `${seen}. No delayMs covers more than 30 days, and a producer's clock may be wrong. ${forFew} delayMs that covers the others. ` +
+      `For the rest, or for a backfill of old events, ${forOld}`
+    );
+  if (topics.length === 0)
+    return `${seen}, which the present delayMs covers. This report ends an hour after the last late event`;
   return (
-    `${seen}. To cover it, declare delayMs: ${coveringMs} on ${topics.length === 1 ? 'topic' : 'topics'} ${topics.join(', ')}; results then come that much later. ` +
-    `No delayMs helps a backfill of old events: for that, ${forOld}`
+    `${seen}. To cover it, declare delayMs: ${coveringMs} on ${topics.length === 1 ? 'topic' : 'topics'} ${topics.join(', ')}; results then come that much later, ` +
+    `and all events wait in memory for that long. ${forFew} smaller delayMs. ` +
+    `For the rest, or for a backfill of old events, which no delayMs helps, ${forOld}`
   );
 };
 
