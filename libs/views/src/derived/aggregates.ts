@@ -8,9 +8,10 @@ import {
   sortedBytesOf,
   textOfSortedBytes,
 } from '#maps';
+import { shown } from '../boundary/shown-value.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import type { Work } from './operator.js';
-import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';
+import { isLongWholeNumber, isScalar, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
 
 export const TOP_ROWS_MAX = 1000;

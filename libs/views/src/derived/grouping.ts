@@ -1,9 +1,10 @@
 import { KEY_BYTES_MAX, partitionOf } from '#kernel';
 import { settled } from '../boundary/json-changes.js';
+import { shown } from '../boundary/shown-value.js';
 import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { AGGREGATORS, type Aggregator, type Input } from './aggregates.js';
-import { isScalar, shown } from './rows.js';
+import { isScalar } from './rows.js';
 import type { AggregateCall, AggregateStep, WindowOptions } from './steps.js';
 import type { GroupFields } from './table.js';
 import { paneOf, shapeOf, startText, type WindowShape } from './windows.js';

@@ -1,9 +1,10 @@
 import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
+import { shown } from '../boundary/shown-value.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
-import { MAP_ENTRY_BYTES, heapBytesOf, shown, textBytes } from './rows.js';
+import { MAP_ENTRY_BYTES, heapBytesOf, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
 /** The heap of a row's wrapper and its entry in a map. */

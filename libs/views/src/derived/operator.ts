@@ -1,9 +1,10 @@
 import { LargeMap } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import { settled } from '../boundary/json-changes.js';
+import { shown } from '../boundary/shown-value.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
-import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';
+import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
 import type { RowFunction, RowStep } from './steps.js';
 
 /*

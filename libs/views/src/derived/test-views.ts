@@ -11,6 +11,7 @@ import {
 import type { ScanPage, ViewChange } from '#maps';
 import { batchRecordCount, isRecordMs, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
+import { shown } from '../boundary/shown-value.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
@@ -32,7 +33,6 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from './plan.js';
-import { shown } from './rows.js';
 import type { FedPartition } from './source-partition.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 

@@ -1,5 +1,5 @@
+import { shown } from '../boundary/shown-value.js';
 import { isTtl } from '../projection/definition.js';
-import { shown } from './rows.js';
 import type { WindowOptions } from './steps.js';
 
 /**

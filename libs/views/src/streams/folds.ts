@@ -1,8 +1,8 @@
 import type { Delays } from '#wire';
 import { ownCopy } from '../boundary/copies.js';
 import { checkStored } from '../boundary/json-changes.js';
+import { shown } from '../boundary/shown-value.js';
 import { columnsProblem, functionProblem } from '../derived/chain-checks.js';
-import { shown } from '../derived/rows.js';
 import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps.js';
 import { checkedTime, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
 import { TooLarge, expiring, isTtl } from '../projection/definition.js';

@@ -73,6 +73,7 @@ test.each<[string, () => unknown]>([
   ['own source', () => toOut(windows, { lateTo: 'in' })],
   ['own target', () => toOut(windows, { lateTo: 'out' })],
   ['the name of one, not null', () => toOut(windows, { lateTo: null as never })],
+  ['the name of one, not a stream', () => toOut(windows, { lateTo: toOut(numbers) as never })],
   ['declares no event "b"', () => toOut(typed, { lateTo: onlyA })],
   ['give it the events of in', () => topicsOf({ definitions: named(), topics: [onlyA] })],
   ['are not known', () => toOut(windows, { lateTo: onlyA })],

@@ -1,10 +1,12 @@
 import { TidelineError, nameProblem } from '#kernel';
 import { STREAM_VERSION_MAX } from '#wire';
+import { shown } from '../boundary/shown-value.js';
 import { functionProblem, isEvents, isName, problemOf } from '../derived/chain-checks.js';
 import { rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { isTtl } from '../projection/definition.js';
 import { handlersOf } from '../projection/fold.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
+import { misplacedProblem } from './folds.js';
 import { stepsUpTo, type EitherStep, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
 
 const OPTIONS = ['name', 'version', 'from', 'onError', 'migrate', 'lateTo', 'type'];
@@ -33,7 +35,7 @@ export const checkStream = (stream: StreamStep): void => {
 const optionsProblem = ({ options }: StreamStep): string | null => {
   const { version, from = 'retained', onError = 'halt', migrate } = options;
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
-  if (unknown !== undefined) return `there is no option ${unknown}`;
+  if (unknown !== undefined) return misplacedProblem({ [unknown]: true }) ?? `there is no option ${unknown}`;
   if (!Number.isInteger(version) || version < 1 || version > STREAM_VERSION_MAX)
     return `version is a whole number from 1 to ${STREAM_VERSION_MAX}, not ${String(version)}`;
   if (from !== 'retained' && from !== 'latest') return "from is 'retained' or 'latest'";
@@ -44,9 +46,12 @@ const optionsProblem = ({ options }: StreamStep): string | null => {
   return functionProblem("migrate's state", migrate.state);
 };
 
+/** A stream is easily taken for its topic, since both can be read as events. */
+const shownTopic = (given: unknown): string =>
+  typeof given === 'object' && given !== null && 'stream' in given ? 'a stream' : shown(given);
+
 const targetProblem = ({ target, options: { type } }: StreamStep, steps: readonly ChainStep[]): string | null => {
-  if (!isName(nameOfTopic(target)))
-    return `to takes a declared topic or the name of one, not ${JSON.stringify(target)}`;
+  if (!isName(nameOfTopic(target))) return `to takes a declared topic or the name of one, not ${shownTopic(target)}`;
   if (type !== undefined && (typeof type !== 'string' || type === '' || type.startsWith('tideline.')))
     return 'type is a text that does not begin with "tideline."';
   if (!isDeclaredTopic(target) || target.kind === 'values') return null;
@@ -61,7 +66,7 @@ const lateToProblem = (stream: StreamStep, steps: readonly ChainStep[]): string 
   const { lateTo } = stream.options;
   if (lateTo === undefined) return null;
   const name = isDeclaredTopic(lateTo) ? lateTo.name : lateTo;
-  if (!isName(name)) return `lateTo is a declared topic or the name of one, not ${JSON.stringify(lateTo)}`;
+  if (!isName(name)) return `lateTo is a declared topic or the name of one, not ${shownTopic(lateTo)}`;
   if (!steps.some(({ kind }) => kind === 'fold'))
     return 'no event is late for a stream without a state: give lateTo to the to() that follows sessions, finalWindows, joinWithin, deduplicate or fold';
   const isSource = steps.some((step) => step.kind === 'events' && step.topic === name);

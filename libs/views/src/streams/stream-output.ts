@@ -2,7 +2,8 @@ import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } fro
 import { parseJson } from '#maps';
 import { headersWithout, type RecordCursor, type RecordHeader, type RecordInput } from '#wire';
 import { running } from '../boundary/running-call.js';
-import { encodeRow, shown, unrounded } from '../derived/rows.js';
+import { shown } from '../boundary/shown-value.js';
+import { encodeRow, unrounded } from '../derived/rows.js';
 import { TooLarge } from '../projection/definition.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { JSON_HEADER, ONLY_JSON } from '../projection/view-event.js';

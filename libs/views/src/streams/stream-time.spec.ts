@@ -202,12 +202,13 @@ describe.each([
 
 test.each([0, -1, 1.5, '5m', null, 31 * DAY])('a delayMs of %p is refused', (delayMs: any) => {
   expect(() => topic('readings', { events: { reading: z.any() }, delayMs })).toThrow(
-    'delayMs is a whole number from 1',
+    `delayMs is a whole number from 1 to ${30 * DAY} (30 days), not ${JSON.stringify(delayMs)}.`,
   );
 });
 
 test('delayMs among the options of a call is refused', () => {
   expect(() => run(readings.sessions(SECOND, n, { delayMs: 1 } as never))).toThrow('an option of the topic');
+  expect(() => readings.to('out', { name: 's', version: 1, delayMs: 1 } as never)).toThrow('an option of the topic');
 });
 
 describe('behind a join with unmatched', () => {

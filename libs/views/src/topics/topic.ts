@@ -1,5 +1,6 @@
 import { TidelineError, VIEW_LIMIT_NAMES, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { placeOfCaller, type Place } from '../boundary/places.js';
+import { shown } from '../boundary/shown-value.js';
 import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
 import type { By, KeyFieldOf, OrderFieldOf } from '../queries/query-types.js';
 import {
@@ -138,7 +139,7 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
   if (unknown !== undefined) return `there is no option ${unknown}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
   if (!Number.isInteger(delayMs) || delayMs < 1 || delayMs > DELAY_MS_MAX)
-    return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days). Leave it out if the producers are punctual`;
+    return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days), not ${shown(delayMs)}. Leave it out if the producers are punctual`;
   if ((value === undefined) === (events === undefined)) return 'it has either value or events';
   const schemas = events === undefined ? [['value', value]] : Object.entries(events ?? {});
   if (schemas.length === 0 || isSchema(events)) return 'events has a schema for each type, as { placed: schema }';
