@@ -34,22 +34,25 @@ test('a topic that a description omits is written if the gateway finds it', asyn
   expect(await time.until(client.set('orders', 'key', 'value'))).toMatchObject({ partition: 0 });
 });
 
-test('a read whose last attempt gets no answer names why an earlier one was not ready', async () => {
-  const { time, cluster, client } = await setUp();
-  let refusals = 1;
-  for (const gateway of cluster.gateways) {
-    const request = gateway.request.bind(gateway);
-    gateway.request = (method, payload, responder, connection) => {
-      if (method !== gatewayServiceV1.get.method) request(method, payload, responder, connection);
-      else if (refusals-- > 0) responder.fail(new TidelineError('not-ready', 'topic orders is being copied'));
-    };
-  }
-  expect(await time.until(errorOf(client.get('orders', 'key')))).toMatchObject({
-    code: 'timeout',
-    outcome: 'unknown',
-    message: 'no answer in time; before that: topic orders is being copied',
-  });
-});
+test.each(['not-ready', 'timeout'] as const)(
+  'a read whose last attempt gets no answer names why an earlier one ended with %s',
+  async (code) => {
+    const { time, cluster, client } = await setUp();
+    let refusals = 1;
+    for (const gateway of cluster.gateways) {
+      const request = gateway.request.bind(gateway);
+      gateway.request = (method, payload, responder, connection) => {
+        if (method !== gatewayServiceV1.get.method) request(method, payload, responder, connection);
+        else if (refusals-- > 0) responder.fail(new TidelineError(code, 'topic orders is being copied'));
+      };
+    }
+    expect(await time.until(errorOf(client.get('orders', 'key')))).toMatchObject({
+      code: 'timeout',
+      outcome: 'unknown',
+      message: 'no answer in time; before that: topic orders is being copied',
+    });
+  },
+);
 
 test('after one append has shown an election, a silent former leader delays no other partition', async () => {
   const { time, cluster, client, one, two } = await setUp();

@@ -39,6 +39,8 @@ const BYTES_PER_MS_MIN = 1_000;
 export const attemptMsFor = (bytes: number, timeoutMs: number): number =>
   Math.max(ATTEMPT_TIMEOUT_MS, Math.floor(Math.min(ATTEMPT_TIMEOUT_MS + bytes / BYTES_PER_MS_MIN, 0.75 * timeoutMs)));
 const LAG_MS_MAX = 10_000;
+/** The message of a timeout on this side of a connection. A gateway's own timeout says what it has waited for. */
+const NO_ANSWER = 'no answer in time';
 /** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
 
@@ -370,6 +372,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     let detour: Gateway | null = null;
     let behindOpen: TidelineError | null = null;
     let notReady: TidelineError | null = null;
+    let explained: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
       const gateway: Gateway = call.only?.() ?? (detour?.isOpen ? detour : this.chooseFor(call, avoided));
       let error: TidelineError;
@@ -395,8 +398,11 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       if (error.outcome === 'unknown') inDoubt = true;
       if (error.code === 'transaction-open') behindOpen = error;
       if (error.code === 'not-ready') notReady = error;
+      const isUnanswered = error.message === NO_ANSWER;
+      if (error.code === 'timeout' && !isUnanswered) explained = error;
+      const earlier = notReady ?? (isUnanswered ? explained : null);
       // The last attempt may be too short for its gateway to name what all have waited for.
-      const last = error.code === 'timeout' ? (behindOpen ?? timeoutAfter(notReady, error)) : error;
+      const last = error.code === 'timeout' ? (behindOpen ?? timeoutAfter(earlier, error)) : error;
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
@@ -474,7 +480,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   within<T>(timeoutMs: number, answer: Promise<T>, outcome: 'rejected' | 'unknown'): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = this.options.scheduler.after(Math.max(0, timeoutMs), () =>
-        reject(new TidelineError('timeout', 'no answer in time', { outcome })),
+        reject(new TidelineError('timeout', NO_ANSWER, { outcome })),
       );
       answer.then(resolve, reject).finally(cancel);
     });
