@@ -7,6 +7,10 @@ import { durationOption } from './session.js';
 
 /** The REST port is the native port minus this, unless --http is given (docs/operations.md, Ports). */
 const PORT_DISTANCE = 1;
+/** The greatest `timeoutMs` that REST takes. */
+const NODE_TIMEOUT_MS_MAX = 600_000;
+/** The time that a request and its answer may need for their way, with a new connection. */
+const ANSWER_MS = 1000;
 
 /** Node's `fetch` reports here that it begins to send a request. Its errors do not tell whether it got that far. */
 const SENDING_CHANNEL = 'undici:client:sendHeaders';
@@ -32,6 +36,15 @@ export const restAddressesOf = (command: Command): string[] => {
   });
 };
 
+const timeoutMsOf = (command: Command): number =>
+  durationOption('--timeout', command.optsWithGlobals<RestOptions>().timeout);
+
+/** Returns a read's `timeoutMs`. It is shorter than --timeout, so that the node's reason for a long wait arrives in time. */
+export const nodeTimeoutMsOf = (command: Command): number => {
+  const timeoutMs = timeoutMsOf(command);
+  return Math.min(NODE_TIMEOUT_MS_MAX, Math.ceil(timeoutMs - Math.min(ANSWER_MS, timeoutMs / 4)));
+};
+
 /**
  * Asks the first node that can be reached and is not stopping. An unanswered write is never repeated, because it may have taken effect.
  * @throws (rejects) TidelineError as the server's problem says, `timeout` or `connection-lost`
@@ -50,7 +63,7 @@ export const askRest = async (
     readonly json?: object;
   } = {},
 ): Promise<Response> => {
-  const timeoutMs = durationOption('--timeout', command.optsWithGlobals<RestOptions>().timeout);
+  const timeoutMs = timeoutMsOf(command);
   const addresses = restAddressesOf(command);
   const hint = '--http says where REST is, --tls that nodes have certificates';
   let why = 'nobody answers';

@@ -26,9 +26,10 @@ export const readLateEvents = async (
   const listed: ListedLateEvent[] = [];
   let after = { partition: 0, offset: NO_OFFSET };
   while (listed.length < limit) {
+    const page = { view, after, limit: limit - listed.length };
     const { events, more } = await router.ask(
       gatewayServiceV1.lateEvents,
-      { view, after, limit: limit - listed.length },
+      (timeoutMs: number) => ({ ...page, timeoutMs }),
       null,
     );
     for (const { partition, offset, key, value, type, late } of events) {

@@ -157,7 +157,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   find: [READ, { view: 'default', ...read, ...range, query: {}, counts: true, offset: 0 }],
   extent: [READ, target],
   openSession: [WRITE, target],
-  lateEvents: [READ, { view: 'default', after: { partition: 0, offset: asOffset(0) }, limit: 1 }],
+  lateEvents: [READ, { view: 'default', after: { partition: 0, offset: asOffset(0) }, limit: 1, timeoutMs: 0 }],
   offsetAtTime: [READ, { ...target, time: asLogTime(1) }],
   get: [READ, { ...view, ...read, key }],
   getMany: [READ, { ...view, ...read, partitions: 1, bytesMax: 1000, keys: [key] }],

@@ -126,3 +126,24 @@ test(
     );
   }),
 );
+
+const PAUSED = `
+  import { events } from 'tideline/views';
+  export const firsts = events('in').deduplicate(1000).to('out', { name: 'firsts', version: 1, lateTo: 'missing' });`;
+
+test(
+  'the lists of a paused stream fail with its reason in the client and on the command line',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ['--topics=in,out'], views: PAUSED });
+    await append(node, 0, 0);
+    await pause(15_000);
+    await append(node, 1, 600_000);
+    await pause(2000);
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    await expect(client.lateEvents('stream.firsts')).rejects.toThrow('there is no topic missing');
+    for (const list of ['late-events', 'dead-letters'])
+      expect((await cluster.tideline(node, 'view', list, 'stream.firsts', '--timeout', '3s')).stderr).toContain(
+        'there is no topic missing',
+      );
+  }),
+);

@@ -3,7 +3,7 @@ import type { ViewDescription } from '#client';
 import type { Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { printObject, printRows, sizeText, timeText } from '../output.js';
-import { restJson } from '../rest.js';
+import { nodeTimeoutMsOf, restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
 import { viewsOfOneNode } from '../views-of-node.js';
 
@@ -238,6 +238,7 @@ const listedEvents = async <Listed>(
   for (let cursor: string | null = ''; cursor !== null && events.length < limit;) {
     const query = new URLSearchParams({ limit: String(Math.min(PAGE, limit - events.length)), cursor });
     if (cursor === '') query.delete('cursor');
+    query.set('timeoutMs', String(nodeTimeoutMsOf(command)));
     const page: Page = await restJson<Page>(command, 'GET', `${path}?${query.toString()}`);
     events.push(...page.events);
     cursor = page.cursor;

@@ -162,8 +162,8 @@ const serveUser = (
       archive: (request) => reads.archive(user, request),
       views: () => reads.stats(user),
       projections: () => reads.projections(user),
-      lateEvents: ({ view, after, limit }) =>
-        reads.parked(user, view, { after, limit: Math.min(limit, LATE_EVENTS_MAX), isLate: true }),
+      lateEvents: ({ view, after, limit, timeoutMs }) =>
+        reads.parked(user, view, { after, limit: Math.min(limit, LATE_EVENTS_MAX), isLate: true, timeoutMs }),
       extent: (target) => records.extent(user, target),
       barrier: async (target) => ({ ...(await records.barrier(user, target)), ...topics.leaderOf(target) }),
       openSession: (target) => writes.openSession(user, target),

@@ -14,7 +14,7 @@ import {
 } from '../json/answer-schemas.js';
 import { deadLettersToJson } from '../json/answers.js';
 import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
-import { cursor } from '../json/requests.js';
+import { consistencyParameters, cursor } from '../json/requests.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { discardAll, discardOne, knownDeadLetter, deadLetterAt } from '../service/dead-letters.js';
 import { skipStoppedCalls } from '../service/skips.js';
@@ -23,6 +23,11 @@ import { operation } from './operation.js';
 
 const LIMIT_MAX = 1000;
 const FROM_START = { partition: 0, offset: NO_OFFSET };
+const PAGE_QUERY = parameters({
+  limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX),
+  cursor,
+  timeoutMs: consistencyParameters.timeoutMs,
+});
 
 const positionOf = (text: string, name: string): { readonly partition: number; readonly offset: Offset } => {
   const [[partition, offset], ...more] = parsePosition(text, name);
@@ -55,12 +60,12 @@ export const deadLetterOperations = (services: ProtocolServices) => {
       summary:
         'Lists the events that a view has skipped, oldest first, and then the rows that a derived view leaves out, paginated',
       description: 'A row that a derived view has left out has `isRow`. It can be neither replayed nor discarded.',
-      query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
+      query: PAGE_QUERY,
       answers: { 200: json('A page', pageOf({ events: array(ref('DeadLetter')) })) },
-      run: async ({ view, limit, cursor: given }, { user, reserve }) => {
+      run: async ({ view, limit, cursor: given, timeoutMs }, { user, reserve }) => {
         const after = given ? positionOf(given, 'cursor') : FROM_START;
         await reserve(limits.scanBytesMax);
-        return { json: await pageText(user, view, { after, limit }) };
+        return { json: await pageText(user, view, { after, limit, timeoutMs }) };
       },
     }),
     operation({
@@ -70,12 +75,12 @@ export const deadLetterOperations = (services: ProtocolServices) => {
       description:
         'Each partition keeps its last 1,000, within 4 MiB. ' +
         "`lateMs` says how far the stream's time had passed the event. It is 0 if the event came in time by its timestamp.",
-      query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
+      query: PAGE_QUERY,
       answers: { 200: json('A page', pageOf({ events: array(ref('LateEvent')) })) },
-      run: async ({ view, limit, cursor: given }, { user, reserve }) => {
+      run: async ({ view, limit, cursor: given, timeoutMs }, { user, reserve }) => {
         const after = given ? positionOf(given, 'cursor') : FROM_START;
         await reserve(limits.scanBytesMax);
-        return { json: await pageText(user, view, { after, limit, isLate: true }) };
+        return { json: await pageText(user, view, { after, limit, isLate: true, timeoutMs }) };
       },
     }),
     operation({

@@ -197,7 +197,7 @@ export const gatewayServiceV1 = {
   /** Returns a page of a stream's late events. Gateways before 0.6.0 do not have this call. */
   lateEvents: requestCall(
     0x042a,
-    message({ view: text, after: message({ partition: varint, offset }), limit: varint }),
+    message({ view: text, after: message({ partition: varint, offset }), limit: varint, timeoutMs: u32 }),
     message({ events: list(parkedEvent), more: bool }),
   ),
   joinGroup: { ...groupServiceV1.join, method: 0x0430 },

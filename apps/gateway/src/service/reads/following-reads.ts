@@ -53,8 +53,10 @@ export class FollowingReads extends ReadPath {
     return this.following(given[0], given[1], undefined, () => super.scanHashes(...given));
   }
 
-  override parked(...given: Arguments<'parked'>): ReturnType<ReadPath['parked']> {
-    return this.following(given[0], given[1], undefined, () => super.parked(...given));
+  override parked(...[user, view, request]: Arguments<'parked'>): ReturnType<ReadPath['parked']> {
+    return this.following(user, view, request.timeoutMs, (leftMs) =>
+      super.parked(user, view, { ...request, timeoutMs: leftMs }),
+    );
   }
 
   private following<T>(

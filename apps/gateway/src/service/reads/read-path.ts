@@ -473,6 +473,7 @@ export class ReadPath {
       readonly after: { readonly partition: number; readonly offset: Offset };
       readonly limit: number;
       readonly isLate?: boolean;
+      readonly timeoutMs?: number | undefined;
     },
   ): Promise<{ readonly events: readonly ListedDeadLetter[]; readonly more: boolean }> {
     user.allowAll('read', viewName);
@@ -480,7 +481,7 @@ export class ReadPath {
     const { isLate = false } = request;
     if (isLate && !viewName.startsWith(viewOfStream('')))
       throw new TidelineError('bad-request', `view ${viewName} is no stream, and only streams list late events`);
-    const deadlineMs = this.points.deadlineMs(undefined);
+    const deadlineMs = this.points.deadlineMs(request.timeoutMs);
     const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
       const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
       const asked = { view, partition, after, limit, isLate, timeoutMs: this.points.remainingMs(deadlineMs) };
