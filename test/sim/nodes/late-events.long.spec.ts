@@ -72,7 +72,10 @@ test(
     expect((await problemsOf(node)).filter(({ detail }) => detail.includes('stream.firsts'))).toEqual([]);
     expect(await run('view describe stream.firsts')).toMatch(/^lateTo +late$/m);
     expect(await run('view late-events stream.firsts')).toMatch(/^\d:\d+ .* ann .* 600\d\d\d$/m);
-    expect((await ask(node, '/v1/views/taken/late-events')).json).toMatchObject({ code: 'bad-request' });
+    expect((await ask(node, '/v1/views/taken/late-events')).json).toMatchObject({
+      code: 'bad-request',
+      detail: expect.stringContaining('ask for stream.taken'),
+    });
 
     const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
     expect(await client.lateEvents('stream.firsts', { limit: 29 })).toMatchObject(

@@ -479,8 +479,13 @@ export class ReadPath {
     user.allowAll('read', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
     const { isLate = false } = request;
-    if (isLate && !viewName.startsWith(viewOfStream('')))
-      throw new TidelineError('bad-request', `view ${viewName} is no stream, and only streams list late events`);
+    if (isLate && !viewName.startsWith(viewOfStream(''))) {
+      const hint = `If you mean the stream ${viewName}, ask for ${viewOfStream(viewName)}`;
+      throw new TidelineError(
+        'bad-request',
+        `view ${viewName} is no stream, and only streams list late events. ${hint}`,
+      );
+    }
     const deadlineMs = this.points.deadlineMs(request.timeoutMs);
     const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
       const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
