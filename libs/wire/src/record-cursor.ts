@@ -30,8 +30,6 @@ import {
 
 /** log time + TTL must stay a safe integer: 2^52 ms is 142,000 years. */
 export const TTL_MS_MAX = 2 ** 52;
-/** Whether a producer may give a record this timestamp or TTL. */
-export const isRecordMs = (ms: number): boolean => Number.isSafeInteger(ms) && ms >= 0 && ms <= TTL_MS_MAX;
 /** The shortest record is one length byte and the attributes. */
 const RECORD_BYTES_MIN = 2;
 

@@ -1,8 +1,8 @@
 import { SMALL_RECORD_BYTES_MAX, TidelineError, recordTooLarge } from '#kernel';
 import {
   RECORD_LIMITS,
+  TTL_MS_MAX,
   checkHeaders,
-  isRecordMs,
   type GatewayDescription,
   type RecordHeader,
   type RecordInput,
@@ -88,7 +88,7 @@ const byteLength = (bytes: Uint8Array, what: string): number => {
 };
 
 const checkMs = (ms: number, what: string): void => {
-  if (isRecordMs(ms)) return;
+  if (Number.isSafeInteger(ms) && ms >= 0 && ms <= TTL_MS_MAX) return;
   throw new TidelineError('bad-request', `${what} is ${ms}; a whole number of ms from 0 to 2^52 is allowed`);
 };
 

@@ -278,8 +278,6 @@ describe('a time that would lose events', () => {
     [-5, "not -5. The test's clock begins at 0"],
     [NaN, 'not NaN'],
     ['x', 'not "x"'],
-    [1.5, 'not 1.5'],
-    [Infinity, 'not Infinity'],
     [new Date(5), 'not a Date'],
   ])('is refused as the timestamp %p', (timestamp, words) => {
     const event = { key: 'k', value: 1, timestamp: timestamp as number };
@@ -294,6 +292,15 @@ describe('a time that would lose events', () => {
     views.advance(0.5);
     views.advance(Infinity);
     expect(views.records(stream)).toHaveLength(1);
+  });
+
+  test('is taken without a stream that has a state, and a fraction is always taken', () => {
+    const counted = events('in').aggregate({ n: count() }).view({ name: 'counted', version: 1 });
+    const [plain, timed] = [testViews([counted], { now: -5 }), testViews([stream])];
+    plain.append('in', { key: 'k', value: 1, timestamp: -5 });
+    timed.append('in', { key: 'k', value: 1, timestamp: 1.5 });
+    timed.advance(5_000);
+    expect([plain.rows(counted), timed.records(stream).length]).toEqual([{ all: { n: 1 } }, 1]);
   });
 
   test('is taken in a trial, since a node has stored it', () => {

@@ -9,7 +9,7 @@ import {
   revealed,
 } from '#kernel';
 import type { ScanPage, ViewChange } from '#maps';
-import { batchRecordCount, isRecordMs, type FeedChange } from '#wire';
+import { batchRecordCount, type FeedChange } from '#wire';
 import { printMistakes } from '../boundary/mistakes.js';
 import { shown } from '../boundary/shown-value.js';
 import { DeferredStates } from '../projection/deferred-states.js';
@@ -131,19 +131,19 @@ export class TestViews {
   private readonly time: TestTime;
   /** The records that `publishTo` and `lateTo` have yet to append, each with its topic. */
   private readonly unpublished: [string, FoldedEvent][] = [];
-  /** A trial takes what a node has stored, which the checks of a test's input must not refuse. */
-  private readonly isTrial: boolean;
+  /** Only a stream with a state loses events to a time before 0. A trial takes what a node has stored, so it refuses nothing. */
+  private readonly checksTimes: boolean;
   private isPublishing = false;
   private offset = 0;
   private now: number;
 
   constructor(views: readonly ViewDeclaration[], now: number | undefined) {
     this.now = now ?? 0;
-    if (typeof this.now !== 'number' || Number.isNaN(this.now) || this.now < 0)
-      throw wrongTime('now is a number of ms from 0', now);
     const tried = TRIED.get(views);
-    this.isTrial = tried !== undefined;
     const planned = tried ?? plannedOf(views);
+    this.checksTimes =
+      tried === undefined && planned.projections.some((each) => each instanceof StreamDefinition && !each.isStateless);
+    this.checkTime('now is a number of ms from 0', this.now);
     this.boundaries = tried === undefined ? planned.boundaries : [];
     const newest = planned.projections.filter(({ name, version }) =>
       planned.projections.every((other) => other.name !== name || other.version <= version),
@@ -194,11 +194,10 @@ export class TestViews {
     this.append(topic, { key });
   }
 
-  /** Appends a record. One with a key also changes the topic's map view. @throws TidelineError `bad-request` for a timestamp that a client refuses */
+  /** Appends a record. One with a key also changes the topic's map view. */
   append(to: string | DeclaredTopic, folded: FoldedEvent): void {
-    if (!this.isTrial && !isRecordMs(folded.timestamp ?? 0))
-      throw wrongTime('timestamp is a whole number of ms from 0 to 2^52', folded.timestamp);
-    if ((folded.logTime ?? 0) > this.now) this.advance(folded.logTime! - this.now);
+    this.checkTime('timestamp is a number of ms from 0', folded.timestamp ?? 0);
+    if (folded.logTime !== undefined && folded.logTime > this.now) this.advance(folded.logTime - this.now);
     this.write(nameOfTopic(to), folded, null);
     this.time.pass(this.now);
   }
@@ -241,7 +240,7 @@ export class TestViews {
   advance(ms: number): void {
     if (typeof ms !== 'number' || Number.isNaN(ms)) throw wrongTime('advance takes a number of ms', ms);
     const end = this.now + ms;
-    if (end < 0) throw wrongTime('advance must leave the clock at 0 or later', end);
+    this.checkTime('advance must leave the clock at 0 or later', end);
     do {
       this.now = Math.min(end, this.time.nextDue(this.now));
       if (this.streams.length > 0) this.offset++;
@@ -299,6 +298,10 @@ export class TestViews {
   states(stream: AnyStream): Record<string, unknown> {
     this.time.release(this.now);
     return jsonOf(this.streamOf(stream).projection.table);
+  }
+
+  private checkTime(rule: string, time: unknown): void {
+    if (this.checksTimes && !(typeof time === 'number' && time >= 0)) throw wrongTime(rule, time);
   }
 
   private recordsIn(topic: string): TestRecord<unknown>[] {
