@@ -4,6 +4,7 @@ import {
   NO_NODE,
   NO_OFFSET,
   NO_TERM,
+  PARTITIONS_MAX,
   TidelineError,
   asGroupId,
   unknownTopic,
@@ -92,6 +93,10 @@ export const successorIdOf = (clusterId: string, rng: Rng): string =>
  * offsets, snapshots and archives are stored under it.
  */
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${originOf(clusterId)}-${firstGroup}`;
+
+/** Returns a number that names a partition of one of the cluster's own topics. It is short, and stays the same after a restore. */
+export const partitionKeyOf = (topicId: string, partition: number): number =>
+  Number(topicId.slice(topicId.lastIndexOf('-') + 1)) * PARTITIONS_MAX + partition;
 
 export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic => {
   const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions, ttlChange, intake } = topic;
