@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import { partitionOf, randomChance } from '#kernel';
-import { INTAKE_WRITER, placeWithin } from '../../../../apps/materializer/src/intake/postgres/postgres-target.js';
+import { POSTGRES_WRITER, UNSEALED_RANK } from '#wire';
+import { placeWithin } from '../../../../apps/materializer/src/intake/postgres/postgres-target.js';
 import type { RunResult } from '../../run.js';
 import { Delays } from '../delays.js';
 import type { LifeOptions } from '../run.js';
@@ -66,7 +67,7 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
   for (const { n, topic, key, position, fate } of shop.events) {
     if (fate !== 'kept' || position >= confirmed || position < shop.database.slot!.confirmed) continue;
     const partition = key === null ? 0 : partitionOf(Buffer.from(key), PARTITIONS[topic]);
-    const bookmarks = running.flatMap((node) => node.bookmarkOf(topic, partition, INTAKE_WRITER) ?? []);
+    const bookmarks = running.flatMap((node) => node.bookmarkOf(topic, partition, POSTGRES_WRITER) ?? []);
     // The last part of a large transaction may have nothing for this partition, whose bookmark then stays within it.
     const count = (): number =>
       shop.events.filter((each) => each.topic === topic && each.position === position && each.n <= n).length;
@@ -75,7 +76,9 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
     const isAppended =
       bookmarks.length < running.length / 2 ||
       running.length === 0 ||
-      bookmarks.some(({ rank, time }) => rank > within || (rank === within && time >= count()));
+      bookmarks.some(
+        ({ rank, time }) => rank % UNSEALED_RANK > within || (rank % UNSEALED_RANK === within && time >= count()),
+      );
     assert(isAppended, `the source is told to forget event ${n}, which ${topic} does not have`);
   }
 };

@@ -3,6 +3,7 @@ import type { RecordInput } from '#wire';
 import { BATCH_BYTES, bytesOf, type BookmarkPosition } from '../intake-target.js';
 import { placeBefore, placeWithin, recordOf, type ChangePlace, type TextRecord } from './postgres-target.js';
 import type { AdmittingTopic, RowAdmission } from './row-admission.js';
+import type { Seals } from './seals.js';
 
 /** A topic that takes the stream's changes. */
 export interface FedTopic extends AdmittingTopic {
@@ -35,7 +36,11 @@ const isPartial = (value: SourceChange['value']): value is PartialRow =>
   typeof value === 'object' && value !== null && 'formerKey' in value;
 
 /** Appends gathered changes, without those that their partitions have already. `openPosition` is that of a transaction with more to come. */
-export const appendRound = async (changes: readonly GatheredChange[], openPosition: number | null): Promise<void> => {
+export const appendRound = async (
+  changes: readonly GatheredChange[],
+  openPosition: number | null,
+  seals: Seals,
+): Promise<void> => {
   const written = new Set<FedTopic>();
   for (let from = 0; from < changes.length;) {
     const truncations = new Map<FedTopic, GatheredChange>();
@@ -44,14 +49,22 @@ export const appendRound = async (changes: readonly GatheredChange[], openPositi
       truncations.set(changes[from].topic, changes[from]);
     if (truncations.size === 0) from = await fillBatches(batches, changes, from, await formerRowsOf(changes, from));
     const unfinished = changes[from]?.position ?? openPosition;
+    const { position } = changes[from - 1];
+    // All batches get the same position, from which derived views find the same boundaries in all partitions.
     const placeAfter = (last: GatheredChange): BookmarkPosition =>
-      last.position === unfinished ? placeWithin(last) : placeBefore(last.position + 1, last.timestamp);
+      last.position === unfinished
+        ? placeWithin(last)
+        : placeBefore(position === unfinished ? position : position + 1, last.timestamp);
+    const isLone = from === changes.length && position !== unfinished && [...batches.values()].flat().length === 1;
     const appends = Array.from(batches, async ([topic, own]) => {
       await topic.saveLosses();
       // A bookmark must not pass a change that the topic has missed.
       if (!topic.isFed) return;
       await Promise.all(
-        own.flatMap(({ records, last }, partition) => topic.target.append(partition, records, placeAfter(last))),
+        own.flatMap(({ records, last }, partition) => {
+          const needsNoSeal = isLone && seals.isCurrent(topic.target, partition);
+          return topic.target.append(partition, records, placeAfter(last), { needsNoSeal });
+        }),
       );
     });
     await Promise.all([...appends, ...Array.from(truncations.values(), (each) => truncate(each, placeAfter(each)))]);

@@ -8,6 +8,7 @@ import {
 } from '#kernel';
 import { TRUNCATION, appendRound, type FedTopic, type GatheredChange } from './change-round.js';
 import type { Commit, Progress } from './intake-state.js';
+import type { Seals } from './seals.js';
 
 /** Changes are gathered for this long, unless a reader waits or they fill a round. */
 const GATHER_MS = 20;
@@ -17,6 +18,9 @@ export const ROUND_BYTES = 512 * 1024;
 const CHANGE_BYTES = 48;
 /** Beyond this the oldest waiter is refused. Its readers have mostly given up, and the others ask again. */
 const WAITERS_MAX = 256;
+
+const bytesOf = ({ key, value }: SourceChange): number =>
+  CHANGE_BYTES + (key?.length ?? 0) + (typeof value === 'string' || (value && 'length' in value) ? value.length : 0);
 
 /** A topic as the writer numbers its changes. */
 export interface StreamedTopic extends FedTopic {
@@ -28,6 +32,7 @@ export interface StreamedTopic extends FedTopic {
 
 /** The run that a writer belongs to. */
 export interface WriterRun {
+  readonly seals: Seals;
   topicNamed(name: string): StreamedTopic | undefined;
   /** The source has given other transactions than before, so it was restored to an earlier state. */
   diverged(): void;
@@ -100,11 +105,7 @@ export class ChangeWriter implements ChangeSink {
     this.counts.set(topic, count);
     const timestamp = Math.max(this.timestamp, topic.timeMin);
     this.gathered.push({ topic, change, position: this.open!.position, count, timestamp });
-    const { key, value } = change;
-    this.gatheredBytes +=
-      CHANGE_BYTES +
-      (key?.length ?? 0) +
-      (typeof value === 'string' || (value && 'length' in value) ? value.length : 0);
+    this.gatheredBytes += bytesOf(change);
     if (this.gatheredBytes < ROUND_BYTES) return;
     this.stream.pause();
     this.schedule();
@@ -194,23 +195,23 @@ export class ChangeWriter implements ChangeSink {
 
   private beginRound(): void {
     const { received, appendedBefore: timestamp } = this;
-    // A transaction is divided only if it fills a round.
-    const isFull = this.gatheredBytes >= ROUND_BYTES;
-    const changes = this.gathered.splice(0, isFull ? Infinity : this.complete);
+    const { seals } = this.run;
+    // A transaction is divided only if it fills a round by itself. Otherwise no round of a backlog would end where it can be sealed.
+    const divides = this.gatheredBytes >= ROUND_BYTES && this.complete === 0;
+    const changes = this.gathered.splice(0, divides ? Infinity : this.complete);
     this.complete = 0;
-    if (this.gathered.length === 0) this.gatheredBytes = 0;
+    this.gatheredBytes = this.gathered.reduce((sum, { change }) => sum + bytesOf(change), 0);
     this.stream.resume();
-    const ended = appendRound(changes, this.open?.position ?? null).then(
-      () => {
-        this.round = null;
-        this.appended = received;
-        const { waiters } = this;
-        this.waiters = waiters.filter(({ position }) => position > received.position);
-        for (const { position, resolve } of waiters) if (position <= received.position) resolve();
-        this.schedule();
-      },
-      (error: unknown) => this.run.fail(error),
-    );
-    this.round = { timestamp, ended };
+    const finish = async (): Promise<void> => {
+      this.appended = received;
+      const { waiters } = this;
+      this.waiters = waiters.filter(({ position }) => position > received.position);
+      for (const { position, resolve } of waiters) if (position <= received.position) resolve();
+      if (!divides) await seals.seal(received.position);
+      this.round = null;
+      this.schedule();
+    };
+    const appended = appendRound(changes, this.open?.position ?? null, seals);
+    this.round = { timestamp, ended: appended.then(finish).catch((error: unknown) => this.run.fail(error)) };
   }
 }

@@ -75,6 +75,8 @@ export class CopyQueue {
     topic.stage = { name: 'copying', copy, failure };
     // A copy that is interrupted must be known to the next run. The cause of a miss has mostly changed the catalog too.
     await Promise.all([run.state.save(), this.writer.rested(), run.inspect()]);
+    // The stream's next seals would unseal the topic too, while the copy appends to it.
+    if (!run.isOver) await target.unseal();
     if (run.isOver) return false;
     topic.leftOut.clear();
     if (failure === null) parts.say(`copying table ${origin} into topic ${name}`);

@@ -1,5 +1,5 @@
 import { logTopicOf, type ClusterAdmin } from '#command-log';
-import { TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
+import { LEVEL_OF, TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
 import type { FollowedTopic, IntakeSource, SourceClaim, SourceSession } from '#kernel';
 import type { TargetParts } from '../intake-target.js';
 import { ChangeWriter, type WriterRun } from './change-writer.js';
@@ -8,6 +8,7 @@ import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
 import { PostgresTarget, placeBefore } from './postgres-target.js';
 import { RunTopic, type TopicParts } from './run-topic.js';
+import { Seals } from './seals.js';
 
 /** The position is stored and confirmed this often. */
 const TICK_MS = 1_000;
@@ -49,7 +50,7 @@ const RESTORED = `the source was restored to an earlier state${UNDONE}`;
  *     2  claim     If the source cannot go on from the stored position, save that, and only then have it keep changes anew.
  *                  A promoted server goes on if it has the slot, and every transaction that has arrived.
  *     3  inspect   A table whose fingerprint has changed is copied, and events have a gap.
- *     4  follow    Append the stream's changes. Each second, store the position that is appended, and only then confirm it.
+ *     4  follow    Append the stream's changes, and seal them between transactions. Each second, store the position that is appended, and only then confirm it.
  *
  * A run reads all bookmarks before its save. If it is overtaken after that save, its skips fail against those of its successor.
  */
@@ -57,6 +58,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
   readonly ended: Promise<RunEnd>;
   readonly lag: IntakeLag;
   topics: readonly RunTopic[] = [];
+  seals = new Seals([]);
   isFenced = false;
   isOver = false;
   /** The seconds for which the run has followed the source. */
@@ -238,6 +240,10 @@ export class IntakeRun implements WriterRun, CopyingRun {
     for (const topic of this.topics) topic.begin(inspections.get(topic.follows.name)!);
     await state.save();
     if (this.isOver) return;
+    // An earlier run may have ended between its last batches and their seals.
+    this.seals = new Seals(this.topics);
+    await this.seals.seal(state.progress.position);
+    if (this.isOver) return;
     // The stream begins where the source does, so that it gives the stored last transaction again if it still has that.
     const writer = new ChangeWriter(this, parts, { ...state.progress, keptFrom }, (sink) =>
       session.stream({ from: keptFrom, confirmed: keptFrom }, sink),
@@ -258,7 +264,7 @@ export class IntakeRun implements WriterRun, CopyingRun {
   private async fence(): Promise<string> {
     const { state, parts } = this;
     // This node's own description may lack a topic that the state has, whose events would then be passed over.
-    const { clusterId, topics } = await parts.cluster.controller.describe();
+    const { clusterId, topics, level } = await parts.cluster.controller.describe();
     const bound = topics.flatMap((topic) => {
       const [{ group }] = topic.partitions;
       const known = state.topics.find((each) => each.group === group);
@@ -279,7 +285,15 @@ export class IntakeRun implements WriterRun, CopyingRun {
     state.progress = { ...state.progress, sequences };
     if (this.isOver) return clusterId;
     await state.save();
-    await Promise.all(this.topics.map(({ target }) => target.skip()));
+    const isRestored = state.progress.position > 0 && state.progress.clusterId !== clusterId;
+    const fence = async ({ target, stored: { follows, fingerprint } }: RunTopic): Promise<void> => {
+      const isTable = follows.kind === 'table';
+      target.hasSeals = level >= LEVEL_OF.wholeCuts;
+      await target.fence({ isTable });
+      // The views learn of it now, since the source may be away for long.
+      if (isRestored || (isTable && fingerprint === null)) await target.unseal();
+    };
+    await Promise.all(this.topics.map(fence));
     return clusterId;
   }
 

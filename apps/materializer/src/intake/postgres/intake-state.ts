@@ -1,8 +1,8 @@
 import type { FollowedTopic } from '#kernel';
+import { POSTGRES_WRITER } from '#wire';
 import { FencedRecord } from '../fenced-record.js';
 import type { TargetParts } from '../intake-target.js';
 import type { LeftOut } from './left-out-rows.js';
-import { INTAKE_WRITER } from './postgres-target.js';
 
 /**
  * The state of an intake, as two JSON entries of INTAKE_TOPIC. One batch changes both, and its bookmark fences earlier runs.
@@ -82,7 +82,7 @@ export class IntakeState {
   }
 
   static async read(parts: TargetParts, kind: string): Promise<IntakeState> {
-    const record = await FencedRecord.read(parts, INTAKE_WRITER, [`${kind}/progress`, `${kind}/topics`]);
+    const record = await FencedRecord.read(parts, POSTGRES_WRITER, [`${kind}/progress`, `${kind}/topics`]);
     const [progress, topics] = record.values;
     return new IntakeState(
       record,

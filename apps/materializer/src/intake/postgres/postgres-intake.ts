@@ -1,5 +1,6 @@
 import type { ClusterDescription } from '#command-log';
 import {
+  LEVEL_OF,
   RestartLoop,
   TidelineError,
   afterRunningTime,
@@ -34,7 +35,7 @@ export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf' | 'filte
 export class PostgresIntake {
   private readonly loop: RestartLoop<IntakeRun>;
   private lastShown: IntakeRun | null = null;
-  /** The bound topics with their declarations, whose change restarts the run; null while it is another node's turn. */
+  /** The bound topics with their declarations, and whether all nodes know seals. A change restarts the run. Null while it is another node's turn. */
   private basis: string | null = null;
   /** The callers who wait for the end of the next attempt. */
   private readonly awaitingNext: ((end: Promise<RunEnd>) => void)[] = [];
@@ -66,7 +67,8 @@ export class PostgresIntake {
       this.followsOf(name, null),
       this.filterOf(name),
     ]);
-    this.basis = basis === undefined ? null : JSON.stringify(basis);
+    const hasSeals = (description?.level ?? 0) >= LEVEL_OF.wholeCuts;
+    this.basis = basis === undefined ? null : JSON.stringify([basis, hasSeals]);
     if (this.basis === before) return;
     if (this.basis === null) {
       this.lastShown = null;

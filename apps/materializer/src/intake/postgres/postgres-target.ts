@@ -1,10 +1,9 @@
 import type { LogTopic } from '#command-log';
-import { KEY_BYTES_MAX, confidential } from '#kernel';
-import type { RecordInput } from '#wire';
+import { KEY_BYTES_MAX, confidential, type Needs } from '#kernel';
+import { NO_BOOKMARK, POSTGRES_WRITER, UNSEALED_RANK, encodeFirstCopy, encodeSeal } from '#wire';
+import type { Bookmark, RecordInput } from '#wire';
 import { IntakeTarget, bytesOf, type BookmarkPosition, type TargetParts } from '../intake-target.js';
 
-/** A bound topic has no other writer with a low number, and no partition has this group. */
-export const INTAKE_WRITER = 0;
 const SHOWN_KEY_CHARS = 100;
 const JSON_HEADERS = [{ name: 'content-type', value: Buffer.from('application/json') }];
 /** Gateways read records of these types as commands, and anybody may send an event to the source. */
@@ -29,6 +28,11 @@ export const placeWithin = ({ position, count }: ChangePlace): BookmarkPosition 
   time: count,
 });
 
+const unsealed = <Place extends BookmarkPosition>(place: Place): Place => ({
+  ...place,
+  rank: (place.rank % UNSEALED_RANK) + UNSEALED_RANK,
+});
+
 export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): RecordInput => ({
   key: key === null ? null : Buffer.from(key),
   value: value === null ? null : Buffer.from(value),
@@ -42,12 +46,21 @@ export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): R
  *
  *     rank 2P       all transactions before position P       time: the timestamp of its last record
  *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
+ *
+ * While a partition is unsealed (seals.ts), its rank has `UNSEALED_RANK` added.
  */
 export class PostgresTarget extends IntakeTarget {
   readonly partitions = this.writers.map((_, partition) => partition);
+  /** Whether appends leave their partitions unsealed. A run sets it if all nodes know seals. */
+  hasSeals = false;
+  /** Whether each partition is unsealed, by its last acknowledged batch. */
+  readonly isUnsealed = this.writers.map(({ bookmark }) => bookmark!.rank >= UNSEALED_RANK);
+  /** The offset of this run's last batch in each partition that was no seal. */
+  readonly ends = this.writers.map(() => 0);
+  private unsealing: Promise<unknown> | null = null;
 
   static async read(parts: TargetParts, topic: LogTopic): Promise<PostgresTarget> {
-    const [writers] = await IntakeTarget.readWriters(parts, topic, [INTAKE_WRITER]);
+    const [writers] = await IntakeTarget.readWriters(parts, topic, [POSTGRES_WRITER]);
     return new PostgresTarget(parts, topic, writers);
   }
 
@@ -58,7 +71,7 @@ export class PostgresTarget extends IntakeTarget {
 
   /** A position after every transaction of which a partition has a change, and the greatest timestamp. */
   get reached(): { readonly position: number; readonly time: number } {
-    const bookmarks = this.writers.map(({ bookmark }) => bookmark!);
+    const bookmarks = this.partitions.map((partition) => this.placeOf(partition));
     return {
       position: Math.max(...bookmarks.map(({ rank }) => Math.ceil(rank / 2))),
       time: Math.max(...bookmarks.map(({ rank, time }) => (rank % 2 === 0 ? time : 0))),
@@ -71,8 +84,55 @@ export class PostgresTarget extends IntakeTarget {
   }
 
   has(partition: number, { position, count }: ChangePlace): boolean {
-    const { rank, time } = this.writers[partition].bookmark!;
+    const { rank, time } = this.placeOf(partition);
     return rank > 2 * position + 1 || (rank === 2 * position + 1 && count <= time);
+  }
+
+  private placeOf(partition: number): BookmarkPosition {
+    const { rank, time } = this.writers[partition].bookmark!;
+    return { rank: rank % UNSEALED_RANK, time };
+  }
+
+  /** A batch with records or with a new position leaves the partition unsealed, unless it `needsNoSeal`. */
+  override async append(
+    partition: number,
+    records: readonly RecordInput[],
+    to?: BookmarkPosition,
+    { needsNoSeal = false } = {},
+  ): Promise<void> {
+    const unseals = this.hasSeals && !needsNoSeal && (records.length > 0 || to !== undefined);
+    await super.append(partition, records, unseals ? unsealed(to ?? this.placeOf(partition)) : to);
+    this.noteEnd(partition);
+  }
+
+  /** Moves each bookmark's sequence, so that no earlier run can append. A table's first batch says that its first copy is to come. */
+  async fence({ isTable }: { readonly isTable: boolean }): Promise<void> {
+    const fence = async (partition: number): Promise<void> => {
+      const isFirst = this.sequences[partition] === NO_BOOKMARK.sequence;
+      if (!(this.hasSeals && isTable && isFirst)) return this.append(partition, []);
+      this.noteMove(partition, await this.writers[partition].appendBatch((next) => encodeFirstCopy(unsealed(next))));
+      this.noteEnd(partition);
+    };
+    await Promise.all(this.partitions.map(fence));
+  }
+
+  /** Unseals the partitions that are sealed. Callers share one attempt, and no append to such a partition may be under way. */
+  unseal(): Promise<unknown> {
+    const sealed = this.partitions.filter((partition) => this.hasSeals && !this.isUnsealed[partition]);
+    const unseal = (partition: number): Promise<void> => this.append(partition, [], this.placeOf(partition));
+    return (this.unsealing ??= Promise.all(sealed.map(unseal)).then(() => (this.unsealing = null)));
+  }
+
+  async seal(partition: number, needs: Needs): Promise<void> {
+    const encode = (next: Bookmark): Buffer => encodeSeal(needs, { ...next, rank: next.rank % UNSEALED_RANK });
+    this.noteMove(partition, await this.writers[partition].appendBatch(encode));
+    this.isUnsealed[partition] = false;
+  }
+
+  private noteEnd(partition: number): void {
+    const { lastOffset, bookmark } = this.writers[partition];
+    this.ends[partition] = lastOffset;
+    this.isUnsealed[partition] = bookmark!.rank >= UNSEALED_RANK;
   }
 
   /** Returns why no client could have written this record, or null. */

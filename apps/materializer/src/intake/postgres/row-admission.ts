@@ -42,6 +42,10 @@ export class RowAdmission {
 
   constructor(private readonly topic: AdmittingTopic) {}
 
+  get isAwaiting(): boolean {
+    return this.awaited.size > 0;
+  }
+
   /** Returns the row's record, which is a deletion if the row is to have no entry. Returns null for a key that no entry can have. */
   recordOf(key: string, value: string | FlawedRow | null, timestamp: number): RecordInput | null {
     const { target, filter, leftOut } = this.topic;

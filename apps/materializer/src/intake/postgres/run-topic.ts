@@ -7,6 +7,7 @@ import type { IntakeState, TopicState } from './intake-state.js';
 import { LeftOutRows } from './left-out-rows.js';
 import type { PostgresTarget } from './postgres-target.js';
 import { RowAdmission } from './row-admission.js';
+import type { SealedTopic } from './seals.js';
 import type { TableCopy } from './table-copy.js';
 
 /**
@@ -37,7 +38,7 @@ export interface TopicParts {
 }
 
 /** One followed topic in one run of an intake. */
-export class RunTopic implements StreamedTopic {
+export class RunTopic implements StreamedTopic, SealedTopic {
   stage: TopicStage = { name: 'starting' };
   inspection: Inspection = { fingerprint: null, problem: null, rowsEstimate: null };
   timeMin = 0;
@@ -69,6 +70,10 @@ export class RunTopic implements StreamedTopic {
   /** Events arrive in spite of a problem, as far as the source gives them. */
   get isFed(): boolean {
     return this.stage.name === 'fed' || this.stored.follows.kind !== 'table';
+  }
+
+  get lacksChanges(): boolean {
+    return !this.isFed || this.admission?.isAwaiting === true;
   }
 
   get isStopped(): boolean {

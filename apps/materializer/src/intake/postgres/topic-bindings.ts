@@ -7,11 +7,10 @@ import {
 } from '#command-log';
 import { LEVEL_OF, VIEW_LIMIT_NAMES, toTidelineError, type FollowedTopic } from '#kernel';
 import { followedTopicOf, followsPostgres, type DeclaredTopic } from '#views';
-import { NO_BOOKMARK, type NodeProblem } from '#wire';
+import { NO_BOOKMARK, POSTGRES_WRITER, type NodeProblem } from '#wire';
 import { ensureStateTopic } from '../fenced-record.js';
 import type { Intake } from '../intake.js';
 import { hasRecords } from '../topic-records.js';
-import { INTAKE_WRITER } from './postgres-target.js';
 
 /** A node's readiness waits this long for the source to give the changes of its topics, so that no event after that is missed. */
 const FOLLOW_TIMEOUT_MS = 5_000;
@@ -107,7 +106,7 @@ export class TopicBindings {
     for (let partition = 0; partition < partitions; partition++) {
       const target = { topic, id, partition };
       await log.barrier(target, { isUntimed: true });
-      if ((await bookmarks.bookmark(target, INTAKE_WRITER)).sequence !== NO_BOOKMARK.sequence)
+      if ((await bookmarks.bookmark(target, POSTGRES_WRITER)).sequence !== NO_BOOKMARK.sequence)
         return 'it was removed from the intake';
     }
     return (await hasRecords(log, { name: topic, id, partitions })) ? 'it has records of other writers' : null;

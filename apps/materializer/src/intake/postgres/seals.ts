@@ -1,0 +1,78 @@
+import { partitionKeyOf } from '#command-log';
+import type { Needs } from '#kernel';
+import type { PostgresTarget } from './postgres-target.js';
+
+export interface SealedTopic {
+  readonly target: PostgresTarget;
+  /** The topic takes the transactions from this position on. Its copy has the earlier ones. */
+  readonly from: number;
+  /** Whether the topic lacks a change that the stream has given, because it awaits a copy or a row. */
+  readonly lacksChanges: boolean;
+}
+
+/**
+ * Tells derived views which offsets of the bound partitions are one state of the database (seals.ts in libs/wire has the format).
+ *
+ * Each append leaves its partition unsealed, and a view that has applied it publishes nothing until the seal. Seals are appended between two
+ * transactions, and need the ends of all other partitions. A topic that is not exactly at the stream's position is unsealed first, so that
+ * only the views which read that topic wait.
+ */
+export class Seals {
+  private readonly partitionKeys: readonly number[];
+  /** For each topic, the position from which the stream has passed all that the topic had at the beginning of the run. */
+  private readonly positionsMin: ReadonlyMap<SealedTopic, number>;
+  /** For each partition that this run has sealed, the ends of all partitions at its last seal. */
+  private readonly toldEnds = new Map<number, readonly number[]>();
+  private position = 0;
+
+  constructor(private readonly topics: readonly SealedTopic[]) {
+    this.partitionKeys = topics.flatMap(({ target }) => target.partitions.map((each) => keyOf(target, each)));
+    this.positionsMin = new Map(topics.map((topic) => [topic, Math.max(topic.from, topic.target.reached.position)]));
+  }
+
+  /** Whether a batch of whole transactions needs no seal if it is the only one of its round, since no other partition has changed. */
+  isCurrent(target: PostgresTarget, partition: number): boolean {
+    const isMarked = (topic: SealedTopic): boolean =>
+      topic.target.isUnsealed.every((isUnsealed) => isUnsealed !== this.isExact(topic));
+    const key = keyOf(target, partition);
+    if (target.isUnsealed[partition] || !this.toldEnds.has(key) || !this.topics.every(isMarked)) return false;
+    return this.needsOf(key, this.ends).length === 0;
+  }
+
+  /** Seals what can be sealed. All transactions before the position must be appended, and no part of a later one. */
+  async seal(position: number): Promise<void> {
+    this.position = position;
+    const exact = this.topics.filter((topic) => this.isExact(topic));
+    const due = exact.flatMap(({ target }) =>
+      target.partitions.flatMap((partition) => (target.isUnsealed[partition] ? { target, partition } : [])),
+    );
+    if (due.length === 0) return;
+    await Promise.all(this.topics.filter((topic) => !exact.includes(topic)).map(({ target }) => target.unseal()));
+    const { ends } = this;
+    const seals = due.map(({ target, partition }) => {
+      const key = keyOf(target, partition);
+      const needs = this.needsOf(key, ends);
+      this.toldEnds.set(key, ends);
+      return target.seal(partition, needs);
+    });
+    await Promise.all(seals);
+  }
+
+  private isExact(topic: SealedTopic): boolean {
+    return !topic.lacksChanges && this.position >= this.positionsMin.get(topic)!;
+  }
+
+  private get ends(): number[] {
+    return this.topics.flatMap(({ target }) => target.ends);
+  }
+
+  /** Returns the ends of the other partitions that this one's readers have not been told. */
+  private needsOf(ownKey: number, ends: readonly number[]): Needs {
+    const told = this.toldEnds.get(ownKey);
+    return this.partitionKeys.flatMap((partitionKey, i) =>
+      partitionKey === ownKey || told?.[i] === ends[i] ? [] : { partitionKey, offset: ends[i] },
+    );
+  }
+}
+
+const keyOf = ({ topic }: PostgresTarget, partition: number): number => partitionKeyOf(topic.id, partition);
