@@ -128,6 +128,7 @@ export class ViewHealth {
       ...views.problems,
       ...leftOutOf(views).map(leftOutProblem),
       ...this.streamProblems,
+      ...this.derived.waitProblems,
       ...misplacedKeyProblems(views),
     ];
   }

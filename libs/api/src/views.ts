@@ -48,6 +48,10 @@ export interface View {
     }[];
     /** `lag` counts the keys whose changes have not reached the topic. */
     readonly publishTo?: { readonly topic: string; readonly lag: number; readonly problem: string } | null;
+    /** False if the rows may show a part of a transaction. */
+    readonly isWhole?: boolean;
+    /** The partition that keeps the view from its next whole state, or empty. */
+    readonly waitsFor?: string;
   };
   /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
   readonly stream?: {

@@ -110,10 +110,17 @@ const memoryText = ({ entries, indexes, workingState }: NonNullable<View['memory
 const flowText = (name: string, { lag, problem }: { readonly lag: number | null; readonly problem: string }): string =>
   `${name} (lag ${lag ?? 'unknown'}${problem && `: ${problem}`})`;
 
-/** Describes the sources of a derived view, and the topic that it publishes to. */
-const flowsOf = ({ sources, publishTo }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
+/** Describes the sources of a derived view, the topic that it publishes to, and the transaction that it waits for. */
+const flowsOf = ({
+  sources,
+  publishTo,
+  isWhole,
+  waitsFor,
+}: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
   sources: sources.map((source) => flowText(source.kind === 'table' ? source.view : source.topic, source)).join(', '),
   ...(publishTo && { publishTo: flowText(publishTo.topic, publishTo) }),
+  ...(isWhole === false && { whole: 'no: its rows may show a part of a transaction' }),
+  ...(waitsFor && { waitsFor }),
 });
 
 type Stream = NonNullable<NonNullable<ViewDescription['projection']>['stream']>;

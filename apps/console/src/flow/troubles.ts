@@ -62,6 +62,13 @@ export const troublesOfView = (view: View, ofCluster: Cluster['problems']): Trou
     );
   for (const { kind, view: table, topic, problem } of derived?.sources ?? [])
     if (problem) troubles.push(bad('source interrupted', `${kind === 'table' ? table : topic}, ${problem}`));
+  if (derived?.waitsFor)
+    troubles.push(
+      busy(
+        derived.isWhole ? 'waits for a transaction' : 'may show parts of transactions',
+        `It waits for ${derived.waitsFor}`,
+      ),
+    );
   if (derived?.publishTo?.problem) troubles.push(bad('cannot publish', derived.publishTo.problem));
   for (const [code, title] of Object.entries(TITLES_OF_PROBLEMS)) {
     const detail = problemOf(code, view, ofCluster);

@@ -60,7 +60,9 @@ const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription)
   const publishTo = first &&
     second && { ...first, lag: first.lag + second.lag, problem: first.problem || second.problem };
   const deadLetters = Math.max(one.deadLetters, other.deadLetters);
-  return { derived: { ...one.derived!, sources, publishTo }, deadLetters };
+  const isWhole = one.derived!.isWhole && other.derived!.isWhole;
+  const waitsFor = one.derived!.waitsFor || other.derived!.waitsFor;
+  return { derived: { ...one.derived!, sources, publishTo, isWhole, waitsFor }, deadLetters };
 };
 
 const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): ProjectionBuilding => {

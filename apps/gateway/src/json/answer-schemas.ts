@@ -234,6 +234,8 @@ export const components = {
       derived: {
         ...object({
           isPartitioned: boolean,
+          isWhole: { ...boolean, description: 'False if the rows may show a part of a transaction' },
+          waitsFor: { ...string, description: 'The partition that keeps the view from its next whole state, or empty' },
           sources: array(
             object({
               kind: Type.Enum(['table', 'events']),

@@ -27,6 +27,8 @@ const WARNINGS: ReadonlySet<string> = new Set([
   'kafka-no-timestamps',
   'outlet-skipped',
   'outlet-throttled',
+  'view-held',
+  'view-not-whole',
 ]);
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };

@@ -31,7 +31,7 @@ export class DerivedAccount implements HaltableAccount {
   }
 
   get isBehind(): boolean {
-    return this.isBuilding || (this.running.isReady && !this.running.isSettled);
+    return this.isBuilding || (this.running.isReady && !this.running.isIdle);
   }
 
   get canBeDivided(): boolean {

@@ -1,16 +1,22 @@
 import { asOffset } from '#kernel';
 import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
-import type { DerivedDigest } from '#wire';
+import type { DerivedDigest, NodeProblem } from '#wire';
 import { Tally } from '../memory/accounts.js';
 import type { DerivedVersions } from './derived-versions.js';
 import type { RunningView } from './running-view.js';
 import type { SourceReader } from './source-reader.js';
 
+/** The status warns of a wait for a whole cut from this length on. Shorter ones are usual when a leader changes. */
+const WARNED_WAIT_MS = 5_000;
+
 export const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number): number =>
   items.reduce((sum, item) => sum + pick(item), 0);
 
-const lagOf = (feeds: readonly SourceReader[]): number =>
-  sumOf(feeds, ({ commitOffset, input }) => Math.max(0, commitOffset - input.offset));
+/** A live view also lags by the changes that it has applied, and holds back until their transactions are whole. */
+const lagOf = (view: RunningView | null, feeds: readonly SourceReader[] = view?.feeds ?? []): number =>
+  sumOf(feeds, ({ commitOffset, input }) =>
+    Math.max(0, commitOffset - (view?.isLive ? input.publishedOffset : input.offset)),
+  );
 
 export const workingStateOf = ({ heapBytes, dataflow }: RunningView): number => heapBytes + dataflow.bufferBytes;
 
@@ -22,7 +28,7 @@ export const partitionsOf = (view: RunningView | null): ViewStats['partitions'] 
   return [...partitions].map(([partition, { map }]) => {
     const { bytes, parts: memory } = new Tally().addMap(map).add('workingState', workingState);
     const { offset, logTime, digest, entries } = map;
-    const commitOffset = asOffset(offset + lagOf(view.feeds));
+    const commitOffset = asOffset(offset + lagOf(view));
     return { partition, offset, logTime, commitOffset, digest, entries, bytes, memory };
   });
 };
@@ -45,9 +51,9 @@ export const derivedDescriptionOf = (
   const plan = served?.placement.plan ?? plans[0];
   const { lookupNames, sortedNames } = plan.definition.result;
   const reason = versions.halt?.reason ?? view?.haltedError?.message.replace(/^.*? has halted: /, '');
-  const isBuilding = view !== null && newest !== null && !newest.isLive && rejection === '';
+  const isBuilding = view !== null && newest !== null && (!newest.isLive || view !== newest) && rejection === '';
   const offset = sumOf(newest?.feeds ?? [], ({ input }) => input.offset);
-  const target = offset + lagOf(newest?.feeds ?? []);
+  const target = offset + lagOf(newest);
   // An input has no offset until its first entries are applied.
   const done = sumOf(
     newest?.feeds ?? [],
@@ -70,6 +76,8 @@ export const derivedDescriptionOf = (
     missedOutcomes: false,
     derived: {
       isPartitioned: plan.isPartitioned,
+      isWhole: versions.knowsTies && view?.isWhole !== false,
+      waitsFor: view?.waitsFor ?? '',
       sources: plan.sources.map((source) => {
         const feeds = view?.feeds.filter(({ input }) => input.source.planned === source) ?? [];
         const broken = feeds.find(({ problem }) => problem !== null);
@@ -77,7 +85,7 @@ export const derivedDescriptionOf = (
           kind: source.partials === null ? 'table' : 'events',
           view: source.partials?.name ?? source.view,
           topic: topicOfSource(source),
-          lag: lagOf(feeds),
+          lag: lagOf(view, feeds),
           lateEvents: sumOf(feeds, ({ input }) => input.lateEvents),
           problem: broken === undefined ? '' : `partition ${broken.target.partition}: ${broken.problem!.message}`,
         };
@@ -88,6 +96,19 @@ export const derivedDescriptionOf = (
           : { topic: plan.publishTo, lag: view?.publisher?.lag ?? 0, problem: view?.publisher?.problem ?? '' },
     },
   };
+};
+
+/** Warns of a view that stands still for the rest of a transaction, or may show a part of one. */
+export const waitProblemsOf = (versions: DerivedVersions): NodeProblem[] => {
+  const [{ name }, view] = [versions, versions.serving()];
+  if (view === null || view.waitsFor === '') return [];
+  const isBrief = view.waitedMs < WARNED_WAIT_MS;
+  if (view.isWhole) {
+    const detail = `view ${name} keeps its last whole state, and waits for ${view.waitsFor}`;
+    return isBrief ? [] : [{ code: 'view-held', view: name, detail }];
+  }
+  const detail = `view ${name} may show a part of a transaction, while it waits for ${view.waitsFor}`;
+  return isBrief && view.shown.showsPart ? [] : [{ code: 'view-not-whole', view: name, detail }];
 };
 
 /** Returns nothing while the view is changing, or lacks a row whose call was stopped. Hosts of an external topic have their own log times, and are not compared. */

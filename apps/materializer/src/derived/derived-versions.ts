@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { abilitiesOf, type LogTopic } from '#command-log';
-import { NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
+import { LEVEL_OF, NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
   lastingRefusal,
@@ -73,6 +73,17 @@ export class DerivedVersions implements ServedView {
   get refusal(): string {
     const message = this.newest?.rejectedSource?.message ?? '';
     return message.replace(`view ${this.name} is not hosted: `, '');
+  }
+
+  /** Whether the newest version can serve. Whole rows of the older version are better than its own rows with a part of a transaction. */
+  get canTakeOver(): boolean {
+    const { newest, older } = this;
+    return newest?.isLive === true && !(newest.shown.showsPart && older?.isLive === true && !older.shown.showsPart);
+  }
+
+  /** Whether all nodes tell derived views what belongs to a transaction. Those of 0.5.0 do not. */
+  get knowsTies(): boolean {
+    return this.host.hosts.level >= LEVEL_OF.wholeCuts;
   }
 
   get running(): RunningView[] {

@@ -1,7 +1,7 @@
 import type { ClusterDescription, LogTopic } from '#command-log';
 import { LEVEL_OF, TidelineError } from '#kernel';
 import { firstTopicOf, type PlannedViews } from '#views';
-import type { DerivedDigest, FeedRequest, DrainRequest, SplitObstacle } from '#wire';
+import type { DerivedDigest, FeedRequest, DrainRequest, NodeProblem, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { Account } from '../memory/accounts.js';
 import { shareScanNote } from '../maintenance/key-sorting.js';
@@ -10,9 +10,9 @@ import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { assertCount } from '../reads/readable.js';
 import { DerivedAccount } from './derived-accounts.js';
-import { derivedDigestsOf } from './derived-reports.js';
+import { derivedDigestsOf, sumOf, waitProblemsOf } from './derived-reports.js';
 import { DerivedVersions, NOT_UPGRADED } from './derived-versions.js';
-import { feedPartition, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
+import { feedPartition, isOverflowing, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
 import type { RunningView, RunningViewHost } from './running-view.js';
 import { HERE } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
@@ -30,6 +30,7 @@ export class DerivedViews {
   private readonly byName = new Map<string, DerivedVersions>();
   readonly parts: RunningViewHost;
   readonly feedMemory: FeedMemory;
+  private readonly heldBytesMax: number;
   private readonly subscription = new Subscription();
   private timers: Subscription | null = null;
   /** The views that have been reported as served. */
@@ -46,6 +47,7 @@ export class DerivedViews {
     this.parts = { ...options, worked: new Subject() };
     options.memory.holders.add(this);
     this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
+    this.heldBytesMax = Math.min(this.feedMemory.bytesMax, options.memory.bytesAt('heldRows'));
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
   }
 
@@ -176,8 +178,9 @@ export class DerivedViews {
     const { name, version } = view.placement.plan.definition;
     const versions = this.byName.get(name);
     if (view.failure !== null) return this.drop(view, view.failure.message);
-    if (view.isOutdated && versions?.running.includes(view) === true) return versions.renew(view);
-    if (view === versions?.newest && view.isLive && !this.served.has(view)) {
+    if ((view.isOutdated || this.holdsTooMuch(view)) && versions?.running.includes(view) === true)
+      return versions.renew(view);
+    if (view === versions?.newest && versions.canTakeOver && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
       versions.noteServed(view);
@@ -186,6 +189,20 @@ export class DerivedViews {
       this.parts.events.next({ type: 'version-served', view: name, version });
     }
     this.parts.memory.check();
+  }
+
+  /**
+   * Whether the view should be built anew, while its last rows answer. The rows that wait for the end of a large transaction are on the
+   * heap, whereas a build writes them outside the heap at once.
+   */
+  private holdsTooMuch({ heldBytes }: RunningView): boolean {
+    if (heldBytes === 0) return false;
+    const bytes = sumOf(this.running, (each) => each.heldBytes);
+    return isOverflowing({ bytes, bytesMax: this.heldBytesMax }, heldBytes);
+  }
+
+  get waitProblems(): NodeProblem[] {
+    return [...this.byName.values()].flatMap(waitProblemsOf);
   }
 
   drop(view: RunningView, reason: string): void {

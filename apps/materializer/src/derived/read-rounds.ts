@@ -1,9 +1,10 @@
 import { stableOffsetOf, viewOffsetOf, type Barrier, type CommandLog } from '#command-log';
-import { asOffset, toTidelineError, type Clock, type Offset, type Scheduler, type TidelineError } from '#kernel';
+import { TidelineError, asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
 import { Subject } from 'rxjs';
 import { PositionWaiters, type PositionCallback, type StallCause } from '../partition/position-waiters.js';
 import { TransactionWatch } from '../partition/transaction-watch.js';
 import type { SourceReader } from './source-reader.js';
+import type { ViewCut } from './view-cut.js';
 
 /** One barrier of every feed's partition. Readers wait for its number as they would for an offset. */
 interface Round {
@@ -31,6 +32,7 @@ export class ReadRounds implements StallCause {
   coveredAskedMs = -Infinity;
   /** Whether the published view has had all that its sources could give while open transactions held a round back. */
   hasReachedOpen = false;
+  private hasReachedAny = false;
   private readonly watches: readonly TransactionWatch[];
   private rounds: Round[] = [];
   private asked = 0;
@@ -40,6 +42,7 @@ export class ReadRounds implements StallCause {
 
   constructor(
     private readonly feeds: readonly SourceReader[],
+    private readonly cut: ViewCut,
     private readonly parts: { readonly log: CommandLog; readonly clock: Clock; readonly scheduler: Scheduler },
   ) {
     this.waiters = new PositionWaiters(parts.clock, parts.scheduler, this);
@@ -56,9 +59,26 @@ export class ReadRounds implements StallCause {
     const errors = barriers.map((barrier, i) => {
       const { problem, input } = this.feeds[i];
       if (problem?.code === 'transaction-open') return problem;
-      return this.feeds[i].stall ?? this.watches[i].errorFor({ reached: input.offset, awaited: viewOffsetOf(barrier) });
+      const awaited = asOffset(Math.max(viewOffsetOf(barrier), this.cut.awaitedOf(this.feeds[i])));
+      return this.feeds[i].stall ?? this.watches[i].errorFor({ reached: input.offset, awaited });
     });
-    return errors.find((error) => error !== null) ?? null;
+    return errors.find((error) => error !== null) ?? (barriers.length === 0 ? null : this.heldError);
+  }
+
+  private get heldError(): TidelineError | null {
+    const { awaitedText } = this.cut;
+    if (awaitedText === '') return null;
+    const message = `the view shows only whole transactions, and waits for ${awaitedText}`;
+    return new TidelineError('timeout', message, { outcome: 'unknown' });
+  }
+
+  /** Whether the inputs have once had all that their sources could give at a round's barriers. */
+  get hasReachedBarriers(): boolean {
+    return (this.hasReachedAny ||= this.rounds.some((round) => this.hasReached(round, stableOffsetOf)));
+  }
+
+  private hasReached({ barriers }: Round, offsetOf: (barrier: Barrier) => Offset): boolean {
+    return this.feeds.every((feed, i) => feed.hasReached(offsetOf(barriers[i])));
   }
 
   /** Calls back when the published view has every write that was acknowledged before this call. */
@@ -67,7 +87,8 @@ export class ReadRounds implements StallCause {
     this.waiters.add(asOffset(this.asked + 1), timeoutMs, done);
   }
 
-  private askSoon(timeoutMs: number): void {
+  /** Asks for a round. Its barriers also tell the feeds how far their logs are, and the cut where no transaction is divided. */
+  askSoon(timeoutMs: number): void {
     if (this.nextTimeoutMs === null) this.parts.scheduler.defer(() => this.ask());
     this.nextTimeoutMs = Math.max(this.nextTimeoutMs ?? 0, timeoutMs);
   }
@@ -82,7 +103,12 @@ export class ReadRounds implements StallCause {
     this.isNextTimed = false;
     Promise.all(this.feeds.map(({ target }) => log.barrier(target, { timeoutMs, isUntimed }))).then(
       (barriers) => {
-        for (const [i, feed] of this.feeds.entries()) feed.committed(stableOffsetOf(barriers[i]));
+        for (const [i, feed] of this.feeds.entries()) {
+          const stable = stableOffsetOf(barriers[i]);
+          feed.committed(stable);
+          // No committed transaction has a record behind the open one.
+          if (barriers[i].held?.viewOffset === stable) this.cut.prove(feed, stable);
+        }
         this.rounds = this.rounds.filter(({ deadlineMs }) => deadlineMs > askedMs).slice(0, ROUNDS_MAX - 1);
         this.rounds.push({ number, askedMs, deadlineMs: askedMs + timeoutMs, barriers });
         this.answered.next();
@@ -97,12 +123,10 @@ export class ReadRounds implements StallCause {
    */
   takeReached(): (nextExpiry: number) => void {
     const { feeds } = this;
-    const hasReached = ({ barriers }: Round, offsetOf: (barrier: Barrier) => Offset): boolean =>
-      feeds.every((feed, i) => feed.hasReached(offsetOf(barriers[i])));
-    const reached = this.rounds.filter((round) => hasReached(round, viewOffsetOf));
+    const reached = this.rounds.filter((round) => this.hasReached(round, viewOffsetOf));
     if (reached.length > 0) this.rounds = this.rounds.filter((round) => !reached.includes(round));
     for (const { barriers } of reached) for (const [i, { input }] of feeds.entries()) input.advance(barriers[i].time);
-    const isAtOpen = !this.hasReachedOpen && this.rounds.some((round) => hasReached(round, stableOffsetOf));
+    const isAtOpen = !this.hasReachedOpen && this.rounds.some((round) => this.hasReached(round, stableOffsetOf));
     return (nextExpiry) => {
       this.hasReachedOpen ||= isAtOpen;
       for (const { number, askedMs, deadlineMs, barriers } of reached) {

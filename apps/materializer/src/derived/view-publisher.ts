@@ -96,6 +96,7 @@ export class ViewPublisher implements Publisher {
 
   /** Why the last attempt to append failed, or why entries are not deleted; empty if all is well. */
   get problem(): string {
+    if (this.view.shown.showsPart) return 'it waits for a state without parts of transactions';
     const waiting = [...this.partitions.values()].filter(({ differences }) => differences.size > 0);
     const node = waiting.map(({ earlierHost }) => earlierHost).find((id) => id !== undefined);
     if (node !== undefined) return `node ${node} publishes until it is upgraded`;
@@ -166,6 +167,8 @@ interface Batch {
   /** The value of `rowChanges` if the batch has all differences, and otherwise null. */
   readonly changes: number | null;
 }
+
+const NO_BATCH: Batch = { records: [], rank: { version: 0, inner: 0 }, drains: [], changes: null };
 
 class PartitionPublisher implements Sender {
   readonly isBehind = true;
@@ -257,6 +260,7 @@ class PartitionPublisher implements Sender {
 
   async attempt(): Promise<void> {
     const { writer } = this;
+    if (this.view.shown.showsPart) return this.loop.wait(POLL_MS);
     const isOwnTurn = this.earlierHost === undefined && (writer.isOwnTurn() || this.drains.length > 0);
     if (isOwnTurn && (await this.append())) return;
     await this.loop.wait(isOwnTurn && this.drains.length > 0 ? AWAITED_POLL_MS : POLL_MS);
@@ -315,10 +319,11 @@ class PartitionPublisher implements Sender {
     const { view, differences } = this;
     const at = isTakeover ? LATEST : AS_IT_IS;
     return new Promise((resolve, reject) => {
-      if (!this.isPending) return resolve({ records: [], rank: { version: 0, inner: 0 }, drains: [], changes: null });
+      if (!this.isPending) return resolve(NO_BATCH);
       view.whenReadable(at, WAIT_MS, (error) => {
         const problem = error ?? view.haltedError;
         if (problem !== null) return reject(problem);
+        if (view.shown.showsPart) return resolve(NO_BATCH);
         try {
           const [rank, records, drains] = [rankOfRows(view.dataflow), differences.records(), [...this.drains]];
           for (const drain of drains) if (isTakeover || drain.left === null) drain.left = differences.size;

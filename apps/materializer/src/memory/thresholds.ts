@@ -25,6 +25,8 @@ const THRESHOLDS = {
   writes: [1, 'memory-max'],
   /** All accounts, and a second copy of a partition: its rebuild for compaction waits. */
   conversions: [1, 'memory-max'],
+  /** The rows that derived views hold back until a transaction is whole: such a view is built anew. `feeds` limits them too. */
+  heldRows: [1 / 8, 'memory'],
   /** The changes that wait in feeds: a feed drops them and starts over. */
   feeds: [1 / 8, 'heap'],
   /** The heap in the accounts of derived views: the largest halts. The rest is left for feeds, and for maps that double. */

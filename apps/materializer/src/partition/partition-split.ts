@@ -84,6 +84,7 @@ export class PartitionSplit {
     this.shares = null;
     const { partition } = hosted;
     if (hosted.projection !== null) shareNotes({ partition, notes: hosted.view.notes }, states);
+    for (const [each, { notes }] of states) hosted.backlog.ties.writeTo(notes, { isChild: each !== partition });
     hosted.projection?.shareEvents(states, (key) =>
       key === null || this.keepsAll ? partition : sharePartitionOf(partition, fence, key),
     );

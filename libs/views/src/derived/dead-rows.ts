@@ -33,6 +33,11 @@ const bytesOf = ({ key, value, error }: DeadRow): number =>
 /** The rows that a view leaves out because they cannot be computed. A row is listed until it changes or is deleted. */
 export class DeadRows {
   bytes = 0;
+  /**
+   * Names a row of a view with `onError: 'halt'`, or one whose call was stopped; null if there is none. It changes only with `publish`, since
+   * a function may fail on the half of a transaction, and work on the whole.
+   */
+  haltReason: string | null = null;
   /** A dead row's name is made of the hex digits of the offset, the step's number and the key. */
   private readonly letters = new LargeMap<DeadRow>();
   readonly order = new SortedBytes();
@@ -50,13 +55,11 @@ export class DeadRows {
     return this.letters.size;
   }
 
-  /** Names a row of a view with `onError: 'halt'`, or one whose call was stopped; null if there is none. */
-  get haltReason(): string | null {
-    for (const letter of this.halting)
-      return (
-        this.textOf(letter) + (letter.isOverrun ? '. Correct or delete that row, or deploy code that mends this' : '')
-      );
-    return null;
+  /** Must be called when the view's rows have all changes. */
+  publish(): void {
+    const letter = this.halting.values().next().value;
+    const advice = letter?.isOverrun === true ? '. Correct or delete that row, or deploy code that mends this' : '';
+    this.haltReason = letter === undefined ? null : this.textOf(letter) + advice;
   }
 
   get hasOverrun(): boolean {

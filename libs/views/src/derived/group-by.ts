@@ -109,6 +109,10 @@ export class GroupBy extends Operator implements Sink {
     return this.changed.length > 0 || this.nextExpiry <= this.time;
   }
 
+  override defers(): boolean {
+    return true;
+  }
+
   /** The log time at which the next window expires. */
   get nextExpiry(): number {
     return this.expiries.next;

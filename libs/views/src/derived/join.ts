@@ -129,6 +129,14 @@ export class Join extends Operator {
     return this.formerRights.size > 0 || !this.load.isFinished;
   }
 
+  override get unflushedBytes(): number {
+    return this.bytes;
+  }
+
+  override defers(input: Operator): boolean {
+    return input === this.rights;
+  }
+
   /** The row goes on to `combine`, so `on` gets a copy. */
   private readonly measure = {
     left: (row: unknown, key: string): Measured => {

@@ -73,6 +73,16 @@ export class Operator {
     return false;
   }
 
+  /** An estimate of the heap that those changes take. */
+  get unflushedBytes(): number {
+    return 0;
+  }
+
+  /** Whether changes of this input wait for `flush`. */
+  defers(_input: Operator): boolean {
+    return false;
+  }
+
   /** Whether its changes must come with former rows. It may be asked once all operators are connected. */
   get passesFormer(): boolean {
     return (this.isFormerWanted ??= this.givesFormer && this.sinks.some(({ wantsFormer }) => wantsFormer));

@@ -108,8 +108,18 @@ const derivedSource = message({
 /** `lag` counts the keys whose changes have not reached the topic, and `problem` is empty unless an append has failed. */
 const publishTo = message({ topic: text, lag: u64, problem: text });
 
+const wholeness = message({
+  /** False if the view's rows may show a part of a transaction. */
+  isWhole: bool,
+  /** What the view needs before it can publish its next whole state, if it has waited for a second; otherwise empty. */
+  waitsFor: text,
+});
+
 /** A derived view is described as a projection of its first source's topic, with these fields. */
-const derived = message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) });
+const derived = joined(
+  message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) }),
+  since(LEVEL_OF.wholeCuts, wholeness, { isWhole: false, waitsFor: '' }),
+);
 
 /** A stream is described as a projection of its source, with these fields. */
 const streamFigures = message({
