@@ -185,6 +185,8 @@ export interface SourceSession {
   stream(positions: { readonly from: number; readonly confirmed: number }, sink: ChangeSink): ChangeStream;
   /** Asks for the present end. Only one call is under way at a time. */
   end(): Promise<SourceEnd>;
+  /** Tells only the `isInspected` of `end`, and writes nothing to the source. It comes after `stream`. */
+  isInspected(): Promise<boolean>;
   /** Takes a snapshot of a table as it was last inspected. The snapshot fails if the table has changed, or if it is in the source's way. */
   snapshot(topic: string): Promise<TableSnapshot>;
   figures(): Promise<SourceFigures>;

@@ -8,7 +8,7 @@ const versionsIn = (rows: string): string => `(select sum(hashtext(xmin::text)) 
 
 /**
  * An expression that changes with every row of the catalog that a baseline depends on. It is much cheaper than an inspection, so each
- * default read asks for it, and inspects the tables only if it has changed. Its values come from `watchedOf`.
+ * default read and each round of changes asks for it, and inspects the tables only if it has changed. Its values come from `watchedOf`.
  *
  * A truncation writes its table's row in `pg_class`. That needs no inspection for most tables, so only some values of their rows count.
  */

@@ -37,6 +37,12 @@ export class LogEnd {
     return { position, stamp: stamp! };
   }
 
+  /** Asks for the stamp alone, which needs no flush. */
+  async stamp(watched: readonly unknown[]): Promise<string> {
+    const [{ stamp }] = await this.connection.rows(END, watched, 'end');
+    return stamp!;
+  }
+
   private async commit(): Promise<void> {
     try {
       if (this.maySendMessages) return void (await this.connection.rows(FLUSH, [], 'flush'));

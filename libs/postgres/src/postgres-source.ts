@@ -159,6 +159,11 @@ class PostgresSession implements SourceSession {
     return { position, isInspected: stamp === last.stamp };
   }
 
+  async isInspected(): Promise<boolean> {
+    const { last } = this.inspector;
+    return (await this.logEnd!.stamp(last.watched)) === last.stamp;
+  }
+
   async snapshot(name: string): Promise<TableSnapshot> {
     const { shape, baseline } = this.inspector.tableOf(name)!;
     const { topic } = shape;

@@ -222,6 +222,10 @@ class MemorySession implements SourceSession, Backend {
     }));
   }
 
+  async isInspected(): Promise<boolean> {
+    return (await this.end()).isInspected;
+  }
+
   snapshot(name: string): Promise<TableSnapshot> {
     const { database } = this;
     const topic = this.topics.find((each) => each.name === name)!;

@@ -8,7 +8,7 @@ import {
 } from '#kernel';
 import { TRUNCATION, appendRound, type FedTopic, type GatheredChange } from './change-round.js';
 import type { Commit, Progress } from './intake-state.js';
-import type { Seals } from './seals.js';
+import type { SealingRun, Seals } from './seals.js';
 
 /** Changes are gathered for this long, unless a reader waits or they fill a round. */
 const GATHER_MS = 20;
@@ -31,7 +31,7 @@ export interface StreamedTopic extends FedTopic {
 }
 
 /** The run that a writer belongs to. */
-export interface WriterRun {
+export interface WriterRun extends Pick<SealingRun, 'checkCatalog'> {
   readonly seals: Seals;
   topicNamed(name: string): StreamedTopic | undefined;
   /** The source has given other transactions than before, so it was restored to an earlier state. */
@@ -81,6 +81,11 @@ export class ChangeWriter implements ChangeSink {
     this.appended = this.received = { position, last };
     this.expected = last !== null && last.position >= keptFrom ? last : null;
     this.stream = streamTo(this);
+  }
+
+  /** The stream has given all transactions before this position. */
+  get receivedPosition(): number {
+    return this.received.position;
   }
 
   /** All records with a lower timestamp are appended. */
@@ -211,7 +216,10 @@ export class ChangeWriter implements ChangeSink {
       this.round = null;
       this.schedule();
     };
-    const appended = appendRound(changes, this.open?.position ?? null, seals);
+    const openPosition = this.open?.position ?? null;
+    // The check comes first, so that a source which goes away leaves the partitions sealed.
+    const checked = divides || changes.length === 0 ? Promise.resolve() : this.run.checkCatalog(received.position);
+    const appended = checked.then(() => appendRound(changes, openPosition, seals));
     this.round = { timestamp, ended: appended.then(finish).catch((error: unknown) => this.run.fail(error)) };
   }
 }

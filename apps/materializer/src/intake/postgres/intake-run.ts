@@ -8,7 +8,7 @@ import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
 import { PostgresTarget, placeBefore } from './postgres-target.js';
 import { RunTopic, type TopicParts } from './run-topic.js';
-import { Seals } from './seals.js';
+import { Seals, type SealingRun } from './seals.js';
 
 /** The position is stored and confirmed this often. */
 const TICK_MS = 1_000;
@@ -54,11 +54,11 @@ const RESTORED = `the source was restored to an earlier state${UNDONE}`;
  *
  * A run reads all bookmarks before its save. If it is overtaken after that save, its skips fail against those of its successor.
  */
-export class IntakeRun implements WriterRun, CopyingRun {
+export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
   readonly ended: Promise<RunEnd>;
   readonly lag: IntakeLag;
   topics: readonly RunTopic[] = [];
-  seals = new Seals([]);
+  seals = new Seals(this, 0);
   isFenced = false;
   isOver = false;
   /** The seconds for which the run has followed the source. */
@@ -74,6 +74,8 @@ export class IntakeRun implements WriterRun, CopyingRun {
   private nextInspection: Promise<void> | null = null;
   private lastInspection: Promise<unknown> = Promise.resolve();
   private delayedInspection: Promise<void> | null = null;
+  /** The catalog was found unchanged after the transactions before this position had committed. Without seals, nothing is checked. */
+  private checkedPosition = Infinity;
 
   constructor(
     private readonly parts: RunParts,
@@ -145,6 +147,16 @@ export class IntakeRun implements WriterRun, CopyingRun {
     return (this.nextInspection = inspected);
   }
 
+  /**
+   * One transaction may rewrite a table, which logs no rows, and update another. Without this check, views would show the update beside the
+   * old rows. @throws (rejects) if the run has ended, as it does for such a migration
+   */
+  async checkCatalog(position: number): Promise<void> {
+    if (position > this.checkedPosition && !(await this.session.isInspected())) await this.inspect();
+    if (this.isOver) throw new TidelineError('not-ready', 'the intake is starting again');
+    this.checkedPosition = Math.max(this.checkedPosition, position);
+  }
+
   diverged(): void {
     this.startOver(RESTORED);
   }
@@ -211,7 +223,11 @@ export class IntakeRun implements WriterRun, CopyingRun {
     const answered = this.lastQuestion.then(async () => {
       this.nextEnd = null;
       const askedAt = this.parts.clock.wallMs();
-      return { ...(await this.session.end()), askedAt };
+      const { receivedPosition } = writer;
+      const end = await this.session.end();
+      // The round that the reader waits for then needs no question of its own.
+      if (end.isInspected) this.checkedPosition = Math.max(this.checkedPosition, receivedPosition);
+      return { ...end, askedAt };
     });
     this.lastQuestion = answered.catch((error: unknown) => this.fail(error));
     return (this.nextEnd = answered.then(async ({ position, isInspected, askedAt }) => {
@@ -241,7 +257,8 @@ export class IntakeRun implements WriterRun, CopyingRun {
     await state.save();
     if (this.isOver) return;
     // An earlier run may have ended between its last batches and their seals.
-    this.seals = new Seals(this.topics);
+    this.seals = new Seals(this, claim.end);
+    if (this.topics[0].target.hasSeals) this.checkedPosition = state.progress.position;
     await this.seals.seal(state.progress.position);
     if (this.isOver) return;
     // The stream begins where the source does, so that it gives the stored last transaction again if it still has that.

@@ -76,6 +76,10 @@ export class RunTopic implements StreamedTopic, SealedTopic {
     return !this.isFed || this.admission?.isAwaiting === true;
   }
 
+  get mayAwaitRows(): boolean {
+    return this.filter !== null || !this.leftOut.isEmpty;
+  }
+
   get isStopped(): boolean {
     return this.stage.name === 'stopped';
   }

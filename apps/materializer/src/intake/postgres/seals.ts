@@ -8,6 +8,15 @@ export interface SealedTopic {
   readonly from: number;
   /** Whether the topic lacks a change that the stream has given, because it awaits a copy or a row. */
   readonly lacksChanges: boolean;
+  /** Whether an earlier run may have awaited a row of the topic (row-admission.ts), which this run does not know of. */
+  readonly mayAwaitRows: boolean;
+}
+
+/** The run that seals belong to. */
+export interface SealingRun {
+  readonly topics: readonly SealedTopic[];
+  /** Resolves once the catalog has shown that no migration before the position has changed rows without logging them. */
+  checkCatalog(position: number): Promise<void>;
 }
 
 /**
@@ -24,10 +33,18 @@ export class Seals {
   /** For each partition that this run has sealed, the ends of all partitions at its last seal. */
   private readonly toldEnds = new Map<number, readonly number[]>();
   private position = 0;
+  private readonly topics: readonly SealedTopic[];
 
-  constructor(private readonly topics: readonly SealedTopic[]) {
+  /** `sourceEnd` is the end of the source's log at the beginning of the run. */
+  constructor(
+    private readonly run: SealingRun,
+    sourceEnd: number,
+  ) {
+    const topics = (this.topics = run.topics);
     this.partitionKeys = topics.flatMap(({ target }) => target.partitions.map((each) => keyOf(target, each)));
-    this.positionsMin = new Map(topics.map((topic) => [topic, Math.max(topic.from, topic.target.reached.position)]));
+    const positionMinOf = ({ from, target, mayAwaitRows }: SealedTopic): number =>
+      Math.max(from, target.reached.position, mayAwaitRows && target.isUnsealed.includes(true) ? sourceEnd : 0);
+    this.positionsMin = new Map(topics.map((topic) => [topic, positionMinOf(topic)]));
   }
 
   /** Whether a batch of whole transactions needs no seal if it is the only one of its round, since no other partition has changed. */
@@ -42,11 +59,12 @@ export class Seals {
   /** Seals what can be sealed. All transactions before the position must be appended, and no part of a later one. */
   async seal(position: number): Promise<void> {
     this.position = position;
+    if (!this.topics.some((topic) => this.isExact(topic) && topic.target.isUnsealed.includes(true))) return;
+    await this.run.checkCatalog(position);
     const exact = this.topics.filter((topic) => this.isExact(topic));
     const due = exact.flatMap(({ target }) =>
       target.partitions.flatMap((partition) => (target.isUnsealed[partition] ? { target, partition } : [])),
     );
-    if (due.length === 0) return;
     await Promise.all(this.topics.filter((topic) => !exact.includes(topic)).map(({ target }) => target.unseal()));
     const { ends } = this;
     const seals = due.map(({ target, partition }) => {
