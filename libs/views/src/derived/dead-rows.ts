@@ -42,6 +42,8 @@ export class DeadRows {
   private readonly letters = new LargeMap<DeadRow>();
   readonly order = new SortedBytes();
   private readonly halting = new Set<DeadRow>();
+  /** The names of the letters that have come since the last publication. Their rows may be from the half of a transaction. */
+  private unpublished = new LargeMap<true>();
   private steps = 0;
   private overruns = 0;
 
@@ -51,12 +53,19 @@ export class DeadRows {
     readonly boundary: Boundary,
   ) {}
 
+  /** The number of rows that the published view leaves out. */
   get size(): number {
+    return this.letters.size - this.unpublished.size;
+  }
+
+  /** The number of all letters. */
+  get rows(): number {
     return this.letters.size;
   }
 
-  /** Must be called when the view's rows have all changes. */
+  /** Must be called when the view's rows have all changes, and those divide no transaction. */
   publish(): void {
+    if (this.unpublished.size > 0) this.unpublished = new LargeMap();
     const letter = this.halting.values().next().value;
     const advice = letter?.isOverrun === true ? '. Correct or delete that row, or deploy code that mends this' : '';
     this.haltReason = letter === undefined ? null : this.textOf(letter) + advice;
@@ -85,6 +94,7 @@ export class DeadRows {
 
   add(id: string, letter: DeadRow): void {
     this.letters.set(id, letter);
+    this.unpublished.set(id, true);
     this.order.add(id);
     if (letter.halts) this.halting.add(letter);
     this.bytes += bytesOf(letter);
@@ -93,6 +103,7 @@ export class DeadRows {
   remove(id: string): void {
     const letter = this.letters.get(id)!;
     this.letters.delete(id);
+    this.unpublished.delete(id);
     this.order.remove(id);
     this.halting.delete(letter);
     this.bytes -= bytesOf(letter);
@@ -107,6 +118,7 @@ export class DeadRows {
     const events: ParkedEvent[] = [];
     let more = false;
     this.order.walk(sortableNumber(after + 1), (id) => {
+      if (this.unpublished.has(id)) return true;
       more = events.length === limit;
       if (more) return false;
       const { offset, step, key, value, isJson, error, place } = this.letters.get(id)!;
