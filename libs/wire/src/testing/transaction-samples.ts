@@ -1,4 +1,4 @@
-import { TRANSACTIONAL_ID_MIN, ROUND_EPOCH, type TransactionMarker } from '#kernel';
+import { TRANSACTIONAL_ID_MIN, ROUND_EPOCH, type Needs, type TransactionMarker } from '#kernel';
 import { encodeBatch, type RecordInput } from '../record-batch-v1.js';
 import { producerSession } from '../session.js';
 import { encodeMarker, encodeRound } from '../transaction-batches.js';
@@ -50,8 +50,8 @@ export class SampleProducer {
 export const sampleRound = (number: number, records: readonly (string | RecordInput)[], batchBytesMax = 4096): Buffer =>
   encodeRound(recordsOf(records), { producerId: ROUND_PRODUCER, number }, { createTime: CREATED, batchBytesMax });
 
-export const roundMarker = (step: 'commit' | 'abort', number: number): Buffer =>
+export const roundMarker = (step: 'commit' | 'abort', number: number, needs: Needs = []): Buffer =>
   encodeMarker(
-    { step, producerId: ROUND_PRODUCER, epoch: ROUND_EPOCH, number, decision: 0, transactionalId: '' },
+    { step, producerId: ROUND_PRODUCER, epoch: ROUND_EPOCH, number, decision: 0, transactionalId: '', needs },
     CREATED,
   );
