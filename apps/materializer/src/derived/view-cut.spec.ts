@@ -106,6 +106,14 @@ test('a view keeps its last state while a part of a transaction is missing, and 
   expect((await describe()).derived).toMatchObject({ isWhole: true, waitsFor: '', sources: [{ lag: 0 }] });
 });
 
+test('a view keeps its last state for a transaction that has written a partition which it does not know yet', async () => {
+  const { append, get } = await open([totalOf()]);
+  await append(0, encodeBatch([put(0, 100, 1)], { createTime: 1 }));
+  const own = await append(0, sampleRound(1, [put(0, -5)]));
+  await append(0, roundMarker('commit', 1, [own, { partitionKey: own.partitionKey + 3, offset: 1 }]));
+  expect(await get('stale')).toEqual({ total: 100 });
+});
+
 test('a function that fails on half a transaction neither halts its view nor lists a row', async () => {
   const strict = table<number>('numbers').leftJoin(
     table<number>('numbers'),
