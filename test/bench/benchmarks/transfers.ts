@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { TidelineClient, type TransactionScope } from '#client';
 import { assert } from '#kernel';
 import type { Benchmark, Sample } from '../bench.js';
@@ -10,6 +12,10 @@ const ACCOUNTS = 10_000;
 const PARTITIONS = 4;
 /** The part of a run's length for which plain puts are measured after it. */
 const PUTS_SHARE = 0.25;
+
+const WITH_SUM = '64 in flight, with a sum';
+const SUM_VIEW = `import { sum, table } from 'tideline/views';
+export const total = table('accounts').aggregate({ cents: sum((cents) => cents) }).view({ name: 'total', version: 1 });`;
 
 const balanceOf = async (tx: TransactionScope, key: string): Promise<number> =>
   Number((await tx.get('accounts', key))?.text() ?? 0);
@@ -36,10 +42,13 @@ export const transfers: Benchmark = {
   unit: 'transfers/s',
   higherIsBetter: true,
   summary: `client.transaction reads and writes two of ${ACCOUNTS} accounts in ${PARTITIONS} partitions, beside plain puts`,
-  cases: ['64 in flight', '1 in flight'],
+  cases: ['64 in flight', '1 in flight', WITH_SUM],
   peers: [RELEASE.version],
   ours: async ({ directory, release }, which) => {
-    const cluster = await startTideline(directory, { release, topics: `default,accounts:${PARTITIONS}` });
+    const views = join(directory, 'sum-view.mjs');
+    writeFileSync(views, SUM_VIEW);
+    const given = which === WITH_SUM ? { views } : undefined;
+    const cluster = await startTideline(directory, { release, topics: `default,accounts:${PARTITIONS}`, given });
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
     const inFlight = leadingNumber(which);
     const run = async (seconds: number): Promise<Sample> => {
@@ -48,6 +57,8 @@ export const transfers: Benchmark = {
         'accounts',
       );
       await checkSum(client);
+      if (which === WITH_SUM)
+        assert((await client.get('total', 'all'))?.text() === '{"cents":0}', 'the view has another sum');
       const puts = await runInFlight({ inFlight, seconds: seconds * PUTS_SHARE }, () =>
         client.set('default', 'k', '1'),
       );
