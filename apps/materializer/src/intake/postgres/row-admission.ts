@@ -8,6 +8,8 @@ import { recordOf, type PostgresTarget } from './postgres-target.js';
 const AWAITED_CHARS_MAX = 16 * 1024 * 1024;
 /** One query reads at most this many rows of the table. */
 const READ_AHEAD_ROWS = 32;
+/** The text of an awaited row that the table no longer has. */
+const NO_COLUMNS = '{}';
 
 export interface AdmittingTopic {
   readonly target: PostgresTarget;
@@ -89,13 +91,16 @@ export class RowAdmission {
     if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
     if (!this.readAhead.has(partial)) this.read(upcoming);
     const current = await this.readAhead.get(partial);
-    if (!current || 'flaw' in current) return current;
-    if (!current.isLater) return current.value;
-    if (topic.filter?.test(key, current.value) === false) return null;
+    if (current === undefined || (current !== null && 'flaw' in current)) return current;
+    if (current?.isLater === false) return current.value;
+    // The update's own version may belong in the topic although the present one does not, and no seal may follow without that version.
+    const isRefused = (text: unknown): boolean => typeof text === 'string' && topic.filter?.test(key, text) === false;
+    const { value: text = NO_COLUMNS, position: exactFrom = Infinity } = current ?? {};
+    if ((current === null || isRefused(text)) && isRefused(this.complete(partial, text))) return null;
     const row =
-      typeof mixed === 'string'
+      typeof mixed === 'string' && earlier!.exactFrom < Infinity
         ? { ...earlier!, text: mixed }
-        : { text: current.value, exactFrom: current.position, since: position };
+        : { text, exactFrom, since: earlier?.since ?? position };
     this.endWait(key);
     this.awaited.set(key, row);
     if ((this.awaitedChars += row.text.length) > AWAITED_CHARS_MAX)
