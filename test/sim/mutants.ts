@@ -125,8 +125,8 @@ export const MUTANTS = {
   'offset-before-flush': [
     {
       file: 'apps/materializer/src/derived/running-view.js',
-      find: 'yield* dataflow.publish();',
-      replace: 'answerReaders(); yield* dataflow.publish();',
+      find: 'const answerReaders = rounds.takeReached();',
+      replace: 'const answerReaders = rounds.takeReached(); answerReaders();',
     },
   ],
   /** The rows are published between two chunks of one run. */
