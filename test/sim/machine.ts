@@ -369,7 +369,7 @@ export class Machine {
       rng,
     });
     log.local.groupService.provide(this.gateway.coordinatorCalls!);
-    world.transactions?.faults.watch(this);
+    world.transactions?.watch(this);
     if (swarm.scripters > 0) {
       this.redis = simulatedRedis(this.gateway);
       log.local.scriptService.provide(this.redis.scripts.leader);

@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { STREAM_MUTANTS, STREAM_SCENARIO_OF } from './streams/mutants.js';
+import { CUT_MUTANTS, CUT_SCENARIO_OF } from './transactions/cut-mutants.js';
 import { ROUND_MUTANTS, ROUND_SCENARIO_OF } from './transactions/round-mutants.js';
 import { TRANSACTION_MUTANTS, TRANSACTION_SCENARIO_OF } from './transactions/mutants.js';
 
@@ -19,6 +20,7 @@ const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
+  ...CUT_MUTANTS,
   ...ROUND_MUTANTS,
   ...STREAM_MUTANTS,
   ...TRANSACTION_MUTANTS,
@@ -672,6 +674,7 @@ export const MUTANTS = {
 
 /** The scenarios that reveal the mutants which random faults seldom reach. */
 export const SCENARIO_OF: Readonly<Record<string, string>> = {
+  ...CUT_SCENARIO_OF,
   ...ROUND_SCENARIO_OF,
   ...STREAM_SCENARIO_OF,
   ...TRANSACTION_SCENARIO_OF,

@@ -19,6 +19,15 @@ export function must(condition: boolean, invariant: number, message: string | ((
   throw violation;
 }
 
+/** Runs a check whose violation `must` keeps until the end of the step. */
+export const quietly = (check: () => void): void => {
+  try {
+    check();
+  } catch {
+    // See rethrowViolation.
+  }
+};
+
 /** Throws the first violation of the run, even if it was caught. */
 export const rethrowViolation = (): void => {
   if (found !== null) throw found;

@@ -7,7 +7,7 @@ import { THINGS } from '../place.js';
 import { TALLIED } from '../streams/chain-streams.js';
 import { MIRROR, TOTALS } from '../streams/pipeline.js';
 import { recordsIn } from '../streams/topic-records.js';
-import { must } from '../violation.js';
+import { must, quietly } from '../violation.js';
 import type { World } from '../world.js';
 
 const PREFIX = 'row-';
@@ -73,15 +73,6 @@ export const derivedViewsOn = (swarm: World['swarm'], node: number): ViewDeclara
   ...SHARED_VIEWS,
   writesOf(innerVersionOn(swarm, node)),
 ];
-
-/** Runs a check whose violation `must` keeps until the end of the step. */
-const quietly = (check: () => void): void => {
-  try {
-    check();
-  } catch {
-    // See rethrowViolation.
-  }
-};
 
 /** 45 to 47: derived views equal a recomputation from the committed logs, never go back, and have what a default read must see. */
 export class DerivedViewsChecker {

@@ -60,7 +60,7 @@ const opened = (run: Transactions, id: string, { commits = true, timeoutMs = LON
   };
 };
 
-const untilHeld = (run: Transactions): void =>
+export const untilHeld = (run: Transactions): void =>
   run.within(
     WAIT_MS,
     27,

@@ -11,6 +11,7 @@ import { COPIERS } from './applications.js';
 import { Caller, orNull } from './caller.js';
 import { BALANCES, ACCOUNTS } from './topics.js';
 import type { Transactions } from './transactions.js';
+import { VAULTS, WALLETS } from './transfer-views.js';
 
 const THINK_MS_MAX = 200;
 const PAGE = { limit: 12, maxBytes: 4096, waitMs: 0 };
@@ -63,10 +64,10 @@ export class TransactionReader {
   /** Returns a partition, and the offset of one of its batches, often the last. */
   private place(): { readonly target: Target; readonly from: Offset } {
     const { rng, run } = this;
-    // The model of the logs knows no failed conditions, which `accounts` has.
+    // The model of the logs knows no failed conditions, which `accounts` and the topics of transfers have.
     const topic = oneOf(
       rng,
-      run.topics.names.filter((name) => name !== ACCOUNTS),
+      run.topics.names.filter((name) => ![ACCOUNTS, WALLETS, VAULTS].includes(name)),
     );
     const partition = randomBelow(rng, run.topics.countOf(topic));
     const { committed } = run.world.record(run.topics.groupsOf(topic)[partition]);

@@ -3,7 +3,7 @@ import { encodeBatch, encodeMarker, producerSession } from '#wire';
 import { CopiedOnceChecker } from '../checkers/copied-once.js';
 import { TransactionLogsChecker } from '../checkers/transaction-logs.js';
 import { WholeTransactionsChecker, type Attempt } from '../checkers/whole-transactions.js';
-import { EPOCH_MS } from '../machine.js';
+import { EPOCH_MS, type Machine } from '../machine.js';
 import { between } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
@@ -16,6 +16,7 @@ import { TransactionReader } from './reader.js';
 import { Restores } from './restores.js';
 import { RoundClients } from './round-clients.js';
 import { BALANCES, PAYMENTS, TransactionTopics, ACCOUNTS } from './topics.js';
+import { Transfers } from './transfers.js';
 
 /** The owner of the events of all clients here. */
 export const OWNER = 800;
@@ -49,6 +50,7 @@ export class Transactions {
   isPatient = false;
   isOver = false;
   private commands: FailingCommands | null = null;
+  private transfers: Transfers | null = null;
   private commits = 0;
   private aborts = 0;
   private strays = 0;
@@ -83,6 +85,7 @@ export class Transactions {
       transactionGets: this.reader.gets,
       transactionBackups: this.reader.backups,
       groupTakeovers: this.copies.takeovers,
+      ...this.transfers?.checker.counts,
     };
   }
 
@@ -125,17 +128,29 @@ export class Transactions {
     this.commands.start(OWNER);
   }
 
+  /** The machines must have the views of the transfers. */
+  startTransfers(): Transfers {
+    this.transfers = new Transfers(this, this.rng.fork());
+    this.transfers.start(OWNER);
+    return this.transfers;
+  }
+
+  /** Takes a process that has just started. */
+  watch(machine: Machine): void {
+    this.faults.watch(machine);
+    this.transfers?.follow(machine);
+  }
+
   restores(): Restores {
     return new Restores(this, OWNER, this.rng.fork());
   }
 
   /** Opens a transaction that no coordinator knows, as a restored log may have one. */
-  async openStray(): Promise<void> {
+  async openStray(target = { topic: PAYMENTS, partition: 0 }): Promise<void> {
     const { world, whole } = this;
     const log = world.up.find(({ commandLog }) => commandLog !== null)?.commandLog;
     // A cluster that has never had a transaction has no sweep.
     if (!log || this.commits === 0) return;
-    const target = { topic: PAYMENTS, partition: 0 };
     const producer = { producerId: 2 * TRANSACTIONAL_ID_MIN - ++this.strays, epoch: 0 };
     const marker = { ...producer, step: 'begin', number: 1, decision: 0, transactionalId: 'stray' } as const;
     const records = [{ value: Buffer.from(whole.valueIn(whole.begin('stray'))) }];
@@ -212,6 +227,7 @@ export class Transactions {
       () => 'a split beside transactions does not settle',
       () => this.topics.areAtRest,
     );
+    this.transfers?.stop();
     this.isOver = true;
   }
 
@@ -226,6 +242,7 @@ export class Transactions {
     this.whole.end();
     this.finish('the check of rounds', this.rounds.check(caller));
     this.commands?.check();
+    if (this.transfers !== null) this.finish('a read of a derived view', this.transfers.check(caller));
     this.copies.end(offsets);
     this.finish('a read of the view', this.reader.checkView(caller));
   }

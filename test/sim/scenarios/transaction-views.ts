@@ -1,0 +1,173 @@
+import type { MsLeft } from '#kernel';
+import { batchIsMarker, batchMarker, encodeMarker } from '#wire';
+import type { RunningView } from '../../../apps/materializer/src/derived/running-view.js';
+import { EPOCH_MS, type Machine } from '../machine.js';
+import type { Script } from '../run.js';
+import { between, oneOf, type Swarm } from '../swarm.js';
+import type { Transactions } from '../transactions/transactions.js';
+import { LABORIOUS, TRANSFER_VIEWS, TRANSFER_VIEW_NAMES, VAULTS, WALLETS } from '../transactions/transfer-views.js';
+import type { Transfers } from '../transactions/transfers.js';
+import { must, quietly } from '../violation.js';
+import type { World } from '../world.js';
+import { others } from './stage.js';
+import { coordinatorOf, restart, untilHeld } from './transaction-stalls.js';
+import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_STEPS } from './transactions.js';
+
+const WAIT_MS = 30_000;
+const STEPS_MS = 8000;
+const SLOW_TURN_MS = 5;
+const HURRIED_THINK_MS_MAX = 30;
+const SLOW_PUBLICATIONS = 3;
+/** Runs double while a view is behind, so it needs about as many of one input as the number of waiting rounds has binary digits. */
+const RUNS_MAX = 16;
+const COMMIT = '"step":"commit"';
+
+/** With four nodes, views read some partitions through the feeds of other hosts. With three they read rows in place. */
+const withViews =
+  (base: Script['swarm']) =>
+  (given: Swarm): Swarm => {
+    const nodes = given.nodes > 3 ? 4 : 3;
+    return { ...base(given), nodes, voters: nodes, moreViews: TRANSFER_VIEWS };
+  };
+
+/** Plays a story while the transfers are the only transactions. */
+const amongTransfers =
+  (story: (run: Transactions, transfers: Transfers) => void) =>
+  (world: World): void => {
+    const run = world.transactions!;
+    const transfers = run.startTransfers();
+    run.isIdle = true;
+    story(run, transfers);
+    run.isIdle = false;
+  };
+
+/** Lets the derived views of a process take only their shortest turns, with a pause before each. Returns the function that ends this. */
+const slowDown = ({ queue }: World, machine: Machine): (() => void) => {
+  const { life, id, views } = machine;
+  const { parts } = views!.derived;
+  const { share } = parts;
+  const begin = (): MsLeft => () => 0;
+  const run = (step: (left: MsLeft) => void): unknown =>
+    queue.after(SLOW_TURN_MS, id, () => machine.life === life && step(begin()));
+  Object.assign(parts, { share: { begin, run } });
+  return () => void Object.assign(parts, { share });
+};
+
+/** 91: a view that cannot keep up with the writers still publishes after a bounded number of runs. */
+const overloadedView = (run: Transactions, transfers: Transfers): void => {
+  const { world } = run;
+  const machine = world.up.find(({ views }) => views!.derived['byName'].get(LABORIOUS)!.newest !== null)!;
+  const view: RunningView = machine.views!.derived['byName'].get(LABORIOUS)!.newest!;
+  const { inputs, result } = view.dataflow;
+  const rows = result.partitions.get(0)!;
+  let [publishedOffset, publications] = [rows.offset, 0];
+  let runEnds = inputs.map(() => new Set<number>());
+  const counting = machine.views!.derived.parts.worked.subscribe(() => {
+    for (const [i, { offset }] of inputs.entries()) runEnds[i].add(offset);
+    const isBounded = runEnds.every(({ size }) => size <= RUNS_MAX);
+    quietly(() => must(isBounded, 91, `a slow view has applied ${RUNS_MAX} runs of one input, and published none`));
+    if (rows.offset === publishedOffset) return;
+    [publishedOffset, runEnds] = [rows.offset, inputs.map(() => new Set())];
+    publications++;
+  });
+  const [{ thinkMsMax }, speedUp] = [transfers, slowDown(world, machine)];
+  transfers.thinkMsMax = HURRIED_THINK_MS_MAX;
+  // The first publications come before the view has fallen behind.
+  world.run(1000);
+  publications = 0;
+  run.within(
+    WAIT_MS,
+    91,
+    () => `a slow view has published only ${publications} times`,
+    () => publications >= SLOW_PUBLICATIONS,
+  );
+  transfers.thinkMsMax = thinkMsMax;
+  counting.unsubscribe();
+  speedUp();
+};
+
+/** A round is decided, and its coordinator is lost before any marker. */
+const inheritedRound = (run: Transactions): void => {
+  const release = run.faults.hold('a marker', COMMIT);
+  untilHeld(run);
+  restart([coordinatorOf(run)]);
+  run.faults.held.length = 0;
+  release();
+};
+
+/** One topic has a round's marker and a snapshot after it, while the other waits for its marker. Stale reads answer, and a host restarts. */
+const restartWithinRound = (run: Transactions, transfers: Transfers): void => {
+  const { world, caller } = run;
+  const release = run.faults.hold('a marker', COMMIT, `"topic":"${VAULTS}"`);
+  untilHeld(run);
+  world.run(world.swarm.snapshotEveryMs + 500);
+  for (const view of TRANSFER_VIEW_NAMES) run.finish('a stale read', transfers.read(caller, 'stale', view, 'retried'));
+  restart([oneOf(world.rng, others(world, coordinatorOf(run)))]);
+  world.run(1000);
+  release();
+};
+
+/**
+ * A copy of an earlier round's marker arrives after a round's records, and then a record of a transaction that stays open. Readers stop
+ * at that record, and so between the two markers.
+ */
+const lateMarker = (run: Transactions): void => {
+  const { world, topics, logs } = run;
+  const release = run.faults.hold('a marker', COMMIT);
+  untilHeld(run);
+  for (const [partition, group] of topics.groupsOf(WALLETS).entries()) {
+    const target = { topic: WALLETS, partition };
+    const earlier = world.record(group).committed.findLast(({ bytes }) => batchIsMarker(bytes!));
+    if (earlier === undefined || logs.openIn(group).length === 0) continue;
+    const marker = encodeMarker(batchMarker(earlier.bytes!), EPOCH_MS);
+    run.finish('a late marker', world.up[0].commandLog!.append(target, marker));
+    run.finish('a stray transaction', run.openStray(target));
+  }
+  release();
+};
+
+/** The orders of events that random faults seldom reach, one after the other. */
+export const TRANSACTION_VIEW_STALLS: Script = {
+  swarm: withViews(TRANSACTION_STEPS.swarm),
+  play(world) {
+    // A stray transaction is aborted only in a cluster that has had one of Kafka's.
+    world.transactions!.serves();
+    amongTransfers((run, transfers) => {
+      for (const story of [overloadedView, lateMarker, inheritedRound, restartWithinRound]) {
+        transfers.untilViewsMove();
+        world.trace.note(`the story ${story.name} begins`);
+        story(run, transfers);
+      }
+    })(world);
+  },
+};
+
+/** Coordinators fail, both topics may be split, and one host's views are slow in the second half. */
+const atRandom = (run: Transactions, ms: number): void => {
+  const { world, topics } = run;
+  const { rng, queue } = world;
+  const sometime = (act: () => unknown): unknown => queue.after(between(rng, 0, 1.5 * ms), 0, act);
+  run.actAtRandom(ms);
+  // Gateways remember an old count by their wall clocks.
+  if (world.swarm.everyMs.clockJump === 0) for (const name of [WALLETS, VAULTS]) sometime(() => topics.split(name));
+  world.run(ms / 2);
+  const slow = world.up.find(({ views }) => views !== null);
+  const speedUp = slow && slowDown(world, slow);
+  world.run(ms / 2);
+  speedUp?.();
+};
+
+/** Derived views over transfers, while coordinators fail between their steps on a good network. */
+export const TRANSACTION_VIEWS: Script = {
+  swarm: withViews(TRANSACTION_STEPS.swarm),
+  play: amongTransfers((run, transfers) => {
+    transfers.untilViewsMove();
+    atRandom(run, STEPS_MS);
+  }),
+};
+
+/** The same views under the faults of the seed. */
+export const TRANSACTION_VIEWS_UNDER_FAULTS: Script = {
+  swarm: (given) => ({ ...TRANSACTIONS_UNDER_FAULTS.swarm(given), moreViews: TRANSFER_VIEWS }),
+  play: amongTransfers((run) => atRandom(run, run.world.swarm.safetyMs)),
+};
