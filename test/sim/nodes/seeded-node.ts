@@ -4,6 +4,7 @@ import '@nestjs/microservices';
 import '@nestjs/microservices/microservices-module.js';
 import { pbkdf2Sync } from 'node:crypto';
 import { EventEmitter } from 'node:events';
+import { ViewHost } from '#apps/materializer';
 import { LogProcess } from '#apps/raft-log';
 import { StandaloneModule } from '#apps/standalone';
 import type { Catalog } from '#catalog';
@@ -148,6 +149,7 @@ export class SeededNode {
       scheduler: process.scheduler,
     });
     this.log = app.get(LogProcess);
+    this.simulation.onViewHost(process.name, app.get(ViewHost));
     const started = app.init();
     platform.stop.at('start', () => started);
     await started;

@@ -1,3 +1,4 @@
+import type { ViewHost } from '#apps/materializer';
 import { SeededRng, randomBelow, type Clock } from '#kernel';
 import { MemoryKafka } from '../../../libs/kafka-log/src/testing/index.js';
 import { MemoryDatabase, MemoryTables } from '../../../libs/kernel/src/testing/index.js';
@@ -40,6 +41,8 @@ export class Simulation {
   readonly teamKafka = new TeamKafka();
   /** The Kafka that every `--kafka-publish` writes. */
   readonly kafkaTarget = new MemoryKafka();
+  /** Gets the host of views of each node's process, before that starts. */
+  onViewHost: (process: string, host: ViewHost) => void = () => undefined;
   private postgres: MemoryDatabase | null = null;
 
   constructor(

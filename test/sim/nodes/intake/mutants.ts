@@ -5,6 +5,7 @@ const COPY = `${APP}/intake/postgres/table-copy.js`;
 const POSTGRES_TARGET = `${APP}/intake/postgres/postgres-target.js`;
 const ROUND = `${APP}/intake/postgres/change-round.js`;
 const RUN = `${APP}/intake/postgres/intake-run.js`;
+const SEALS = `${APP}/intake/postgres/seals.js`;
 const TARGET = `${APP}/intake/intake-target.js`;
 const WRITER = `${APP}/intake/postgres/change-writer.js`;
 
@@ -63,6 +64,11 @@ export const INTAKE_MUTANTS = {
       replace: 'get isBehindIntake() { return false;',
     },
   ],
+  'seal-within-transaction': [{ file: WRITER, find: 'if (!divides)', replace: 'if (true)' }],
+  /** A new run seals a topic that is ahead of its stream, by an earlier run's batches or by a copy. */
+  'seal-before-bookmarks': [{ file: SEALS, find: 'this.position >= this.positionsMin.get(topic)', replace: 'true' }],
+  /** A topic that awaits a copy stays sealed, while the others go on. */
+  'copy-without-unseal': [{ file: POSTGRES_TARGET, find: 'unseal() {', replace: 'unseal() { return;' }],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 /** The fault that reveals each mutant. */
@@ -86,4 +92,7 @@ export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
   'gap-is-not-reported': 'lost slot',
   'last-transaction-is-not-compared': 'restored disk',
   'streams-go-by-log-time': 'crash',
+  'seal-within-transaction': 'large transaction',
+  'seal-before-bookmarks': 'slow copy',
+  'copy-without-unseal': 'slow copy',
 };

@@ -8,6 +8,7 @@ import { Delays } from '../delays.js';
 import type { LifeOptions } from '../run.js';
 import { SeededCluster } from '../seeded-cluster.js';
 import { Simulation } from '../simulation.js';
+import { DatabaseStates, SUMMING_VIEWS } from './database-states.js';
 import { HARMLESS_FAULTS, LOSING_FAULTS, NODE_FAULTS, restoreCluster, type Fault } from './faults.js';
 import { FRESH_READS } from './fresh-reads.js';
 import { Scene } from './scene.js';
@@ -16,6 +17,7 @@ import { EVENT_TOPICS, PARTITIONS, POSTGRES, SHOP_VIEWS } from './shop.js';
 const NODE_FAULTS_PER_RUN = 3;
 const CALM_MS_MAX = 2_500;
 const READS_UNDER_WAY_MAX = 12;
+const STATE_READ_PAUSE_MS_MAX = 400;
 const NOTES_SHOWN = 60;
 
 const RESTORE = { 'restored cluster': restoreCluster };
@@ -30,7 +32,7 @@ interface Course {
 }
 
 /** The shop writes, and reads mostly follow a commit at once. Returns a function that ends both. */
-const beginLoad = (scene: Scene): (() => Promise<void>) => {
+const beginLoad = (scene: Scene, states: DatabaseStates): (() => Promise<unknown>) => {
   const { simulation, shop } = scene;
   const [pauseMsMax, readChance] = [simulation.pick([60, 200, 600]), simulation.pick([0.05, 0.3, 0.8])];
   const reads = new Set<Promise<unknown>>();
@@ -45,7 +47,11 @@ const beginLoad = (scene: Scene): (() => Promise<void>) => {
     }
     await Promise.all(reads);
   };
-  const ended = load();
+  const readStates = async (): Promise<void> => {
+    for (; !isOver; await pause(simulation.upTo(STATE_READ_PAUSE_MS_MAX)))
+      await states.read(simulation.pick(scene.cluster.processes));
+  };
+  const ended = Promise.all([load(), readStates()]);
   return () => {
     isOver = true;
     return ended;
@@ -112,13 +118,14 @@ const injectFaults = async (scene: Scene, { isLosing, only, counts }: Course): P
 const play = async (scene: Scene, course: Course): Promise<void> => {
   const { simulation, cluster, shop } = scene;
   const { database } = shop;
+  const states = new DatabaseStates(simulation);
   database.latencyMsMax = simulation.pick([1, 5, 30]);
   database.rowsPerFetch = simulation.pick([1, 4, 100]);
   database.onConfirm = (position) => checkConfirmed(scene, position);
   for (let commits = simulation.pick([0, 20]); commits > 0; commits--) shop.write();
   const args = [POSTGRES, `--snapshot-interval-ms=${simulation.pick([1_000, 60_000])}`];
-  await cluster.start({ nodes: simulation.pick([1, 3, 3, 3]), args, views: SHOP_VIEWS });
-  const [delays, endLoad] = [new Delays(cluster), beginLoad(scene)];
+  await cluster.start({ nodes: simulation.pick([1, 3, 3, 3]), args, views: SHOP_VIEWS + SUMMING_VIEWS });
+  const [delays, endLoad] = [new Delays(cluster), beginLoad(scene, states)];
   if (simulation.pick([true, true, false])) await scene.untilFollowed();
   await injectFaults(scene, course);
   delays.suspend();
@@ -126,6 +133,8 @@ const play = async (scene: Scene, course: Course): Promise<void> => {
   await scene.work(5);
   await endLoad();
   await checkStatus(scene, await scene.compare());
+  await states.end(scene.running);
+  Object.assign(scene.counts, states.checker.counts);
   const { slot, end } = database;
   assert(slot?.confirmed === end, `the idle source keeps its log from ${slot?.confirmed} to ${end}`);
 };
