@@ -51,7 +51,7 @@ export const derivedDescriptionOf = (
   const plan = served?.placement.plan ?? plans[0];
   const { lookupNames, sortedNames } = plan.definition.result;
   const reason = versions.halt?.reason ?? view?.haltedError?.message.replace(/^.*? has halted: /, '');
-  const isBuilding = view !== null && newest !== null && (!newest.isLive || view !== newest) && rejection === '';
+  const isBuilding = view !== null && newest !== null && !newest.isLive && rejection === '';
   const offset = sumOf(newest?.feeds ?? [], ({ input }) => input.offset);
   const target = offset + lagOf(newest);
   // An input has no offset until its first entries are applied.

@@ -55,6 +55,8 @@ export class DerivedVersions implements ServedView {
   older: RunningView | null = null;
   /** The number of the view's partitions on all hosts. */
   partitions = 1;
+  /** The newest version, while it is not known yet whether an earlier one is built beside it. */
+  private awaitingOlder: RunningView | null = null;
   /** The id of the first source's topic. */
   private topicId = '';
   /** The ids of the topics in which this view has found a key outside its partition. */
@@ -73,12 +75,6 @@ export class DerivedVersions implements ServedView {
   get refusal(): string {
     const message = this.newest?.rejectedSource?.message ?? '';
     return message.replace(`view ${this.name} is not hosted: `, '');
-  }
-
-  /** Whether the newest version can serve. Whole rows of the older version are better than its own rows with a part of a transaction. */
-  get canTakeOver(): boolean {
-    const { newest, older } = this;
-    return newest?.isLive === true && !(newest.shown.showsPart && older?.isLive === true && !older.shown.showsPart);
   }
 
   /** Whether all nodes tell derived views what belongs to a transaction. Those of 0.5.0 do not. */
@@ -118,17 +114,30 @@ export class DerivedVersions implements ServedView {
     this.older = before.find(canServe) ?? null;
     this.halt = null;
     const standIn = this.older === null && before.length > 0 ? standInOf(before[0], wanted) : null;
-    this.newest = new RunningView(wanted, this.host, standIn);
+    this.newest = this.newViewOf(wanted, standIn);
     for (const each of before) if (each !== this.older) each.close(REPLACED);
     if (hasOlder) void this.openOlder(this.layOut(olderPlan, topics), this.newest);
+  }
+
+  /** Begins a newest version. It shows no part of a transaction while an older one has whole rows. */
+  private newViewOf(placement: Placement, standIn: ShownRows | null = null): RunningView {
+    const view = new RunningView(placement, this.host, standIn);
+    view.isCovered = () => {
+      const { older } = this;
+      if (view !== this.newest) return false;
+      return older === null ? this.awaitingOlder === view : older.rejectedSource === null && !older.shown.showsPart;
+    };
+    return view;
   }
 
   /** Builds an earlier version that serves until `newest` is live, unless it was replaced before. */
   private async openOlder(placement: Placement, newest: RunningView): Promise<void> {
     const served = this.servedVersionsOf(newest, () => this.newest === newest && !newest.isLive);
     const { version } = placement.plan.definition;
-    if (served.canRemember && (await served.hasReplaced(version, newest.placement.layout.owned))) return;
-    if (this.newest === newest && !newest.isLive) this.older = new RunningView(placement, this.host);
+    this.awaitingOlder = newest;
+    const isReplaced = served.canRemember && (await served.hasReplaced(version, newest.placement.layout.owned));
+    if (this.awaitingOlder === newest) this.awaitingOlder = null;
+    if (!isReplaced && this.newest === newest && !newest.isLive) this.older = new RunningView(placement, this.host);
   }
 
   /** Tells the log that the newest version serves. */
@@ -191,7 +200,7 @@ export class DerivedVersions implements ServedView {
     const placement = { ...this.layOut(plan, topics), target };
     const standIn = standInOf(view, placement);
     this.wasResumed ||= view.isLive;
-    if (view === this.newest) this.newest = new RunningView(placement, this.host, standIn);
+    if (view === this.newest) this.newest = this.newViewOf(placement, standIn);
     else if (placementIdOf(placement) !== this.newest?.id) this.older = new RunningView(placement, this.host, standIn);
     else [this.older, this.newest.standIn] = [null, this.newest.isLive ? null : standIn];
     view.close(REPLACED);
@@ -209,7 +218,7 @@ export class DerivedVersions implements ServedView {
     const { newest, older } = this;
     if (newest === null || older !== null) return;
     this.older = isWrong ? null : newest;
-    this.newest = new RunningView(newest.placement, this.host);
+    this.newest = this.newViewOf(newest.placement);
     if (isWrong) newest.close(REPLACED);
   }
 
@@ -224,7 +233,7 @@ export class DerivedVersions implements ServedView {
   /** Builds a halted view again. */
   resume(): void {
     if (this.halt === null) return;
-    this.newest = new RunningView(this.halt.placement, this.host);
+    this.newest = this.newViewOf(this.halt.placement);
     this.halt = null;
     this.wasResumed = true;
   }

@@ -180,7 +180,7 @@ export class DerivedViews {
     if (view.failure !== null) return this.drop(view, view.failure.message);
     if ((view.isOutdated || this.holdsTooMuch(view)) && versions?.running.includes(view) === true)
       return versions.renew(view);
-    if (view === versions?.newest && versions.canTakeOver && !this.served.has(view)) {
+    if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
       versions.noteServed(view);

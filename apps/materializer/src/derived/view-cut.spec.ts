@@ -263,8 +263,31 @@ test('a new version takes over from a whole one only when it is whole itself', a
   host.changeProjections([viewDefinitionOf(totalOf(2))]);
   await time.advance(5_000);
   expect([await get('stale'), await describe()]).toMatchObject([null, { version: 1, building: { version: 2 } }]);
-  await seal(0);
+  for (const partition of [0, 1]) await seal(partition);
   expect([await get('stale'), await describe()]).toMatchObject([{ total: 1 }, { version: 2, building: null }]);
+});
+
+test('after a restart, the older version serves until the table that the newer one joins has its first copy', async () => {
+  const first = table<number>('other');
+  const second = first.leftJoin(
+    total,
+    () => 'all',
+    (_, partner) => partner,
+  );
+  const world = await open([first.view({ name: 'total', version: 1 }), second.view({ name: 'total', version: 2 })]);
+  const { bind, append, next, unsealed, seal, get, describe, time, log } = world;
+  const record = { key: Buffer.from('all'), value: Buffer.from('7') };
+  await time.until(log.append({ topic: 'other', partition: 0 }, encodeBatch([record], { createTime: 1 })));
+  await bind('postgres');
+  world.host = world.start();
+  await time.advance(5_000);
+  expect(await describe()).toMatchObject({ version: 1, derived: { isWhole: true } });
+  for (const partition of [0, 1]) await append(partition, encodeFirstCopy(next(partition, UNSEALED_RANK)));
+  await unsealed(0, [put(0, 1)]);
+  await time.advance(5_000);
+  expect([await get('stale'), (await describe()).version]).toEqual([7, 1]);
+  for (const partition of [0, 1]) await seal(partition);
+  expect([await get('stale'), (await describe()).version]).toEqual([{ total: 1 }, 2]);
 });
 
 test('the rows of a large transaction leave the heap, while the last whole rows answer', async () => {
