@@ -36,7 +36,7 @@ import { OutcomeLog } from './service/records/outcome-log.js';
 import { RecordDeletion } from './service/records/record-deletion.js';
 import { RecordReader } from './service/records/record-reader.js';
 import { RecordsEnd } from './service/records/records-end.js';
-import { ChangeStream, type ChangeRequest } from './service/streams/change-stream.js';
+import { ChangeStream, FlushableStreams, type ChangeRequest } from './service/streams/change-stream.js';
 import { OpenStreams, type HeapMachine } from './service/streams/open-streams.js';
 import { TailStream, type TailRequest } from './service/streams/tail-stream.js';
 import { WatchStream, type WatchRequest } from './service/streams/watch-stream.js';
@@ -113,6 +113,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
   readonly history: EntryHistory;
   readonly entrySearch: EntrySearch;
   readonly streams: OpenStreams;
+  readonly flushable = new FlushableStreams();
   readonly memory: RequestMemory;
   readonly arrivals: ArrivingRequests;
   readonly administration: Administration;
@@ -283,7 +284,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
   async changes(user: User, request: ChangeRequest): Promise<ChangeStream> {
     user.allowSome('read', request.view);
     this.level.assert(LEVEL_OF.queries, 'live queries');
-    return ChangeStream.start(this.streamParts, user, request);
+    return ChangeStream.start(this.streamParts, user, request, this.flushable);
   }
 
   /** Whether stored bytes with a JSON content type are valid JSON, and so can be embedded in an answer. */

@@ -63,7 +63,10 @@ export const serveViewQuery = ({
     ...servedCalls(changeServiceV1, {
       changes: (request, producer) =>
         sendChunks(producer, query.watch({ ...request, prefix: Buffer.alloc(0), current: false }), (chunk, level) =>
-          changeServiceV1.changes.encodeItem(chunk.changes ?? [], level),
+          changeServiceV1.changes.encodeItem(
+            { changes: chunk.changes ?? [], ...(chunk.flushed && { flushed: chunk.flushed }) },
+            level,
+          ),
         ),
     }),
     ...servedCalls({ ...snapshotServiceV1, ...archiveServiceV1 }, query.upkeep),

@@ -16,8 +16,8 @@ export interface ResumingStreamOptions<Item> {
   readonly item: (item: Item, release: () => void) => void;
   /** Called when the stream has been reopened. The following items answer a new request. */
   readonly reopened?: () => void;
-  /** Whether a retriable error ends the stream nevertheless. */
-  readonly isFinal?: (error: TidelineError) => boolean;
+  /** Called when the stream has broken. Returns whether it is opened again. By default it is if the error is retriable. */
+  readonly goesOnAfter?: (error: TidelineError) => boolean;
   /** Called when the stream ends with an error that is not retriable, or when no gateway has room for it. */
   readonly failed: (error: TidelineError) => void;
   /** Called when the stream ends because the client is closed. */
@@ -64,7 +64,7 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
     if (router.isClosed) {
       stopped = true;
       options.closed();
-    } else if (error.retriable && !options.isFinal?.(error)) {
+    } else if (options.goesOnAfter?.(error) ?? error.retriable) {
       void reopenLater();
     } else {
       fail(error);

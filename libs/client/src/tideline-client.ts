@@ -67,8 +67,10 @@ import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
 import { checkFailureOptions } from './handler-failures.js';
 import { readLateEvents, type ListedLateEvent } from './late-events.js';
+import type { ViewReads } from './live/followed-reads.js';
 import { LiveQueries, type LiveOptions } from './live/live-queries.js';
-import { currentRun, refuseInLive, type ViewReads } from './live/live-run.js';
+import { currentRun, refuseInLive } from './live/live-run.js';
+import { LiveWarnings } from './live/live-warnings.js';
 import { SharedWatches } from './live/shared-watches.js';
 import { GatewayPool } from './routing/gateway-pool.js';
 import { GatewayRouter } from './routing/gateway-router.js';
@@ -167,8 +169,9 @@ export class TidelineClient {
       onWrite: (topic, key) => this.transactions.noteBypass(topic, key),
     });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
-    this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader });
-    this.liveQueries = new LiveQueries({ clock, scheduler, rng });
+    const warnings = new LiveWarnings();
+    this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader, warnings });
+    this.liveQueries = new LiveQueries({ clock, scheduler, rng, warnings });
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
@@ -393,15 +396,20 @@ export class TidelineClient {
    *
    * - `get`, `entry`, `find`, `first` and read commands are followed exactly. A scan or page runs again after any change under its prefix,
    *   and a `lookup` or `range` after any change of its view. Other inputs, such as a cache or the time, are not followed.
-   * - The reads are linearizable, whatever their options say, but no snapshot: a result may mix two moments until the next run corrects it.
-   *   Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
+   * - The reads are linearizable, whatever their options say. A result or an error counts only if all reads of its run held at one moment;
+   *   otherwise the function runs again. A read that a run repeats gets the same answer.
+   * - The proof costs one request for each view, which the client's queries share, and none for a single read of one partition. If writers
+   *   keep overtaking a query, the cluster briefly holds their writes. After five seconds without a result, the process gets a warning.
+   * - Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
    * - Each subscription has its own runs, one at a time and in the subscriber's async context. Changes that come meanwhile share one run.
-   * - The live queries of a client share one watch of each view. After a failover, a split or a new version they all run again, 100 at a time.
-   * - The stream waits while the cluster or a followed database cannot be reached, and a run whose read fails for such a reason is repeated. It ends when the client
-   *   is closed, and with the error when the function throws.
+   * - The live queries of a client share one watch of each view, and the answers to equal reads. After a failover, a split or a new version
+   *   they all run again, 100 at a time.
+   * - The stream waits while the cluster or a followed database cannot be reached, or a view is halted, and a run whose read fails for such
+   *   a reason is repeated. It ends when the client is closed, and with the error when the function throws.
    *
-   * Errors: the function's own · `unknown-view`, also once the topic is deleted · `forbidden`, also once the right is revoked ·
-   * `view-halted` · `not-ready` (the hosts refuse the view) · `unsupported-version` · `overloaded` (every node has `--tail-subscribers-max` watches)
+   * Errors: the function's own · `bad-request` (the result contains a promise) · `unknown-view`, also once the topic is deleted ·
+   * `forbidden`, also once the right is revoked · `not-ready` (the hosts refuse the view) · `unsupported-version` · `overloaded` (every node
+   * has `--tail-subscribers-max` watches)
    */
   live<Result>(read: () => Result, options: LiveOptions = {}): ItemStream<Awaited<Result>> {
     return this.liveQueries.stream(read, options);

@@ -115,7 +115,8 @@ export class ViewReader {
     return entries;
   }
 
-  async scan(view: string, options: ScanOptions): Promise<ScanPage> {
+  /** `count` gets the number of partitions that have answered. */
+  async scan(view: string, options: ScanOptions, count?: (partitions: number) => void): Promise<ScanPage> {
     refuseIgnored('a scan', options, NOT_OF_SCANS, 'select by prefix, index or range, and continue with after');
     const {
       prefix,
@@ -148,6 +149,7 @@ export class ViewReader {
     });
     const pageOf = ({ entries, more, positions }: FoundPage): ScanPage => {
       this.noteSeen(view, positions);
+      count?.(positions.length);
       return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), more };
     };
     if (range !== undefined) {
@@ -183,9 +185,11 @@ export class ViewReader {
     return pageOf(found);
   }
 
-  find(view: string, options: FindOptions): Promise<Found<ViewEntry>> {
+  /** `count` gets the number of partitions behind each part of the answer. */
+  find(view: string, options: FindOptions, count?: (partitions: number) => void): Promise<Found<ViewEntry>> {
     return findAll(options, async (request) => {
-      const { entries, more, total } = await this.findPart(view, request, options);
+      const { entries, more, total, positions } = await this.findPart(view, request, options);
+      count?.(positions.length);
       const next = more ? (entries.at(-1)?.place ?? null) : null;
       return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), total, next };
     });

@@ -157,6 +157,16 @@ export class ViewDirectory {
     return readable;
   }
 
+  /** Returns the topics whose writes change a view, as last known: its own, or those from which it is computed. */
+  topicsBehind(name: string): LogTopic[] {
+    const names = new Set([name]);
+    for (const each of names) {
+      const description = this.descriptions.get(each);
+      for (const source of description ? sourcesOf(description) : []) names.add(source);
+    }
+    return [...names].flatMap((each) => this.known(each) ?? []);
+  }
+
   /** Returns the view's lists of dead letters, whose numbers clients see as partitions. A derived view's events come before its rows. */
   async deadLetterPlaces(name: string): Promise<DeadLetterPlace[]> {
     const own = await this.current(name);

@@ -193,6 +193,8 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   tail: [READ, { ...target, topicGroup: asGroupId(0), from: asOffset(1) }],
   watch: [READ, { ...view, prefix: Buffer.alloc(0) }],
   changes: [READ, { view: 'default', fields: [] }],
+  flushChanges: ['anybody', { streamId: 'a', number: 1 }],
+  holdWrites: [READ, { id: 'a', views: ['default'], isHeld: false }],
 };
 
 const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, jest, test } from '@jest/globals';
 import { TidelineClient, json, topic, type FindOptions } from '#client';
-import { gatewayServiceV1 } from '#wire';
+import { gatewayServiceV1, type RowChangesItem } from '#wire';
 import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { untilTrue } from '../../support/until-true.js';
@@ -226,9 +226,9 @@ test(
     heard.mockClear();
     for (const key of ['bob:1', 'ann:1', 'all!']) await root.set('default', key, json({ n: 1, secret: 'x' }));
     await sleep(QUIET_MS);
-    const items = heard.mock.results.map(({ value }) => value);
+    const items = heard.mock.results.flatMap(({ value }) => (value as RowChangesItem).changes);
     heard.mockRestore();
-    expect(items).toEqual([[{ key: Buffer.from('ann:1'), before: null, after: '{"n":1}' }]]);
+    expect(items).toEqual([{ key: Buffer.from('ann:1'), before: null, after: '{"n":1}' }]);
     expect(own.results).toEqual([0, 1]);
 
     await call(node, '/v1/users/ann', { method: 'PUT', body: { allow: ['read default/all'] }, token });

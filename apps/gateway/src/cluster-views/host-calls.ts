@@ -70,7 +70,7 @@ type WatchRequest = Parameters<ViewQuery['watch']>[0];
 
 /** Opens a watch on a host in another process. */
 export const watchAt = (host: ReconnectingPeer, { from, ...request }: WatchRequest): Observable<WatchChunk> => {
-  const { view, partition, after, fields } = request;
+  const { view, partition, after, fields, streamId } = request;
   if (from !== undefined) {
     // The messages of a watch have no read point, so a read of no keys waits for it on the same host.
     const read = { view, partition, ...from, keys: [], bytesMax: 0 };
@@ -78,9 +78,15 @@ export const watchAt = (host: ReconnectingPeer, { from, ...request }: WatchReque
     return reached.pipe(switchMap(() => watchAt(host, request)));
   }
   if (fields !== undefined) {
-    const asked = { view, partition, partitions: request.partitions!, fields };
+    const asked = {
+      view,
+      partition,
+      partitions: request.partitions!,
+      fields,
+      ...(streamId !== undefined && { streamId }),
+    };
     return new Observable(readChunks(host, changeServiceV1.changes, asked, WATCH_CREDIT_BYTES)).pipe(
-      map(({ item: changes, release }) => ({ events: [], changes, release })),
+      map(({ item, release }) => ({ events: [], ...item, release })),
     );
   }
   if (after === undefined) return withoutPositions(host, request);

@@ -158,6 +158,8 @@ const serveUser = (
         const checked = findRequestOf({ ...queryOf(query), offset, total: counts });
         return withPlaces(await entriesOf({ ...request, partition: null }, findSelectionOf(checked)));
       },
+      flushChanges: (request) => services.flushable.flush(user, request),
+      holdWrites: (request) => services.transactions.holdWrites(user, request),
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),
       views: () => reads.stats(user),
@@ -303,8 +305,8 @@ const serveChanges = async (starting: Promise<ChangeStream>, producer: StreamPro
   producer.onCancel(() => stream.end(null));
   producer.onCredit(() => producer.credit > 0 && resume());
   await stream.giveTo({
-    take: (changes) => {
-      producer.item(gatewayServiceV1.changes.encodeItem(changes, producer.level));
+    take: (item) => {
+      producer.item(gatewayServiceV1.changes.encodeItem(item, producer.level));
       return producer.credit > 0;
     },
     whenReady: (callback) => (resume = callback),

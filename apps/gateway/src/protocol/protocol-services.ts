@@ -25,7 +25,7 @@ import type { ReadPath } from '../service/reads/read-path.js';
 import type { RecordDeletion } from '../service/records/record-deletion.js';
 import type { RecordReader } from '../service/records/record-reader.js';
 import type { RecordsEnd } from '../service/records/records-end.js';
-import type { ChangeRequest, ChangeStream } from '../service/streams/change-stream.js';
+import type { ChangeRequest, ChangeStream, FlushableStreams } from '../service/streams/change-stream.js';
 import type { OpenStreams } from '../service/streams/open-streams.js';
 import type { TailRequest, TailStream } from '../service/streams/tail-stream.js';
 import type { WatchRequest, WatchStream } from '../service/streams/watch-stream.js';
@@ -87,6 +87,7 @@ export interface ProtocolServices {
   readonly history: EntryHistory;
   readonly entrySearch: EntrySearch;
   readonly streams: OpenStreams;
+  readonly flushable: FlushableStreams;
   readonly memory: RequestMemory;
   readonly arrivals: ArrivingRequests;
   readonly administration: Administration;

@@ -1,4 +1,4 @@
-import type { GroupCalls, LogPorts, PlacedTransaction } from '#command-log';
+import { abilitiesOf, type GroupCalls, type LogPorts, type PlacedTransaction } from '#command-log';
 import {
   CoordinatorTerms,
   PRODUCER_LIMITS,
@@ -8,16 +8,26 @@ import {
   type TransactionPlace,
 } from '#groups';
 import { LEVEL_OF, TidelineError } from '#kernel';
+import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/system-services.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
 import { limitRefusalOf } from './limit-refusal.js';
 import { LogPartitions } from './log-partitions.js';
+import { topicNamesOf } from './round-plan.js';
 import { Rounds, type RoundsParts } from './rounds.js';
 import { withCheckedQueries, withTerms } from './transaction-request.js';
 import { ViewTransactionStore } from './view-transaction-store.js';
+import { WriteHolds } from './write-holds.js';
 
-export interface TransactionsParts extends Pick<LogPorts, 'cluster' | 'transactions'>, Omit<RoundsParts, 'terms'> {
+/** The most views for which one call holds writes. */
+const HELD_VIEWS_MAX = 256;
+const HOLD_ID_CHARS_MAX = 64;
+
+export interface TransactionsParts
+  extends Pick<LogPorts, 'cluster' | 'transactions' | 'holds'>, Omit<RoundsParts, 'terms'> {
+  readonly topics: TopicDirectory;
   readonly system: SystemServices;
   readonly level: ClusterLevel;
   readonly leadership: TermLeadership;
@@ -34,13 +44,17 @@ export class Transactions {
   /** Kafka's transactions. Only the coordinator answers, except for `pendingOffsets`. */
   readonly producers: ProducerCoordinator;
   private readonly rounds: Rounds;
+  private readonly holds: WriteHolds;
   /** The coordinator's side of the calls that other gateways send it. */
   readonly served = {
     addPartitions: (request) =>
       this.producers.addPartitions(request).catch((error: unknown) => Promise.reject(limitRefusalOf(error) ?? error)),
     abortTransaction: async ({ transactionalId }) => ({ wasOpen: await this.producers.abort(transactionalId) }),
-    runInRound: ({ request, digest, ...terms }) =>
-      this.rounds.run(withTerms(withCheckedQueries(request), terms), digest),
+    runInRound: ({ request, digest, ...terms }) => {
+      const checked = withTerms(withCheckedQueries(request), terms);
+      return this.holds.pass(topicNamesOf(checked), () => this.rounds.run(checked, digest));
+    },
+    holdWrites: async ({ id, topics, isHeld }) => (isHeld ? this.holds.hold(id, topics) : this.holds.release(id)),
   } satisfies Partial<GroupCalls>;
 
   constructor(private readonly parts: TransactionsParts) {
@@ -62,6 +76,7 @@ export class Transactions {
     this.terms.register(this.producers);
     this.rounds = new Rounds({ ...parts, terms: this.terms });
     this.terms.register(this.rounds);
+    this.holds = new WriteHolds(parts);
     if (parts.calls !== undefined) this.terms.start();
   }
 
@@ -73,6 +88,33 @@ export class Transactions {
   /** `producers.abort`, from any gateway. */
   async abort(transactionalId: string): Promise<boolean> {
     return (await (await this.coordinator()).abortTransaction({ transactionalId })).wasOpen;
+  }
+
+  /**
+   * Asks the coordinator to hold the writes that change these views, or to end that hold. The topics of other systems are left out, because
+   * a read of a followed topic waits for the very appends that would be held.
+   * @throws (rejects) TidelineError `forbidden` · `bad-request` · `unsupported-version` · `overloaded`
+   */
+  async holdWrites(
+    user: User,
+    { id, views, isHeld }: { readonly id: string; readonly views: readonly string[]; readonly isHeld: boolean },
+  ): Promise<void> {
+    const { calls, level, system, topics: directory } = this.parts;
+    if (views.length > HELD_VIEWS_MAX || id.length > HOLD_ID_CHARS_MAX)
+      throw new TidelineError(
+        'bad-request',
+        `a hold has at most ${HELD_VIEWS_MAX} views, and an id of ${HOLD_ID_CHARS_MAX} characters`,
+      );
+    user.enter();
+    for (const view of views) user.allowSome('read', view);
+    this.assertOffered();
+    level.assert(LEVEL_OF.liveMoments, 'holds for live queries');
+    const topics = views
+      .flatMap((view) => directory.topicsBehind(view))
+      .filter((topic) => topic.external === undefined && !abilitiesOf(topic).needsDrain);
+    if (topics.length === 0) return;
+    await system.groups.open();
+    await calls!.holdWrites({ id: `${user.name} ${id}`, topics: topics.map(({ name }) => name), isHeld });
   }
 
   /** Returns what the logs have open. Nodes that do not answer are left out. */
@@ -93,6 +135,7 @@ export class Transactions {
 
   close(): void {
     this.terms.close();
+    this.holds.close();
   }
 
   private async coordinator(): Promise<GroupCalls> {

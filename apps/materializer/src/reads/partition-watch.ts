@@ -1,7 +1,7 @@
 import { TidelineError, type Offset, type Scheduler } from '#kernel';
 import { blocksOf, type ViewChange } from '#maps';
 import type { IndexedTable, WatchChunk, WatchEvent } from '#views';
-import { bytesOfChange, type RowChange } from '#wire';
+import { bytesOfChange, type Flushed, type RowChange } from '#wire';
 import { Observable } from 'rxjs';
 import type { RecentChanges } from '../partition/recent-changes.js';
 import type { BacklogShare } from './watch-backlog.js';
@@ -20,7 +20,10 @@ const POSITION_INTERVAL_MS = 5_000;
 /** Keys sorted per turn, before the first page of a view that was never scanned. */
 const PREPARED_KEYS = 2048;
 
-type Queued = WatchEvent | RowChange;
+type FlushEnd = { readonly type: 'flushed'; readonly flushed: Flushed };
+type Queued = WatchEvent | RowChange | FlushEnd;
+
+const CAN_BE_FLUSHED: FlushEnd = { type: 'flushed', flushed: { hasExpiredRows: false } };
 
 /**
  * Streams the entries of one partition, then its changes, at the reader's pace. Each page of entries is read, in key order, only when the
@@ -45,13 +48,15 @@ export const watchPartition = (
     readonly current?: boolean;
     /** Set if the reader wants changes with only these fields of the rows. `current` must be false. */
     readonly fields?: readonly string[] | undefined;
+    /** The name by which a reader of `fields` flushes the watch. */
+    readonly streamId?: string | undefined;
     /** Set if the reader wants positions: the partition's recent changes, and the reader's last position (null for a new reader). */
     readonly resume?: { readonly recent: Pick<RecentChanges, 'read' | 'since'>; readonly after: Offset | null };
   },
 ): Observable<WatchChunk> =>
   new Observable((subscriber) => {
     const { partition, prefix, scheduler, changesMax = WATCH_CHANGES_WAITING_MAX, current = true, resume } = options;
-    const { fields } = options;
+    const { fields, streamId } = options;
     /** Queued events, each with the view's offset before it. */
     let waiting: { readonly event: Queued; readonly after: Offset }[] = [];
     let head = 0;
@@ -65,6 +70,7 @@ export const watchPartition = (
     const stopKeeping = resume?.recent.read();
     for (const event of missed ?? []) waiting.push({ event, after: resumedFrom! });
     if (!current) waiting.push({ event: { type: 'live', partition, offset: view.offset }, after: view.offset });
+    if (streamId !== undefined) waiting.push({ event: CAN_BE_FLUSHED, after: view.offset });
     for (const { event } of waiting) waitingBytes += bytesOf(event);
     /** Returns the offset up to which all changes have been sent. */
     const position = (): Offset => (head < waiting.length ? waiting[head].after : view.offset);
@@ -143,7 +149,9 @@ export const watchPartition = (
       const isFirst = sentPosition === null;
       if (resume !== undefined) sentPosition = position();
       subscriber.next({
-        ...(fields ? { events: [], changes: events.filter(isRowChange) } : { events: events as WatchEvent[] }),
+        ...(fields
+          ? { events: [], changes: events.filter(isRowChange), flushed: events.find(isFlushEnd)?.flushed }
+          : { events: events as WatchEvent[] }),
         ...(sentPosition !== null && { position: sentPosition, isRestart: isFirst && isRestart }),
         release: () => {
           if (released) return;
@@ -194,7 +202,14 @@ export const watchPartition = (
     };
     let cancelPosition = resume === undefined ? undefined : scheduler.after(POSITION_INTERVAL_MS, sendPositionIfIdle);
     const restart = (): void => end(new TidelineError('not-ready', 'the topic has another declaration; watch again'));
-    const stopListening = fields ? view.rowChanges.add({ fields, take: queue, restart }) : view.onChange(take, prefix);
+    let lastFlush = 0;
+    const flush = (number: number, flushed: Flushed): void => {
+      if (number > lastFlush) queue({ type: 'flushed', flushed });
+      lastFlush = Math.max(lastFlush, number);
+    };
+    const stopListening = fields
+      ? view.rowChanges.add({ fields, streamId, take: queue, flush, restart })
+      : view.onChange(take, prefix);
     const end = (why: TidelineError): void => {
       if (isEnded) return;
       failure ??= why;
@@ -249,9 +264,11 @@ const missedSince = (
 
 const isRowChange = (event: Queued): event is RowChange => !('type' in event);
 
+const isFlushEnd = (event: Queued): event is FlushEnd => 'flushed' in event;
+
 const bytesOf = (event: Queued): number => {
   if (isRowChange(event)) return EVENT_OVERHEAD_BYTES + bytesOfChange(event);
-  if (event.type === 'live') return EVENT_OVERHEAD_BYTES;
+  if (event.type === 'live' || event.type === 'flushed') return EVENT_OVERHEAD_BYTES;
   if (event.type !== 'put') return EVENT_OVERHEAD_BYTES + event.key.length;
   const { entry } = event;
   // The changes of a large collection share most of their memory, so each counts as one full chunk at most.

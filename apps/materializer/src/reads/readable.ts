@@ -1,6 +1,7 @@
 import { ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
 import { withoutHugeValue, type ApplyResult, type Entry, type MapView, type Position } from '#maps';
 import type { RemovedEntry, ReadCommandsRequest, ReadPoint, CopiedStates, CopiesRequest } from '#views';
+import type { FlushRequest } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { ReadablePartition } from '../partition/served-view.js';
 
@@ -60,6 +61,12 @@ export const foundAt = (
   const writer = new ByteWriter(Math.min(keys.length * FOUND_BYTES, FOUND_BYTES_AT_FIRST_MAX));
   content.writeFound(keys, time, bytesMax, writer);
   return { found: writer.finish(), position };
+};
+
+/** Flushes a change stream of a partition that has reached the point. */
+export const flushAt = ({ view, content }: ReadablePartition, flush: FlushRequest, at: ReadPoint): void => {
+  const hasExpiredRows = (view.nextExpiry() ?? Infinity) <= Math.max(timeAt(view, at), view.logTime);
+  content.rowChanges.flush(flush, { hasExpiredRows });
 };
 
 /** A stream of one partition would be incomplete if its reader assumed another count. @throws TidelineError `not-ready` */

@@ -26,7 +26,7 @@ import type { ArchiveReader } from '../archive/archive-reader.js';
 import { placeOfKey } from '../partition/key-places.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { watchPartition } from './partition-watch.js';
-import { answersAt, copiesAt, entryAt, foundAt, removedEntryAt, timeAt } from './readable.js';
+import { answersAt, copiesAt, entryAt, flushAt, foundAt, removedEntryAt, timeAt } from './readable.js';
 import { WatchBacklog } from './watch-backlog.js';
 import type { ReadRequest, ReadablePartition } from '../partition/served-view.js';
 import { LogView, isMisrouted, type Keyed, type LogViewParts } from './log-view.js';
@@ -97,7 +97,10 @@ export class ViewReader implements ViewQuery {
   }
 
   getMany(request: RequestOf<'getMany'>): ReturnType<ViewQuery['getMany']> {
-    return this.read(request, (hosted) => foundAt(hosted, request));
+    return this.read(request, (hosted) => {
+      if (request.flush !== undefined) flushAt(hosted, request.flush, request.at);
+      return foundAt(hosted, request);
+    });
   }
 
   getNow(request: Omit<RequestOf<'get'>, 'timeoutMs'>): ReturnType<NonNullable<ViewQuery['getNow']>> {
@@ -303,7 +306,7 @@ export class ViewReader implements ViewQuery {
   }
 
   watch(asked: RequestOf<'watch'>): Observable<WatchChunk> {
-    const { view, partition, prefix, current, fields, after, partitions, from } = asked;
+    const { view, partition, prefix, current, fields, streamId, after, partitions, from } = asked;
     return new Observable((subscriber) => {
       const open = ({ content, watches, recentChanges }: ReadablePartition): Subscription => {
         if (subscriber.closed) return subscriber;
@@ -311,7 +314,7 @@ export class ViewReader implements ViewQuery {
         const backlog = this.watchBacklog.open(watches);
         subscriber.add(backlog.close);
         const options = { partition, prefix, current, scheduler: this.parts.scheduler, watches, resume, backlog };
-        return watchPartition(content, { ...options, fields }).subscribe(subscriber);
+        return watchPartition(content, { ...options, fields, streamId }).subscribe(subscriber);
       };
       const request = { view, partition, statedCount: partitions, timeoutMs: 0, ...from };
       this.read(request, open).catch((error: unknown) => subscriber.error(error));

@@ -1,39 +1,33 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { TidelineError, isTidelineError } from '#kernel';
-import { otherKeysOf } from '#maps';
-import { endsLiveQuery } from '#views';
-import type { ReadOptions } from '../client-requests.js';
-import { checkedFind } from '../finds.js';
-import { keyBytes, type KeyInput } from '../values.js';
-import type { ViewReader } from '../view-reader.js';
-import { FoundRange, type Read, type Scope } from './read-index.js';
+import { TidelineError } from '#kernel';
+import type { Answer } from './answer.js';
+import { followedReads, type FollowedRead, type ViewReads } from './followed-reads.js';
+import { momentOf } from './moments.js';
 import type { Follower, SharedWatch, SharedWatches } from './shared-watches.js';
-
-export type ViewReads = Pick<ViewReader, 'get' | 'scan' | 'find' | 'readCommand'>;
 
 /** A live query, as its runs see it. */
 export interface RunOwner extends Follower {
   /** The watches that the query has joined. */
   readonly watches: Set<SharedWatch>;
-  readonly changed: () => void;
+  /** The tick at which it was subscribed. It uses no answer that was asked for earlier. */
+  readonly subscribedAt: number;
+  changed(): void;
+}
+
+/** An answer that a run has taken, and the watch that follows it. */
+export interface TakenAnswer {
+  readonly answer: Answer;
+  readonly watch: SharedWatch;
 }
 
 /** All clients share the storage, so that a function may read with several. */
 const runs = new AsyncLocalStorage<LiveRun | undefined>();
 let runningCount = 0;
 
-const latin1Of = (key: KeyInput): string => Buffer.from(keyBytes(key)).toString('latin1');
-
-/** Only a linearizable read is sure to see the changes that its watch has reported, and those from before the watch began. */
-const latest = <Options extends ReadOptions>(options: Options): Options => ({
-  ...options,
-  consistency: 'linearizable',
-});
-
 /** Returns the run whose function the caller is part of. A timer or a socket may outlive the function that made it. */
 export const currentRun = (): LiveRun | undefined => {
   const run = runs.getStore();
-  return run?.isRunning ? run : undefined;
+  return run?.stage === 'running' ? run : undefined;
 };
 
 /** @throws TidelineError `bad-request` within the function of `live` */
@@ -43,99 +37,145 @@ export const refuseInLive = (what: string): void => {
   throw new TidelineError('bad-request', `the function of live cannot ${what}: ${rule}`);
 };
 
-/** One call of a live query's function, and what it has read. */
+const keyOf = ({ view, name }: FollowedRead): string => `${view} ${name}`;
+
+/**
+ * One call of a live query's function, and its answers. A read that the run repeats, or has fetched ahead, keeps its first answer.
+ *
+ *     ahead: answers may be fetched ──► running ──► returned ──► followed: a change of an answer causes the next run ──► dropped
+ */
 export class LiveRun {
-  isRunning = false;
-  /** Whether a read has failed for a reason that passes. The function's outcome then tells nothing, even if it has caught the error. */
-  isSpoiled = false;
-  private isDropped = false;
-  readonly reads = new Map<SharedWatch, Read[]>();
+  stage: 'ahead' | 'running' | 'returned' | 'followed' | 'dropped' = 'ahead';
+  /** The answers that the function has asked for. Until it returns, also those that were only fetched ahead. */
+  readonly taken = new Set<TakenAnswer>();
+  /** The answers that the function has needed, but that were not fetched ahead. */
+  readonly unforeseen: TakenAnswer[] = [];
+  /** The view of a read that was not answered when the function returned. */
+  unawaitedView: string | null = null;
+  private readonly byClient = new Map<SharedWatches, Map<string, TakenAnswer>>();
+  /** The answers that the function has asked for, and whether it has got each before it returned. */
+  private readonly used = new Map<TakenAnswer, boolean>();
+  private readonly unanswered = new Set<FollowedRead>();
 
   constructor(private readonly owner: RunOwner) {}
 
+  /** The error of a read that has failed for a reason that passes. The function's outcome then tells nothing, even if it has caught it. */
+  get passingFailure(): { readonly view: string; readonly error: TidelineError } | null {
+    for (const { answer, watch } of this.taken)
+      if (answer.passingFailure !== null) return { view: watch.view, error: answer.passingFailure };
+    return null;
+  }
+
+  get outdated(): TakenAnswer[] {
+    return [...this.taken].filter(({ answer }) => answer.isOutdated);
+  }
+
+  reads(watch: SharedWatch): boolean {
+    return this.stage !== 'dropped' && [...this.taken].some((taken) => taken.watch === watch);
+  }
+
+  changed(): void {
+    if (this.stage === 'followed') this.owner.changed();
+  }
+
+  /** Makes the reads of an earlier run, all at once. */
+  async fetchAhead(earlier: LiveRun): Promise<void> {
+    const fetch = async ({ answer, watch }: TakenAnswer): Promise<void> =>
+      (await this.take(watch.watches, answer.read))?.answer.settled;
+    await Promise.all(Array.from(earlier.taken, fetch));
+  }
+
   async call<Result>(read: () => Result): Promise<Awaited<Result>> {
-    this.isRunning = true;
+    this.stage = 'running';
     runningCount++;
     try {
       return await runs.run(this, read);
     } finally {
-      this.isRunning = false;
+      if (this.stage === 'running') this.stage = 'returned';
+      for (const { view } of this.unanswered) this.unawaitedView = view;
+      for (const taken of this.taken) if (!this.used.has(taken)) this.giveBack(taken);
       // Before Node 24, every promise of the process is slower while a storage is in use.
       if (--runningCount === 0) runs.disable();
     }
   }
 
-  /** Stops following the reads. */
+  /** Resolves with a tick by which all answers have held together, at a moment from `notBefore` on, or with null if none is proven. */
+  async moment(notBefore: number): Promise<number | null> {
+    const counted = [...this.taken].filter((taken) => this.stage === 'ahead' || this.used.get(taken));
+    const answers = counted.map(({ answer }) => answer);
+    const known = momentOf(answers, notBefore);
+    if (known !== null) return known;
+    // No proof can help an answer that a change has concerned first.
+    const lost = answers.filter(({ isOutdated, held }) => isOutdated && held === null);
+    if (momentOf(lost, notBefore) === null) return null;
+    const groups = Array.from(new Set(counted.map(({ watch }) => watch)), (watch) => ({
+      watch,
+      current: counted.flatMap((it) => (it.watch === watch && !it.answer.isOutdated ? it.answer : [])),
+    }));
+    await Promise.all(
+      groups.map(async ({ watch, current }) => current.length > 0 && watch.stream?.proofs.prove(current)),
+    );
+    // No moment is later than the end of the first span, so the other answers must have held by then.
+    const latest = answers.reduce((min, { held, askedAt }) => Math.min(min, held?.until ?? askedAt), Infinity);
+    for (const { watch, current } of groups) watch.stream?.recent.extendBack(current, latest);
+    return momentOf(answers, notBefore);
+  }
+
+  /** Stops following the reads. `taken` stays, so that a later run can fetch them ahead. */
   drop(): void {
-    this.isDropped = true;
-    for (const [{ index }, reads] of this.reads) for (const read of reads) index.delete(read);
-    this.reads.clear();
+    this.stage = 'dropped';
+    for (const taken of this.taken) this.stopUsing(taken);
   }
 
-  /** Returns a client's reads for this run. Their arguments are copied, since they are sent later. */
+  /** Returns a client's reads for this run. */
   readsOf(watches: SharedWatches): ViewReads {
-    const follow = <Answer>(view: string, scope: Scope, ask: (reader: ViewReader) => Promise<Answer>) =>
-      // Connections and timers that a read begins are shared with other callers.
-      runs.run(undefined, () => this.follow(watches, view, scope, ask));
-    return {
-      get: async (view, key, options) => {
-        const [copy, given] = [Buffer.from(keyBytes(key)), latest(options)];
-        return follow(view, { keys: [latin1Of(copy)] }, (reader) => reader.get(view, copy, given));
-      },
-      readCommand: async (view, command, options) => {
-        const keys = [command.key, ...otherKeysOf(command.name, command.args)].map(latin1Of);
-        const given = latest(options);
-        return follow(view, { keys }, (reader) => reader.readCommand(view, command, given));
-      },
-      scan: async (view, options) => {
-        const given = latest(options);
-        return follow(view, { prefix: latin1Of(given.prefix ?? '') }, (reader) => reader.scan(view, given));
-      },
-      find: async (view, options) => {
-        const request = checkedFind(options);
-        const range = new FoundRange(request);
-        const given = { ...latest(options), ...(request.query as object) };
-        const found = await follow(view, range, (reader) => reader.find(view, given));
-        const last = checkedFind({ ...given, cursor: found.cursor }).after;
-        const keys = found.entries.map(({ key }) => latin1Of(key));
-        if (range.answered(keys, last && latin1Of(last)) && !this.isDropped) this.owner.changed();
-        return found;
-      },
-    };
+    // Connections and timers that a read begins are shared with other callers.
+    return followedReads((read) => runs.run(undefined, () => this.answer(watches, read)) as never);
   }
 
-  /** Opens the watch and notes the read before it reads, so that no change falls between them. */
-  private async follow<Answer>(
-    watches: SharedWatches,
-    view: string,
-    scope: Scope,
-    ask: (reader: ViewReader) => Promise<Answer>,
-  ): Promise<Answer> {
+  private async answer(watches: SharedWatches, read: FollowedRead): Promise<unknown> {
+    const isForeseen = this.byClient.get(watches)?.has(keyOf(read)) === true;
+    this.unanswered.add(read);
+    const taken = await this.take(watches, read);
+    if (taken === null) return read.ask(watches.parts.reader, () => undefined);
+    this.used.set(taken, this.used.get(taken) ?? false);
+    await taken.answer.settled;
+    this.unanswered.delete(read);
+    if (this.stage === 'running') this.used.set(taken, true);
+    if (!isForeseen) this.unforeseen.push(taken);
+    return taken.answer.copy();
+  }
+
+  /** Opens the view's watch first, so that no change is missed. Resolves with null if the run has no use for answers any more. */
+  private async take(watches: SharedWatches, read: FollowedRead): Promise<TakenAnswer | null> {
     const { owner } = this;
-    const fields = scope instanceof FoundRange ? scope.fields : [];
-    while (!this.isDropped) {
-      const watch = watches.of(view, fields);
+    const byKey = this.byClient.get(watches) ?? new Map<string, TakenAnswer>();
+    this.byClient.set(watches, byKey);
+    while (this.stage === 'ahead' || this.stage === 'running') {
+      const earlier = byKey.get(keyOf(read));
+      if (earlier !== undefined) return earlier;
+      const watch = watches.of(read.view, read.fields);
       watch.join(owner);
       owner.watches.add(watch);
       if (watch.opening !== null) {
         await watch.opening;
         continue;
       }
-      // Without its fields, a query depends on the whole view.
-      const read = { scope: watch.names(fields) ? scope : { prefix: '' }, changed: owner.changed };
-      const reads = this.reads.get(watch) ?? [];
-      reads.push(read);
-      this.reads.set(watch, reads);
-      watch.index.add(read);
-      try {
-        return await ask(watch.reader);
-      } catch (error) {
-        this.isSpoiled ||= isTidelineError(error) && error.retriable && !endsLiveQuery(error);
-        // A refused query has no page, and any of its matches may change the refusal.
-        if (scope instanceof FoundRange && scope.answered([], null)) owner.changed();
-        throw error;
-      }
+      const taken = { answer: watch.answerTo(read, owner.subscribedAt), watch };
+      taken.answer.users.add(this);
+      this.taken.add(taken);
+      byKey.set(keyOf(read), taken);
+      return taken;
     }
-    return ask(watches.parts.reader);
+    return null;
+  }
+
+  private giveBack(taken: TakenAnswer): void {
+    this.taken.delete(taken);
+    this.stopUsing(taken);
+  }
+
+  private stopUsing({ answer, watch }: TakenAnswer): void {
+    if (answer.users.delete(this) && answer.users.size === 0) watch.forget(answer);
   }
 }

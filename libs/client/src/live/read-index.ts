@@ -76,19 +76,19 @@ const formTerm = (field: string, form: string): string => `f${field.length} ${fi
  *     p · prefix         scans, and queries without `where`
  *     f · field · form   queries that want this value, in the one of their fields that the fewest others are listed under
  */
-export class ReadIndex {
+export class ReadIndex<Listed extends Read = Read> {
   /** Each read with its terms. */
-  readonly reads = new Map<Read, readonly string[]>();
+  readonly reads = new Map<Listed, readonly string[]>();
   private readonly listed = new Map<string, Set<Read>>();
   private readonly prefixLengths = new Set<number>();
 
-  add(read: Read): void {
+  add(read: Listed): void {
     const terms = this.termsOf(read.scope);
     this.reads.set(read, terms);
     for (const term of terms) this.listed.set(term, (this.listed.get(term) ?? new Set<Read>()).add(read));
   }
 
-  delete(read: Read): void {
+  delete(read: Listed): void {
     for (const term of this.reads.get(read) ?? []) {
       const reads = this.listed.get(term);
       if (reads?.delete(read) && reads.size === 0) this.listed.delete(term);

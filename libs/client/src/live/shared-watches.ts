@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { TidelineError, type Rng } from '#kernel';
 import { endsLiveQuery } from '#views';
 import { CHANGE_FIELDS_MAX, gatewayServiceV1 } from '#wire';
@@ -5,7 +6,13 @@ import { openResumingStream } from '../resuming-stream.js';
 import type { Gateway } from '../routing/gateway-pool.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
 import type { ViewReader } from '../view-reader.js';
+import { Answer } from './answer.js';
+import { ChangeProofs } from './change-proofs.js';
+import type { FollowedRead } from './followed-reads.js';
+import { HoldRequests } from './hold-requests.js';
+import type { LiveWarnings } from './live-warnings.js';
 import { ReadIndex } from './read-index.js';
+import { RecentChanges } from './recent-changes.js';
 
 const CREDIT_BYTES = 1024 * 1024;
 
@@ -20,8 +27,18 @@ export interface Follower {
 /** The watches of one client's live queries: one for each view. */
 export class SharedWatches {
   readonly byView = new Map<string, SharedWatch>();
+  readonly holds: HoldRequests;
 
-  constructor(readonly parts: { readonly router: GatewayRouter; readonly rng: Rng; readonly reader: ViewReader }) {}
+  constructor(
+    readonly parts: {
+      readonly router: GatewayRouter;
+      readonly rng: Rng;
+      readonly reader: ViewReader;
+      readonly warnings: LiveWarnings;
+    },
+  ) {
+    this.holds = new HoldRequests({ router: parts.router, scheduler: parts.reader.options.scheduler });
+  }
 
   /**
    * Returns the view's watch. It names these fields unless it has no room for them. A watch that lacks a field gets a successor, and stays
@@ -39,51 +56,95 @@ export class SharedWatches {
   }
 }
 
-/** The changes of one view, and the reads that they may concern. It closes with its last follower. */
+/** The changes of one view, and the answers that they may concern. It closes with its last follower. */
 export class SharedWatch {
-  readonly index = new ReadIndex();
-  /** Reads at the watch's gateway, which reads at the hosts that it watches. Other hosts may pass through other states. */
-  readonly reader: ViewReader;
   /** Resolves when the stream has begun or the watch is closed. It is null while no change can be missed. */
   opening: Promise<void> | null = null;
+  /** The parts that last as long as one stream. Null while the stream is being opened. */
+  stream: { readonly proofs: ChangeProofs; readonly recent: RecentChanges } | null = null;
+  private readonly index = new ReadIndex<Answer>();
+  /** The latest answer to each read that a query uses, by the read's name. */
+  private readonly answers = new Map<string, Answer>();
+  /** Reads at the watch's gateway, which reads at the hosts that it watches. Other hosts may pass through other states. */
+  private readonly reader: ViewReader;
   private readonly followers = new Set<Follower>();
   private gateway: Gateway | undefined;
   private begin = (): void => undefined;
-  private readonly stop: () => void;
+  private stop: () => void;
 
   constructor(
-    private readonly watches: SharedWatches,
-    private readonly view: string,
+    readonly watches: SharedWatches,
+    readonly view: string,
     readonly fields: ReadonlySet<string>,
   ) {
+    this.reader = watches.parts.reader.through(() => this.gateway);
+    this.stop = this.open();
+  }
+
+  /**
+   * Returns an answer that no change has concerned yet and that was asked for after this tick, or else asks for one. The read is noted in
+   * the same turn in which it is asked, so that no change falls between the two.
+   */
+  answerTo(read: FollowedRead, askedAfter: number): Answer {
+    const known = read.isFleeting ? undefined : this.answers.get(read.name);
+    if (known !== undefined && !known.isOutdated && known.error === null && known.askedAt > askedAfter) return known;
+    // Without its fields, a query depends on the whole view.
+    const answer = new Answer(read, this.names(read.fields) ? read.newScope() : { prefix: '' }, this.reader);
+    this.answers.set(read.name, answer);
+    this.index.add(answer);
+    return answer;
+  }
+
+  /** Stops following an answer that no query uses any more. */
+  forget(answer: Answer): void {
+    answer.isOutdated = true;
+    this.index.delete(answer);
+    if (this.answers.get(answer.read.name) === answer) this.answers.delete(answer.read.name);
+  }
+
+  private open(): () => void {
     const { changes } = gatewayServiceV1;
-    const { reader } = watches.parts;
-    const { clock, timeoutMs } = reader.options;
+    const { view, fields } = this;
+    const { router, rng, reader, warnings } = this.watches.parts;
+    const { clock, scheduler, timeoutMs } = reader.options;
     let refusedSinceMs: number | null = null;
-    this.reader = reader.through(() => this.gateway);
+    let streamId = '';
+    const broken = (): void => {
+      this.stop();
+      this.stop = this.open();
+    };
     this.awaitBeginning();
-    this.stop = openResumingStream({
-      ...watches.parts,
+    return openResumingStream({
+      router,
+      rng,
       call: changes,
       creditBytes: CREDIT_BYTES,
       request: (level, gateway) => {
-        this.gateway = gateway;
-        this.awaitBeginning();
-        return changes.encodeRequest({ view, fields: [...fields] }, level);
+        [this.gateway, streamId] = [gateway, randomUUID()];
+        return changes.encodeRequest({ view, fields: [...fields], streamId }, level);
       },
-      item: (changed, release) => {
-        if (this.opening !== null) {
+      item: (item, release) => {
+        if (this.stream === null) {
+          const flushable = { router, scheduler, timeoutMs, broken, gateway: this.gateway! };
+          const proofs = new ChangeProofs({ ...flushable, streamId: item.flushed ? streamId : null });
+          this.stream = { proofs, recent: new RecentChanges() };
           this.opening = refusedSinceMs = null;
           this.restartFollowers();
           this.begin();
         }
-        for (const change of changed) this.index.apply(change);
+        for (const change of item.changes) this.index.apply(change);
+        this.stream?.recent.add(item.changes);
+        if (item.flushed) this.stream?.proofs.flushed(item.flushed);
         release();
       },
-      // A view that no host will serve fails the watch as it would fail a read.
-      isFinal: (error) => {
+      goesOnAfter: (error) => {
+        this.awaitBeginning();
+        // A view that no host will serve fails the watch as it would fail a read.
         refusedSinceMs = endsLiveQuery(error) ? (refusedSinceMs ?? clock.monotonicMs()) : null;
-        return refusedSinceMs !== null && clock.monotonicMs() - refusedSinceMs >= timeoutMs;
+        if (error.code !== 'view-halted')
+          return error.retriable && (refusedSinceMs === null || clock.monotonicMs() - refusedSinceMs < timeoutMs);
+        warnings.halted(view, error);
+        return true;
       },
       failed: (error) => this.end(error.code === 'unsupported-version' ? tooOld(error) : error),
       closed: () => this.end(null),
@@ -106,6 +167,7 @@ export class SharedWatch {
     if (!this.followers.delete(follower) || this.followers.size > 0) return;
     if (this.isCurrent) this.watches.byView.delete(this.view);
     this.stop();
+    this.stream?.proofs.close();
     this.begin();
   }
 
@@ -113,7 +175,11 @@ export class SharedWatch {
     for (const follower of this.followers) follower.restart(this);
   }
 
+  /** Changes may be missed until the next stream begins, so no answer can be proven any further. */
   private awaitBeginning(): void {
+    for (const answer of this.index.reads.keys()) answer.isOutdated = true;
+    this.stream?.proofs.close();
+    this.stream = null;
     this.opening ??= new Promise((resolve) => (this.begin = resolve));
   }
 

@@ -3,6 +3,7 @@ import type { CommandState, ScanPage } from '#maps';
 import type {
   Answers,
   ArchiveRequestMessage,
+  Flushed,
   PartitionPlace,
   WatchEventMessage,
   Position,
@@ -42,6 +43,8 @@ export interface WatchChunk {
   readonly events: readonly WatchEventMessage[];
   /** The changes of a watch with `fields`, in place of events. */
   readonly changes?: readonly RowChange[];
+  /** Set if a flush ends with these changes, and in the first chunk of a watch that can be flushed. */
+  readonly flushed?: Flushed | undefined;
   /** The position at which a reader resumes after these events, if it asked for positions. */
   readonly position?: Offset;
   /** True in the first chunk if the changes since the reader's position are unknown here, so that the watch starts afresh. */
@@ -140,6 +143,8 @@ export interface ViewQuery extends Reads, Partial<IntakeCalls> {
     readonly current?: boolean;
     /** Asks for `changes` with these fields of the rows. It needs `partitions`, no prefix and `current: false`. */
     readonly fields?: readonly string[];
+    /** The name by which `getMany` flushes a watch with `fields`. */
+    readonly streamId?: string | undefined;
     /** A position of the partition, or null for a new reader that wants positions. */
     readonly after?: Offset | null;
     /** The reader's count of partitions. A host with another one refuses with `not-ready`. */

@@ -1,5 +1,5 @@
 import { blocksOf, type StoredEntry, type ViewChange } from '#maps';
-import type { RowChange } from '#wire';
+import type { FlushRequest, Flushed, RowChange } from '#wire';
 import type { IndexedRows } from './field-indexes.js';
 import { fieldIn, type RowReader } from './fields.js';
 
@@ -8,7 +8,10 @@ const CHANGED_FIELDS_CHARS_MAX = 16 * 1024;
 
 export interface RowListener {
   readonly fields: readonly string[];
+  readonly streamId?: string | undefined;
   take(change: RowChange): void;
+  /** Called for each request to flush the listener's stream, also for a repeated one. */
+  flush(number: number, flushed: Flushed): void;
   /** Called when the rows get another reader, which may change them all. */
   restart(): void;
 }
@@ -60,6 +63,10 @@ export class RowChanges {
 
   restart(): void {
     for (const listener of this.listeners) listener.restart();
+  }
+
+  flush({ streamId, number }: FlushRequest, flushed: Flushed): void {
+    for (const listener of this.listeners) if (listener.streamId === streamId) listener.flush(number, flushed);
   }
 
   private leave(stored: StoredEntry): void {

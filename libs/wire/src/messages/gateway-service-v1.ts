@@ -24,7 +24,7 @@ import {
   type FieldValues,
 } from '../codec.js';
 import { requestCall, streamCall } from '../service-call.js';
-import { rowChanges } from './change-service-v1.js';
+import { flushRequest, rowChanges, streamId } from './change-service-v1.js';
 import {
   clusterDescription,
   compact,
@@ -211,5 +211,9 @@ export const gatewayServiceV1 = {
   tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),
   /** The changes of the rows that the user may read. Gateways before 0.5.0 do not have this call. */
-  changes: streamCall(0x0412, message({ view: text, fields: list(text) }), rowChanges),
+  changes: streamCall(0x0412, joined(message({ view: text, fields: list(text) }), streamId), rowChanges),
+  /** Flushes a stream of `changes` at this gateway. The stream itself tells when the flush has ended. */
+  flushChanges: requestCall(0x042b, flushRequest, nothing),
+  /** Briefly holds the writes to these views or their sources, or ends that hold. Gateways before 0.6.0 do not have this call. */
+  holdWrites: requestCall(0x042c, message({ id: text, views: list(text), isHeld: bool }), nothing),
 } as const;

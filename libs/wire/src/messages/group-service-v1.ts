@@ -99,6 +99,8 @@ export const groupServiceV1 = {
   /** Adds partitions to the transaction of a Kafka producer, which sends its batches to any gateway. */
   addPartitions: requestCall(0x0706, addedPartitions, nothing),
   abortTransaction: requestCall(0x0707, message({ transactionalId: text }), message({ wasOpen: bool })),
+  /** Answers when the writes to these topics are held for a live query, or ends that hold. It needs LEVEL_OF.liveMoments. */
+  holdWrites: requestCall(0x0708, message({ id: text, topics: list(text), isHeld: bool }), nothing),
 } as const;
 
 /** Returns bytes that are equal for equal requests. */

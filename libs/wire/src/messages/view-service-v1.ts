@@ -21,6 +21,7 @@ import {
 } from '../codec.js';
 import { offsetBlocks } from '../offset-set.js';
 import { requestCall, streamCall } from '../service-call.js';
+import { flushRequest } from './change-service-v1.js';
 import { entry, position, result, statedPartitions, viewRead, watchEvents } from './entry-v1.js';
 import { readRange, record } from './transaction-request-v1.js';
 
@@ -135,10 +136,13 @@ export const viewServiceV1 = {
     key,
     message({ entry: optional(entry), removed: optional(removedEntry), position }),
   ),
-  /** Once the answer reaches `bytesMax`, the remaining keys are marked as not answered. */
+  /** Once the answer reaches `bytesMax`, the remaining keys are marked as not answered. `flush` flushes a change stream at the read's point. */
   getMany: requestCall(
     0x0306,
-    joined(message({ ...viewRead, bytesMax: u32, keys: list(bytes) }), versionMin),
+    joined(
+      message({ ...viewRead, bytesMax: u32, keys: list(bytes) }),
+      joined(versionMin, optionalField(LEVEL_OF.liveMoments, 'flush', flushRequest)),
+    ),
     foundTogether,
   ),
   scan: requestCall(0x0302, message({ ...viewRead, prefix: bytes, ...pageRange }), page),

@@ -1,5 +1,7 @@
+import { AsyncResource } from 'node:async_hooks';
 import { expect, test } from '@jest/globals';
 import type { FindOptions } from '#client';
+import { firstValueFrom } from 'rxjs';
 import { untilTrue } from '../../../support/until-true.js';
 import { onSeededNodes } from '../seeded-cluster.js';
 import { startOneNode } from './one-node.js';
@@ -11,7 +13,7 @@ const VIEWS = `
 const NEWEST: FindOptions = { where: { author: 'ann' }, orderBy: 'at', order: 'desc', limit: 2 };
 
 test(
-  'find gives ordered pages of the matches in all partitions, and live gives a page again when it changes',
+  'find gives ordered pages of the matches in all partitions, and live gives a page again when it changes, and only as one moment had it',
   onSeededNodes(async (cluster) => {
     const { client } = await startOneNode(cluster, { views: VIEWS });
     const posts = client.view('posts');
@@ -36,5 +38,15 @@ test(
     await client.del('posts', 'a');
     await untilPages(3);
     expect(pages).toEqual(['a d', 'b a', 'b d']);
+
+    // A deletion falls between the two reads of the first run, whose error must not count.
+    let deletion: Promise<unknown> | undefined;
+    const deleteOnce = AsyncResource.bind(() => (deletion ??= client.del('posts', 'b')));
+    const newestAt = async () => {
+      const [key] = await keysOf(NEWEST);
+      await deleteOnce();
+      return (await client.view<{ at: number }>('posts').get(key))!.at;
+    };
+    expect(await firstValueFrom(client.live(newestAt))).toBe(2);
   }),
 );
