@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Subject, Subscription, firstValueFrom } from 'rxjs';
+import { Subject, Subscription, firstValueFrom, skip } from 'rxjs';
 import { TidelineClient, json, type TypedValues } from '#client';
 import { assert } from '#kernel';
 import {
@@ -21,9 +21,12 @@ const ARTICLES_PER_AUTHOR = 50;
 const FOLLOWED = 200;
 const PAGE = 20;
 const LIVE_QUERIES = 10_000;
+const VIEWERS: Readonly<Record<string, number>> = { 'one viewer': 1, '1,000 viewers': 1000 };
 const LOADED_AT_ONCE = 5000;
 /** The pause between two writes whose live results are timed. */
 const WRITE_PAUSE_MS = 5;
+/** Longer than the pause between two runs of a live query. */
+const VIEWED_WRITE_PAUSE_MS = 15;
 const NEWEST = { orderBy: 'createdAt', order: 'desc', limit: PAGE } as const;
 
 const rowsOf = ({ rows, seconds }: BenchmarkSettings): number =>
@@ -101,6 +104,39 @@ const liveRuns = async (
   };
 };
 
+/** Lets viewers follow one page of two reads, and times writes until all have the new article. The CPU time is that of one write. */
+const viewerRuns = async (
+  client: TidelineClient,
+  handle: TypedValues<typeof articles>,
+  { viewers, rows }: { readonly viewers: number; readonly rows: number },
+  subscriptions: Subscription,
+) => {
+  const shown = new Subject<void>();
+  const untilAllShow = () => firstValueFrom(shown.pipe(skip(viewers - 1)));
+  const page = async () => [
+    await client.get('default', 'banned'),
+    await handle.find({ where: { author: 'u0' }, ...NEWEST }),
+  ];
+  const first = untilAllShow();
+  for (let n = 0; n < viewers; n++) subscriptions.add(client.live(page).subscribe(() => shown.next()));
+  await first;
+  let written = 0;
+  return async (seconds: number): Promise<Sample> => {
+    const times: number[] = [];
+    for (
+      const endMs = performance.now() + seconds * 1000;
+      performance.now() < endMs;
+      await sleep(VIEWED_WRITE_PAUSE_MS)
+    ) {
+      const value = { ...articleOf(rows + written, rows).value, author: 'u0' };
+      const beganMs = performance.now();
+      await Promise.all([untilAllShow(), handle.set(`viewed${written++}`, value)]);
+      times.push(performance.now() - beganMs);
+    }
+    return { value: quantile(times, 0.5), operations: times.length };
+  };
+};
+
 const ours = async (settings: BenchmarkSettings, which: string): Promise<Contender> => {
   const rows = rowsOf(settings);
   const views = benchFileOf('query-views.js', settings);
@@ -123,7 +159,9 @@ const ours = async (settings: BenchmarkSettings, which: string): Promise<Contend
   const run =
     which === 'live'
       ? await liveRuns(client, handle, rows, subscriptions)
-      : (seconds: number) => timeQueries(which, seconds, ask);
+      : which in VIEWERS
+        ? await viewerRuns(client, handle, { viewers: VIEWERS[which], rows }, subscriptions)
+        : (seconds: number) => timeQueries(which, seconds, ask);
   return {
     description: describeTideline(1),
     ...(which === 'live' && { unit: 'ms at p99' }),
@@ -174,10 +212,10 @@ export const queries: Benchmark = {
   name: 'queries',
   unit: 'ms',
   higherIsBetter: false,
-  summary: `the newest ${PAGE} of a million articles by tag, with their total, or by ${FOLLOWED} authors; a write's way to one of ${LIVE_QUERIES} live lists`,
-  cases: ['page', 'total', 'feed', 'total in 8 partitions', 'live'],
+  summary: `the newest ${PAGE} of a million articles by tag, with their total, or by ${FOLLOWED} authors; a write's way to one of ${LIVE_QUERIES} live lists, or to all viewers of one page`,
+  cases: ['page', 'total', 'feed', 'total in 8 partitions', 'live', ...Object.keys(VIEWERS)],
   peers: ['postgres', RELEASE.version],
-  alone: ['live'],
+  alone: ['live', ...Object.keys(VIEWERS)],
   ours,
   peer,
 };
