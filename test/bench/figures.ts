@@ -64,6 +64,8 @@ export const FIGURES: readonly Figure[] = [
   ...eachOf('growth', ['plain 1 M', 'count 1 M', 'max 1 M', 'grouped join 1 M', 'join 1 M', 'projection 1 M'], ONCE),
   ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
   ['queries', 'live'],
+  ['queries', 'one viewer'],
+  ['queries', '1,000 viewers'],
 
   ['postgres', 'copy', ONCE],
   ['postgres', 'pgbench', compiledPeer('postgres')],
