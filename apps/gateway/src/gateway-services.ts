@@ -5,7 +5,7 @@ import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
 import { DeclaredTopics, type ViewQuery } from '#views';
 import { decodeOp, groupServiceV1 } from '#wire';
-import type { JsonCheck } from '#wire';
+import type { IntakeHoldAnswer, IntakeHoldRequest, JsonCheck } from '#wire';
 import type { User } from './access/user.js';
 import { UNLIMITED_MEMORY, type HostMemory } from './cluster-views/host-memory.js';
 import { ConstrainedAppends } from './constraints/constrained-appends.js';
@@ -37,6 +37,7 @@ import { RecordDeletion } from './service/records/record-deletion.js';
 import { RecordReader } from './service/records/record-reader.js';
 import { RecordsEnd } from './service/records/records-end.js';
 import { ChangeStream, FlushableStreams, type ChangeRequest } from './service/streams/change-stream.js';
+import { holdIntake } from './service/streams/intake-hold.js';
 import { OpenStreams, type HeapMachine } from './service/streams/open-streams.js';
 import { TailStream, type TailRequest } from './service/streams/tail-stream.js';
 import { WatchStream, type WatchRequest } from './service/streams/watch-stream.js';
@@ -285,6 +286,11 @@ export class GatewayServices implements ProtocolServices, OutletServices {
     user.allowSome('read', request.view);
     this.level.assert(LEVEL_OF.queries, 'live queries');
     return ChangeStream.start(this.streamParts, user, request, this.flushable);
+  }
+
+  async holdIntake(user: User, request: IntakeHoldRequest): Promise<IntakeHoldAnswer> {
+    this.level.assert(LEVEL_OF.liveMoments, 'holds for live queries');
+    return holdIntake(this.streamParts, user, request);
   }
 
   /** Whether stored bytes with a JSON content type are valid JSON, and so can be embedded in an answer. */

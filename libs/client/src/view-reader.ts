@@ -43,13 +43,14 @@ export class ViewReader {
     private readonly writer: RecordWriter,
     readonly options: { readonly clock: Clock; readonly scheduler: Scheduler; readonly timeoutMs: number },
     private readonly only?: () => Gateway | undefined,
+    private readonly isHeld = false,
   ) {
     this.jointGets = new JointGets(this);
   }
 
-  /** Returns a reader that asks no other gateway than this one. */
-  through(only: () => Gateway | undefined): ViewReader {
-    return new ViewReader(this.router, this.writer, this.options, only);
+  /** Returns a reader that asks no other gateway than this one. With `isHeld`, its reads do not wait for an intake, which is paused. */
+  through(only: () => Gateway | undefined, { isHeld = false } = {}): ViewReader {
+    return new ViewReader(this.router, this.writer, this.options, only, isHeld);
   }
 
   private readonly ask: GatewayRouter['ask'] = (call, request, near, options) =>
@@ -262,7 +263,7 @@ export class ViewReader {
     target: AppendTarget | null,
     timeoutMs: number,
   ): {
-    readonly consistency: Consistency;
+    readonly consistency: Consistency | 'held';
     readonly minOffset: number;
     readonly maxLagMs: number;
     readonly timeoutMs: number;
@@ -272,7 +273,7 @@ export class ViewReader {
     if (consistency === 'session' && target === null) consistency = 'linearizable';
     const seen = target === null ? NO_OFFSET : this.writer.seen.offsetOf(target);
     return {
-      consistency,
+      consistency: this.isHeld ? 'held' : consistency,
       minOffset: Math.max(seen, options.minOffset ?? 0),
       maxLagMs: options.maxLagMs ?? reads.maxLagMs ?? READ_LAG_MS,
       timeoutMs,

@@ -8,6 +8,7 @@ type Offsets = ReadonlyMap<number, Offset>;
  * How fresh a read is:
  *
  *     linearizable   sees every write acknowledged before it began: waits for a barrier of its own
+ *     held           the same, but it does not wait for an intake, which its live query has paused
  *     session        sees the writes up to `after`, the offsets the caller has got for its own writes
  *     bounded        at most `maxLagMs` old: reuses a barrier requested within that time
  *     stale          the current state of the view
@@ -16,7 +17,7 @@ type Offsets = ReadonlyMap<number, Offset>;
  * At every consistency the view has reached `after`, the highest offset that the caller has written or seen.
  */
 export type Consistency = { readonly after?: Offsets | Offset } & (
-  | { readonly kind: 'linearizable' | 'session' | 'stale' | 'default' }
+  | { readonly kind: 'linearizable' | 'held' | 'session' | 'stale' | 'default' }
   | { readonly kind: 'bounded'; readonly maxLagMs: number }
 );
 
@@ -30,7 +31,7 @@ export const maxLagMsOf = ({ reads }: LogTopic, consistency: Consistency): numbe
 
 export interface ConsistencyFields {
   /** Undefined selects the topic's default. */
-  readonly consistency?: TopicReads['consistency'] | undefined;
+  readonly consistency?: TopicReads['consistency'] | 'held' | undefined;
   /** An offset (for a view of one partition), or a position; null when not given. */
   readonly minOffset: Offsets | Offset | null;
   readonly maxLagMs: number | null;

@@ -22,6 +22,9 @@ interface CachedBarrier {
 /** A barrier that took this long is renewed before it is needed. */
 const SLOW_BARRIER_MS = 10;
 
+/** A derived view waits for its intakes only if a read allows no lag at all. */
+const HELD_LAG_MS = 1;
+
 const placed = ({ placement }: ViewTopic, point: ReadPoint): ReadPoint =>
   placement === undefined ? point : { ...point, placement };
 
@@ -60,6 +63,8 @@ export class ReadPoints {
   ): Promise<ReadPoint> {
     const now = this.pointNow(topic, partition, consistency);
     if (now !== null) return now;
+    if (consistency.kind === 'held')
+      return placed(topic, await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs)));
     try {
       return placed(topic, await this.barrier(topic, partition, deadlineMs));
     } catch (error) {
@@ -108,10 +113,10 @@ export class ReadPoints {
         offset: seen,
         time: null,
         partitions: topic.partitions,
-        ...(kind !== 'stale' && { maxLagMs: maxLagMsOf(topic, consistency) ?? 0 }),
+        ...(kind !== 'stale' && { maxLagMs: maxLagMsOf(topic, consistency) ?? (kind === 'held' ? HELD_LAG_MS : 0) }),
       };
     }
-    if (kind === 'linearizable') return null;
+    if (kind === 'linearizable' || kind === 'held') return null;
     // Soon after a split, the reader's offset may be one of another partition.
     if (
       seen > NO_OFFSET &&

@@ -195,6 +195,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   changes: [READ, { view: 'default', fields: [] }],
   flushChanges: ['anybody', { streamId: 'a', number: 1 }],
   holdWrites: [READ, { id: 'a', views: ['default'], isHeld: false }],
+  holdIntake: [READ, { id: 'a', step: 'release', views: ['default'], busyViews: [] }],
 };
 
 const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {

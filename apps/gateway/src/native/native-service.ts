@@ -159,6 +159,7 @@ const serveUser = (
         return withPlaces(await entriesOf({ ...request, partition: null }, findSelectionOf(checked)));
       },
       flushChanges: (request) => services.flushable.flush(user, request),
+      holdIntake: (request) => services.holdIntake(user, request),
       holdWrites: (request) => services.transactions.holdWrites(user, request),
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),

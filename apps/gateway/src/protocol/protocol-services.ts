@@ -3,7 +3,7 @@ import type { Beats, ChannelCalls, LogPorts } from '#command-log';
 import type { NodeId, Rng } from '#kernel';
 import type { Consistency } from '#view-reads';
 import type { DeclaredTopics } from '#views';
-import type { JsonCheck } from '#wire';
+import type { IntakeHoldAnswer, IntakeHoldRequest, JsonCheck } from '#wire';
 import type { User } from '../access/user.js';
 import type { HostMemory } from '../cluster-views/host-memory.js';
 import type { ConstrainedCommits } from '../constraints/constrained-commits.js';
@@ -111,6 +111,8 @@ export interface ProtocolServices {
   watch(user: User, request: WatchRequest): Promise<WatchStream>;
   /** Starts the watch of a client's live queries. @throws (rejects) as `watch` · `unsupported-version` */
   changes(user: User, request: ChangeRequest): Promise<ChangeStream>;
+  /** Takes a step of a live query's hold on PostgreSQL's intake. @throws (rejects) `forbidden` · `not-ready` · `unsupported-version` */
+  holdIntake(user: User, request: IntakeHoldRequest): Promise<IntakeHoldAnswer>;
   /** Returns the check that tells which values of a topic or view are listed as JSON. */
   jsonCheckOf(name: string): JsonCheck;
 }

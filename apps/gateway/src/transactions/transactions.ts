@@ -92,7 +92,7 @@ export class Transactions {
 
   /**
    * Asks the coordinator to hold the writes that change these views, or to end that hold. The topics of other systems are left out, because
-   * a read of a followed topic waits for the very appends that would be held.
+   * a read of a followed topic waits for the very appends that would be held. PostgreSQL's intake has holds of its own (intake-hold.ts).
    * @throws (rejects) TidelineError `forbidden` · `bad-request` · `unsupported-version` · `overloaded`
    */
   async holdWrites(

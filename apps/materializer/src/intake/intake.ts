@@ -110,7 +110,10 @@ export class Intake {
 
   /** See `intakeServiceV1.drainIntake`. */
   drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
-    return this.atFollower(intakeServiceV1.drainIntake, request, (follower, timeoutMs) => follower.drain(timeoutMs));
+    const { topic, hold } = request;
+    return this.atFollower(intakeServiceV1.drainIntake, request, (follower, timeoutMs) =>
+      hold === undefined ? follower.drain(timeoutMs) : this.postgresHere.hold(topic, hold, timeoutMs),
+    );
   }
 
   /** See `intakeServiceV1.intakeTime`. */

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { LEVEL_OF, type Scheduler } from '#kernel';
 import { gatewayServiceV1 } from '#wire';
 import type { GatewayRouter } from '../routing/gateway-router.js';
+import { IntakeHold } from './intake-hold.js';
 
 /** A hold is of use only if it comes soon. Without one, the queries try their luck, and then ask again. */
 const WAIT_MS_MAX = 2_000;
@@ -15,6 +16,7 @@ interface Request {
 /** Asks the cluster to hold writes for the live queries of one client. The viewers of one page share a request. */
 export class HoldRequests {
   private readonly unanswered = new Set<Request>();
+  private lastIntakeHold: IntakeHold | null = null;
 
   constructor(private readonly parts: { readonly router: GatewayRouter; readonly scheduler: Scheduler }) {}
 
@@ -28,6 +30,14 @@ export class HoldRequests {
     const request = [...this.unanswered].find(fits) ?? this.newRequest();
     for (const view of views) request.views.add(view);
     return new Promise((resolve) => request.waiters.push(resolve));
+  }
+
+  /** Joins a hold on PostgreSQL's intake that is asked for after this tick. Returns null if the cluster follows no PostgreSQL. */
+  holdIntake(views: readonly string[], busyViews: readonly string[], notBefore: number): IntakeHold | null {
+    if (!IntakeHold.isOffered(this.parts.router)) return null;
+    while (this.lastIntakeHold?.join(views, busyViews, notBefore) !== true)
+      this.lastIntakeHold = new IntakeHold(this.parts);
+    return this.lastIntakeHold;
   }
 
   private newRequest(): Request {

@@ -3,12 +3,13 @@ import { retryDelayMs, type Clock, type Rng, type Scheduler, type TidelineError 
 import type { ItemBatch } from '#net';
 import type { Subscriber } from 'rxjs';
 import { callerContext } from '../caller-context.js';
+import type { IntakeHold } from './intake-hold.js';
 import { LiveRun, type RunOwner } from './live-run.js';
 import type { LiveWarnings } from './live-warnings.js';
 import { tick } from './moments.js';
 import { comparableCopyOf } from './result-copy.js';
 import type { RunLane, Runnable } from './run-lane.js';
-import type { SharedWatch } from './shared-watches.js';
+import type { SharedWatch, SharedWatches } from './shared-watches.js';
 
 /** The longest pause before an overtaken run is repeated. */
 const REPEAT_PAUSE_MS = 10;
@@ -52,12 +53,13 @@ interface Overtaking {
  * steps, one after another:
  *
  *     1. It fetches the reads of the last run together, proves their moment, and only then runs the function, which may thus be slow.
- *     2. It does that while the cluster holds the writes to the views that have changed.
+ *     2. It does that while the cluster holds the writes to the views that have changed, or pauses PostgreSQL's intake for them.
  *     3. It keeps the hold while the function runs, because the function makes other reads each time, and those change too.
  */
 export class LiveQuery<Result> implements RunOwner, Runnable {
   readonly watches = new Set<SharedWatch>();
   readonly subscribedAt = tick();
+  readonly intakeHolds = new Map<SharedWatches, IntakeHold>();
   private readonly context = callerContext();
   private state: 'idle' | 'pausing' | 'queued' | 'busy' = 'idle';
   private cause: Cause | null = null;
@@ -219,10 +221,20 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     );
     // Changes from before the hold that are still on their way would outdate the new answers.
     await Promise.all(watches.map(async ({ stream }) => stream?.proofs.prove([])));
+    // The intake comes last, so that the state at which it pauses is one of the time in which the other writes are held.
+    for (const client of this.subscriber.closed ? [] : clients) {
+      const ofClient = (some: Iterable<SharedWatch>): string[] =>
+        viewsOf([...some].filter((watch) => watch.watches === client));
+      const hold = client.holds.holdIntake(ofClient(this.watches), ofClient(watches), this.moment);
+      if (hold !== null) this.intakeHolds.set(client, hold);
+    }
+    await Promise.all(Array.from(this.intakeHolds.values(), ({ settled }) => settled));
   }
 
   private endHolds(): void {
     for (const release of this.releaseHolds.splice(0)) release();
+    for (const hold of this.intakeHolds.values()) hold.release();
+    this.intakeHolds.clear();
   }
 
   private rest(pauseMs: number, cause: Cause | null): void {

@@ -2,7 +2,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { TidelineError } from '#kernel';
 import type { Answer } from './answer.js';
 import { followedReads, type FollowedRead, type ViewReads } from './followed-reads.js';
-import { momentOf } from './moments.js';
+import type { IntakeHold } from './intake-hold.js';
+import { momentOf, type AnswerTimes } from './moments.js';
 import type { Follower, SharedWatch, SharedWatches } from './shared-watches.js';
 
 /** A live query, as its runs see it. */
@@ -11,6 +12,8 @@ export interface RunOwner extends Follower {
   readonly watches: Set<SharedWatch>;
   /** The tick at which it was subscribed. It uses no answer that was asked for earlier. */
   readonly subscribedAt: number;
+  /** The holds on PostgreSQL's intake that the query has now, by client. */
+  readonly intakeHolds: ReadonlyMap<SharedWatches, IntakeHold>;
   changed(): void;
 }
 
@@ -101,12 +104,17 @@ export class LiveRun {
 
   /** Resolves with a tick by which all answers have held together, at a moment from `notBefore` on, or with null if none is proven. */
   async moment(notBefore: number): Promise<number | null> {
-    const counted = [...this.taken].filter((taken) => this.stage === 'ahead' || this.used.get(taken));
-    const answers = counted.map(({ answer }) => answer);
+    const all = [...this.taken].filter((taken) => this.stage === 'ahead' || this.used.get(taken));
+    const unconfirmed = all.flatMap(({ answer }) => (answer.hold !== null && !answer.isConfirmed ? answer : []));
+    const confirm = async (answer: Answer): Promise<boolean> => (answer.isConfirmed ||= await answer.hold!.confirm());
+    if (unconfirmed.length > 0 && (await Promise.all(unconfirmed.map(confirm))).includes(false)) return null;
+    const counted = all.filter(({ answer }) => answer.hold === null);
+    // The answers of one hold are of one state, so they count as a single answer.
+    const answers = [...new Set(all.map(({ answer }): AnswerTimes => answer.hold ?? answer))];
     const known = momentOf(answers, notBefore);
     if (known !== null) return known;
     // No proof can help an answer that a change has concerned first.
-    const lost = answers.filter(({ isOutdated, held }) => isOutdated && held === null);
+    const lost = counted.flatMap(({ answer }) => (answer.isOutdated && answer.held === null ? answer : []));
     if (momentOf(lost, notBefore) === null) return null;
     const groups = Array.from(new Set(counted.map(({ watch }) => watch)), (watch) => ({
       watch,
@@ -161,7 +169,8 @@ export class LiveRun {
         await watch.opening;
         continue;
       }
-      const taken = { answer: watch.answerTo(read, owner.subscribedAt), watch };
+      const hold = owner.intakeHolds.get(watches);
+      const taken = { answer: watch.answerTo(read, owner.subscribedAt, hold?.holds(read.view) ? hold : null), watch };
       taken.answer.users.add(this);
       this.taken.add(taken);
       byKey.set(keyOf(read), taken);

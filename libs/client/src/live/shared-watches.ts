@@ -10,6 +10,7 @@ import { Answer } from './answer.js';
 import { ChangeProofs } from './change-proofs.js';
 import type { FollowedRead } from './followed-reads.js';
 import { HoldRequests } from './hold-requests.js';
+import type { IntakeHold } from './intake-hold.js';
 import type { LiveWarnings } from './live-warnings.js';
 import { ReadIndex } from './read-index.js';
 import { RecentChanges } from './recent-changes.js';
@@ -67,6 +68,7 @@ export class SharedWatch {
   private readonly answers = new Map<string, Answer>();
   /** Reads at the watch's gateway, which reads at the hosts that it watches. Other hosts may pass through other states. */
   private readonly reader: ViewReader;
+  private readonly heldReader: ViewReader;
   private readonly followers = new Set<Follower>();
   private gateway: Gateway | undefined;
   private begin = (): void => undefined;
@@ -78,18 +80,21 @@ export class SharedWatch {
     readonly fields: ReadonlySet<string>,
   ) {
     this.reader = watches.parts.reader.through(() => this.gateway);
+    this.heldReader = watches.parts.reader.through(() => this.gateway, { isHeld: true });
     this.stop = this.open();
   }
 
   /**
    * Returns an answer that no change has concerned yet and that was asked for after this tick, or else asks for one. The read is noted in
-   * the same turn in which it is asked, so that no change falls between the two.
+   * the same turn in which it is asked, so that no change falls between the two. Within a hold, only the users of that hold share an answer.
    */
-  answerTo(read: FollowedRead, askedAfter: number): Answer {
+  answerTo(read: FollowedRead, askedAfter: number, hold: IntakeHold | null): Answer {
     const known = read.isFleeting ? undefined : this.answers.get(read.name);
-    if (known !== undefined && !known.isOutdated && known.error === null && known.askedAt > askedAfter) return known;
+    const isShared = known?.hold === hold && known.error === null && known.askedAt > askedAfter;
+    if (isShared && (hold !== null || !known.isOutdated)) return known;
     // Without its fields, a query depends on the whole view.
-    const answer = new Answer(read, this.names(read.fields) ? read.newScope() : { prefix: '' }, this.reader);
+    const scope = this.names(read.fields) ? read.newScope() : { prefix: '' };
+    const answer = new Answer(read, scope, hold === null ? this.reader : this.heldReader, hold);
     this.answers.set(read.name, answer);
     this.index.add(answer);
     return answer;

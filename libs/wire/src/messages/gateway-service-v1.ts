@@ -24,6 +24,7 @@ import {
   type FieldValues,
 } from '../codec.js';
 import { requestCall, streamCall } from '../service-call.js';
+import { holdStep } from './intake-service-v1.js';
 import { flushRequest, rowChanges, streamId } from './change-service-v1.js';
 import {
   clusterDescription,
@@ -67,7 +68,8 @@ const scope = {
 };
 
 const read = {
-  consistency: choice('linearizable', 'session', 'bounded', 'stale'),
+  /** `held` is linearizable without waiting for an intake. Only a live query sends it, while it holds that intake. */
+  consistency: choice('linearizable', 'session', 'bounded', 'stale', 'held'),
   /** The lowest offset that the read must see; 0 for none. Reads of several partitions use `seen`. */
   minOffset: u64,
   /** The greatest lag of a `bounded` read. */
@@ -75,6 +77,11 @@ const read = {
   timeoutMs: u32,
 };
 export type GatewayRead = FieldValues<typeof read>;
+
+const intakeHoldRequest = message({ id: text, step: holdStep, views: list(text), busyViews: list(text) });
+export type IntakeHoldRequest = Decoded<typeof intakeHoldRequest>;
+const intakeHoldAnswer = message({ heldViews: list(text), mark: text });
+export type IntakeHoldAnswer = Decoded<typeof intakeHoldAnswer>;
 
 const appendResponse = message({ ...appended, results: list(result) });
 export type GatewayAppendResponse = Decoded<typeof appendResponse>;
@@ -216,4 +223,9 @@ export const gatewayServiceV1 = {
   flushChanges: requestCall(0x042b, flushRequest, nothing),
   /** Briefly holds the writes to these views or their sources, or ends that hold. Gateways before 0.6.0 do not have this call. */
   holdWrites: requestCall(0x042c, message({ id: text, views: list(text), isHeld: bool }), nothing),
+  /**
+   * Pauses PostgreSQL's intake at one state of the database, if that changes any of the `busyViews`. The answer has those of the `views` that
+   * then stand still. `confirm` gives the same `mark` as `hold` only if nothing was appended in between. Gateways before 0.6.0 do not have this call.
+   */
+  holdIntake: requestCall(0x042d, intakeHoldRequest, intakeHoldAnswer),
 } as const;

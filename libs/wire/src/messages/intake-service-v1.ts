@@ -1,4 +1,18 @@
-import { bool, choice, list, message, nothing, optional, text, u32, u64, type Decoded } from '../codec.js';
+import { LEVEL_OF } from '#kernel';
+import {
+  bool,
+  choice,
+  joined,
+  list,
+  message,
+  nothing,
+  optional,
+  optionalField,
+  text,
+  u32,
+  u64,
+  type Decoded,
+} from '../codec.js';
 import { requestCall } from '../service-call.js';
 
 /**
@@ -6,11 +20,18 @@ import { requestCall } from '../service-call.js';
  * another node runs the intake. Hosts before 0.5.0 do not have them, and no topic is bound while there is one.
  */
 
-const drainRequest = message({ topic: text, timeoutMs: u32, isForwarded: bool });
+/** The steps of a live query's hold on the intake of PostgreSQL. */
+export const holdStep = choice('hold', 'confirm', 'release');
+
+/** With `hold`, the intake also pauses after the drain, tells whether it has appended anything since, or goes on. */
+const drainRequest = joined(
+  message({ topic: text, timeoutMs: u32, isForwarded: bool }),
+  optionalField(LEVEL_OF.liveMoments, 'hold', message({ id: text, step: holdStep })),
+);
 export type IntakeDrainRequest = Decoded<typeof drainRequest>;
 
-/** `isDecoded`: the source has the topic's records in another form, such as Avro. */
-const drainAnswer = message({ isDecoded: bool });
+/** `isDecoded`: the source has the topic's records in another form, such as Avro. `mark` names the batches that a held topic has. */
+const drainAnswer = joined(message({ isDecoded: bool }), optionalField(LEVEL_OF.liveMoments, 'mark', text));
 export type IntakeDrainAnswer = Decoded<typeof drainAnswer>;
 
 /** The caller is a stream that needs all records up to the time `wanted`. */

@@ -62,7 +62,8 @@ const bytesOfChunk = ({ changes = [] }: WatchChunk): number =>
 /**
  * Streams the changes of the rows that a user may read, for a client's live queries. The first item comes when all partitions are followed.
  * A later linearizable read at this gateway sees every change that the stream lacks. The stream fails rather than miss a change.
- * ¶ Silence does not prove that nothing has changed, since a change may be on its way. So the client can flush the stream: each host waits
+ *
+ * Silence does not prove that nothing has changed, since a change may be on its way. So the client can flush the stream: each host waits
  * for a barrier, and then sends `flushed` behind its changes. The client gets one `flushed` when all partitions have sent theirs.
  */
 export class ChangeStream extends ReaderStream<WatchChunk, RowChangesItem> {

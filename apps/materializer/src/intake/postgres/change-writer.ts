@@ -69,6 +69,10 @@ export class ChangeWriter implements ChangeSink {
   private round: { readonly timestamp: number; readonly ended: Promise<void> } | null = null;
   private wake: { readonly isNow: boolean; readonly cancel: () => void } | null = null;
   private waiters: Waiter[] = [];
+  /** Whether the last round has appended a part of a transaction. */
+  private isDivided = false;
+  /** Set while rounds are to pause between two transactions. */
+  private pausing: Pick<Waiter, 'resolve' | 'reject'> | null = null;
   private error: Error | null = null;
   private readonly stream: ChangeStream;
 
@@ -168,8 +172,23 @@ export class ChangeWriter implements ChangeSink {
     await this.round?.ended;
   }
 
+  /** Resolves once the rounds have stopped between two transactions. They go on at `resume`. */
+  pause(): Promise<void> {
+    if (this.error !== null) return Promise.reject(this.error);
+    return new Promise((resolve, reject) => {
+      this.pausing = { resolve, reject };
+      this.schedule();
+    });
+  }
+
+  resume(): void {
+    this.pausing = null;
+    this.schedule();
+  }
+
   close(error: Error): void {
     this.error = error;
+    this.pausing?.reject(error);
     this.wake?.cancel();
     for (const { reject } of this.waiters.splice(0)) reject(error);
   }
@@ -181,14 +200,19 @@ export class ChangeWriter implements ChangeSink {
     return isNew && topic?.isFed && position >= topic.from ? topic : null;
   }
 
+  private get isPaused(): boolean {
+    return this.pausing !== null && this.round === null && !this.isDivided;
+  }
+
   private schedule(): void {
     const { received, waiters, wake } = this;
+    if (this.isPaused) return this.pausing!.resolve();
     const isFull = this.gatheredBytes >= ROUND_BYTES;
     if (this.round !== null || this.error !== null || wake?.isNow || (!isFull && received === this.appended)) return;
     const isNow = isFull || waiters.some(({ position }) => position <= received.position);
     const begin = (): void => {
       this.wake = null;
-      if (this.error === null) this.beginRound();
+      if (this.error === null && !this.isPaused) this.beginRound();
     };
     if (isNow) {
       wake?.cancel();
@@ -204,6 +228,7 @@ export class ChangeWriter implements ChangeSink {
     // A transaction is divided only if it fills a round by itself. Otherwise no round of a backlog would end where it can be sealed.
     const divides = this.gatheredBytes >= ROUND_BYTES && this.complete === 0;
     const changes = this.gathered.splice(0, divides ? Infinity : this.complete);
+    this.isDivided = divides;
     this.complete = 0;
     this.gatheredBytes = this.gathered.reduce((sum, { change }) => sum + bytesOf(change), 0);
     this.stream.resume();

@@ -1,9 +1,11 @@
 import { logTopicOf, type ClusterAdmin } from '#command-log';
 import { LEVEL_OF, TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
 import type { FollowedTopic, IntakeSource, SourceClaim, SourceSession } from '#kernel';
+import type { IntakeDrainRequest } from '#wire';
 import type { TargetParts } from '../intake-target.js';
 import { ChangeWriter, type WriterRun } from './change-writer.js';
 import { CopyQueue, type CopyingRun } from './copy-queue.js';
+import { IntakeHolds } from './intake-holds.js';
 import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
 import { PostgresTarget, placeBefore } from './postgres-target.js';
@@ -65,7 +67,8 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
   ticks = 0;
   private resolveEnd!: (end: RunEnd) => void;
   private opened: SourceSession | null = null;
-  private following: { readonly writer: ChangeWriter; readonly copies: CopyQueue } | null = null;
+  private following: { readonly writer: ChangeWriter; readonly copies: CopyQueue; readonly holds: IntakeHolds } | null =
+    null;
   private byName = new Map<string, RunTopic>();
   /** The question for the source's end that has not been asked yet, and the one before it. */
   private nextEnd: Promise<void> | null = null;
@@ -124,6 +127,21 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
       await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
     this.assertFed(name);
     return writer.appendedBefore;
+  }
+
+  /**
+   * Takes a step of a live query's hold (intake-holds.ts). Resolves with the numbers of the topic's last batches, or with nothing if the
+   * topic is not at one state of the database. A confirmation reads those numbers from the log, since a later run may have taken over.
+   * @throws (rejects) TidelineError `not-ready`
+   */
+  async hold(name: string, { id, step }: NonNullable<IntakeDrainRequest['hold']>): Promise<string | undefined> {
+    this.assertFollows(name);
+    const [{ holds }, topic] = [this.following!, this.byName.get(name)!];
+    const { target } = topic;
+    if (step === 'release') return void holds.release(id);
+    if (step === 'confirm') return (await PostgresTarget.read(this.parts, target.topic)).sequences.join();
+    const isHeld = target.hasSeals && (await holds.hold(id));
+    return isHeld && !topic.lacksChanges && !target.isUnsealed.includes(true) ? target.sequences.join() : undefined;
   }
 
   copySoon(): void {
@@ -265,7 +283,8 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     const writer = new ChangeWriter(this, parts, { ...state.progress, keptFrom }, (sink) =>
       session.stream({ from: keptFrom, confirmed: keptFrom }, sink),
     );
-    this.following = { writer, copies: new CopyQueue(this, writer, parts) };
+    const holds = new IntakeHolds(writer, () => this.untilEnd(writer), parts);
+    this.following = { writer, copies: new CopyQueue(this, writer, parts), holds };
     await this.follow(this.following);
   }
 

@@ -12,7 +12,7 @@ import {
 import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
 import { rowFilterOf, type RowFilter } from '#view-files';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
-import type { IntakeStatus, NodeProblem } from '#wire';
+import type { IntakeDrainAnswer, IntakeDrainRequest, IntakeStatus, NodeProblem } from '#wire';
 import type { TopicFollower } from '../topic-follower.js';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
 import { IntakeState } from './intake-state.js';
@@ -93,6 +93,15 @@ export class PostgresIntake {
         this.within(timeoutMs, async (run) => ({ before: await run.drain(topic, wanted), partition: 0, reason: '' })),
       acceptGap: async () => (await this.acceptGaps(topic)).length > 0,
     };
+  }
+
+  /** Takes a step of a live query's hold. See `IntakeRun.hold`. */
+  async hold(
+    topic: string,
+    hold: NonNullable<IntakeDrainRequest['hold']>,
+    timeoutMs: number,
+  ): Promise<IntakeDrainAnswer> {
+    return { isDecoded: false, mark: await this.within(timeoutMs, (run) => run.hold(topic, hold)) };
   }
 
   /** Accepts the gap of one topic, or of all with null, between two runs. Returns the topics that had a gap. */
