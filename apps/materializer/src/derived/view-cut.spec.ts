@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { partitionKeyOf } from '#command-log';
-import { NO_OFFSET, partitionOf, revealed, toTidelineError } from '#kernel';
+import { NO_OFFSET, asLogTime, partitionOf, revealed, toTidelineError } from '#kernel';
 import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
 import { POSTGRES_WRITER, UNSEALED_RANK, encodeBatch, encodeBookmarkedBatch, encodeGuard } from '#wire';
 import { encodeFirstCopy, encodeSeal, type RecordInput } from '#wire';
@@ -156,7 +156,7 @@ test('an aggregate of events shows a guarded transaction whole, although the out
   const { host, append, get } = await open([ofEvents], {}, 1);
   const totals = new Set<string>();
   host.derived.parts.worked.subscribe(({ dataflow: { result, isReadable } }) => {
-    if (isReadable) totals.add(String(result.partitions.get(0)!.map.get(Buffer.from('all'), 0)?.value));
+    if (isReadable) totals.add(String(result.partitions.get(0)!.map.get(Buffer.from('all'), asLogTime(0))?.value));
   });
   const records = Array.from({ length: 24 }, (_, nth) => put(0, 'x'.repeat(150_000), nth));
   await append(0, encodeBatch([{ key: null, op: encodeGuard([], records.length) }, ...records], { createTime: 1 }));

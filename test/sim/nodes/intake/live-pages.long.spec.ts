@@ -65,7 +65,7 @@ test(
       const gaps = times.map((time, i) => (times[i + 1] ?? performance.now()) - time);
       expect([name, Math.max(...gaps) <= 1_000]).toEqual([name, true]);
     }
-    simulation.pick(nodes).process.pause(1_500);
+    simulation.pick(nodes).process!.pause(1_500);
     await write(2_000);
     const since = performance.now();
     await untilTrue('later results', async () => (commit(), seen.every(({ times }) => times.at(-1)! > since)));
