@@ -149,7 +149,10 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const isOutdated = run.outdated.length > 0;
     run.stage = 'followed';
     this.fetchesAhead = this.overtaking !== null || (isOutdated && run.taken.size > 1 && this.options.atOneMoment);
-    [this.moment, this.overtaking, this.spoiledRuns] = [moment, null, 0];
+    // Holding the intake takes many round trips, so a page that has needed it does not climb the same steps again for its next result.
+    const hasHeldIntake = [...run.taken].some(({ answer }) => answer.hold !== null);
+    this.overtaking = hasHeldIntake ? { ...this.overtaking!, sinceMs: Infinity } : null;
+    [this.moment, this.spoiledRuns] = [moment, 0];
     this.behindSinceMs = isOutdated ? beganMs : Infinity;
     if (isOutdated) this.cause = 'changed';
     this.deliver(run, outcome.value);
@@ -186,6 +189,7 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const { clock, warnings } = this.queries.parts;
     const nowMs = clock.monotonicMs();
     for (const { watch } of run.outdated) overtaking.watches.add(watch);
+    overtaking.sinceMs = Math.min(overtaking.sinceMs, nowMs);
     overtaking.needsHold = this.fetchesAhead;
     this.fetchesAhead = true;
     const isStarved = nowMs - overtaking.sinceMs >= OVERTAKEN_SECONDS_MAX * 1000;
