@@ -17,7 +17,9 @@ test(
   'live pages over busy tables of PostgreSQL get a state of the database each second, and no other state beside a node that stands still',
   onSeededNodes(async (cluster) => {
     const { simulation } = cluster;
-    const { database } = simulation;
+    const { database, network } = simulation;
+    // A result takes a few dozen messages in sequence, so the promise of one each second is for nodes that are near each other.
+    network.weather.delayMsMax = Math.min(network.weather.delayMsMax, 3);
     for (const name of ['orders', 'lines']) database.createTable(name);
     let last = 0;
     // The newest order has its line, and the one before it has none any more.
