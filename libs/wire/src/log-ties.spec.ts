@@ -64,7 +64,13 @@ test('two logs with different rounds both have their highest rank where the roun
 
 test('plain batches have a boundary for twins after each 256 offsets', () => {
   const { apply, ranks } = follow();
-  for (let n = 0; n < 11; n++) apply(encodeBatch(Array(100).fill(RECORD), { createTime: 1 }));
+  for (let n = 0; n < 11; n++)
+    apply(
+      encodeBatch(
+        Array.from({ length: 100 }, () => RECORD),
+        { createTime: 1 },
+      ),
+    );
   expect(ranks).toEqual(['twins 1', 'twins 2', 'twins 1', 'twins 3']);
 });
 
