@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { LEVEL_OF, THIS_PROGRAM } from '#kernel';
+import { ROUND_BYTES } from '../../../../apps/materializer/src/intake/postgres/change-writer.js';
 import { untilTrue } from '../../../support/until-true.js';
 import { call } from '../rest-calls.js';
 import { onSeededNodes } from '../seeded-cluster.js';
@@ -140,3 +141,34 @@ test('a filter takes effect only at its level, and the status says so until then
     expect(await notes.keys()).toEqual(['c']);
   })().finally(() => Object.assign(THIS_PROGRAM, { level }));
 });
+
+test.each(['has left the filter', 'is deleted'])(
+  'a view shows no state without a row that enters the filter with an unchanged large value, and %s when that is read',
+  (fate) =>
+    onNotes(async (notes) => {
+      const { database } = notes.shop;
+      const row = (text: string, body = 'large') => ({ text, body });
+      database.createTable('notes', ['body']);
+      database.commit((each) => [each.put('notes', 'a', row('out')), each.put('notes', 'b', row('in'))]);
+      await notes.restart(`
+        import { z } from 'zod';
+        import { count, table, topic } from 'tideline/views';
+        const value = z.object({ text: z.string(), body: z.string() });
+        export const notes = topic('notes', { value, postgres: { table: 'notes', where: ({ text }) => text === 'in' } });
+        export const counted = table(notes).aggregate({ notes: count() }).view({ name: 'counted', version: 1 });`);
+      const counted = (await notes.connect()).view<{ notes: number }>('counted');
+      await counted.get('all');
+      const seen: unknown[] = [];
+      counted.watch().subscribe((event) => seen.push(event.type === 'put' ? event.entry.value.notes : event.type));
+      await untilTrue('the watch', async () => seen.includes('live'));
+      database.commit((each) => [each.put('notes', 'a', row('in')), each.put('notes', 'b', row('out'))]);
+      // This transaction fills a round by itself, so the intake appends the one before it alone.
+      database.commit((each) => {
+        for (const key of ['c', 'd']) each.put('notes', key, row('in', key.repeat(ROUND_BYTES)));
+        if (fate === 'is deleted') each.delete('notes', 'a');
+        else each.put('notes', 'a', row('out'));
+      });
+      await untilTrue('the last state', async () => seen.includes(2));
+      expect(seen).toEqual([1, 'live', 2]);
+    })(),
+);
