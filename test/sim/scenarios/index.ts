@@ -39,7 +39,7 @@ import {
 } from './stage.js';
 import { TRANSACTION_ORDER } from './transaction-order.js';
 import { TRANSACTION_STALLS } from './transaction-stalls.js';
-import { TRANSACTION_VIEWS, TRANSACTION_VIEWS_UNDER_FAULTS, TRANSACTION_VIEW_STALLS } from './transaction-views.js';
+import { TRANSACTION_VIEWS, TRANSACTION_VIEWS_UNDER_FAULTS } from './transaction-views.js';
 import {
   TRANSACTIONS_UNDER_FAULTS,
   TRANSACTION_COMMANDS,
@@ -75,7 +75,6 @@ export const SCENARIOS = {
   'transaction-restores': TRANSACTION_RESTORES,
   'transaction-faults': TRANSACTIONS_UNDER_FAULTS,
   'transaction-views': TRANSACTION_VIEWS,
-  'transaction-view-stalls': TRANSACTION_VIEW_STALLS,
   'transaction-view-faults': TRANSACTION_VIEWS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,

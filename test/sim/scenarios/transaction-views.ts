@@ -3,7 +3,7 @@ import { batchIsMarker, batchMarker, encodeMarker } from '#wire';
 import type { RunningView } from '../../../apps/materializer/src/derived/running-view.js';
 import { EPOCH_MS, type Machine } from '../machine.js';
 import type { Script } from '../run.js';
-import { between, oneOf, type Swarm } from '../swarm.js';
+import { between, oneOf } from '../swarm.js';
 import type { Transactions } from '../transactions/transactions.js';
 import { LABORIOUS, TRANSFER_VIEWS, TRANSFER_VIEW_NAMES, VAULTS, WALLETS } from '../transactions/transfer-views.js';
 import type { Transfers } from '../transactions/transfers.js';
@@ -14,32 +14,13 @@ import { coordinatorOf, restart, untilHeld } from './transaction-stalls.js';
 import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_STEPS } from './transactions.js';
 
 const WAIT_MS = 30_000;
-const STEPS_MS = 8000;
+const STEPS_MS = 6000;
 const SLOW_TURN_MS = 5;
 const HURRIED_THINK_MS_MAX = 30;
 const SLOW_PUBLICATIONS = 3;
 /** Runs double while a view is behind, so it needs about as many of one input as the number of waiting rounds has binary digits. */
 const RUNS_MAX = 16;
 const COMMIT = '"step":"commit"';
-
-/** With four nodes, views read some partitions through the feeds of other hosts. With three they read rows in place. */
-const withViews =
-  (base: Script['swarm']) =>
-  (given: Swarm): Swarm => {
-    const nodes = given.nodes > 3 ? 4 : 3;
-    return { ...base(given), nodes, voters: nodes, moreViews: TRANSFER_VIEWS };
-  };
-
-/** Plays a story while the transfers are the only transactions. */
-const amongTransfers =
-  (story: (run: Transactions, transfers: Transfers) => void) =>
-  (world: World): void => {
-    const run = world.transactions!;
-    const transfers = run.startTransfers();
-    run.isIdle = true;
-    story(run, transfers);
-    run.isIdle = false;
-  };
 
 /** Lets the derived views of a process take only their shortest turns, with a pause before each. Returns the function that ends this. */
 const slowDown = ({ queue }: World, machine: Machine): (() => void) => {
@@ -126,27 +107,11 @@ const lateMarker = (run: Transactions): void => {
   release();
 };
 
-/** The orders of events that random faults seldom reach, one after the other. */
-export const TRANSACTION_VIEW_STALLS: Script = {
-  swarm: withViews(TRANSACTION_STEPS.swarm),
-  play(world) {
-    // A stray transaction is aborted only in a cluster that has had one of Kafka's.
-    world.transactions!.serves();
-    amongTransfers((run, transfers) => {
-      for (const story of [overloadedView, lateMarker, inheritedRound, restartWithinRound]) {
-        transfers.untilViewsMove();
-        world.trace.note(`the story ${story.name} begins`);
-        story(run, transfers);
-      }
-    })(world);
-  },
-};
-
-/** Coordinators fail, both topics may be split, and one host's views are slow in the second half. */
+/** Coordinators fail, both topics are split, and one host's views are slow in the second half. */
 const atRandom = (run: Transactions, ms: number): void => {
   const { world, topics } = run;
   const { rng, queue } = world;
-  const sometime = (act: () => unknown): unknown => queue.after(between(rng, 0, 1.5 * ms), 0, act);
+  const sometime = (act: () => unknown): unknown => queue.after(between(rng, 0, ms), 0, act);
   run.actAtRandom(ms);
   // Gateways remember an old count by their wall clocks.
   if (world.swarm.everyMs.clockJump === 0) for (const name of [WALLETS, VAULTS]) sometime(() => topics.split(name));
@@ -157,17 +122,37 @@ const atRandom = (run: Transactions, ms: number): void => {
   speedUp?.();
 };
 
-/** Derived views over transfers, while coordinators fail between their steps on a good network. */
+/** On a good network, the orders of events that random faults seldom reach come one after the other. Then coordinators fail at random. */
 export const TRANSACTION_VIEWS: Script = {
-  swarm: withViews(TRANSACTION_STEPS.swarm),
-  play: amongTransfers((run, transfers) => {
-    transfers.untilViewsMove();
+  // With four nodes, views read some partitions through the feeds of other hosts. With three they read rows in place.
+  swarm: (given) => {
+    const nodes = given.nodes > 3 ? 4 : 3;
+    return { ...TRANSACTION_STEPS.swarm(given), nodes, voters: nodes, moreViews: TRANSFER_VIEWS };
+  },
+  play(world) {
+    const run = world.transactions!;
+    // A stray transaction is aborted only in a cluster that has had one of Kafka's.
+    run.serves();
+    const transfers = run.startTransfers();
+    run.isIdle = true;
+    for (const story of [overloadedView, lateMarker, inheritedRound, restartWithinRound]) {
+      transfers.untilViewsMove();
+      world.trace.note(`the story ${story.name} begins`);
+      story(run, transfers);
+    }
     atRandom(run, STEPS_MS);
-  }),
+    run.isIdle = false;
+  },
 };
 
 /** The same views under the faults of the seed. */
 export const TRANSACTION_VIEWS_UNDER_FAULTS: Script = {
   swarm: (given) => ({ ...TRANSACTIONS_UNDER_FAULTS.swarm(given), moreViews: TRANSFER_VIEWS }),
-  play: amongTransfers((run) => atRandom(run, run.world.swarm.safetyMs)),
+  play(world) {
+    const run = world.transactions!;
+    run.startTransfers();
+    run.isIdle = true;
+    atRandom(run, world.swarm.safetyMs);
+    run.isIdle = false;
+  },
 };

@@ -40,5 +40,5 @@ export const CUT_MUTANTS = {
 } as const satisfies Record<string, readonly Replacement[]>;
 
 export const CUT_SCENARIO_OF: Readonly<Record<string, string>> = Object.fromEntries(
-  Object.keys(CUT_MUTANTS).map((name) => [name, 'transaction-view-stalls']),
+  Object.keys(CUT_MUTANTS).map((name) => [name, 'transaction-views']),
 );
