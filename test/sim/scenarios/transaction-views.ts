@@ -17,7 +17,8 @@ const WAIT_MS = 30_000;
 const STEPS_MS = 6000;
 const SLOW_TURN_MS = 5;
 const HURRIED_THINK_MS_MAX = 30;
-const SLOW_PUBLICATIONS = 3;
+/** The publications of all hosts together. */
+const SLOW_PUBLICATIONS = 8;
 /** Runs double while a view is behind, so it needs about as many of one input as the number of waiting rounds has binary digits. */
 const RUNS_MAX = 16;
 const COMMIT = '"step":"commit"';
@@ -37,21 +38,24 @@ const slowDown = ({ queue }: World, machine: Machine): (() => void) => {
 /** 91: a view that cannot keep up with the writers still publishes after a bounded number of runs. */
 const overloadedView = (run: Transactions, transfers: Transfers): void => {
   const { world } = run;
-  const machine = world.up.find(({ views }) => views!.derived['byName'].get(LABORIOUS)!.newest !== null)!;
-  const view: RunningView = machine.views!.derived['byName'].get(LABORIOUS)!.newest!;
-  const { inputs, result } = view.dataflow;
-  const rows = result.partitions.get(0)!;
-  let [publishedOffset, publications] = [rows.offset, 0];
-  let runEnds = inputs.map(() => new Set<number>());
-  const counting = machine.views!.derived.parts.worked.subscribe(() => {
-    for (const [i, { offset }] of inputs.entries()) runEnds[i].add(offset);
-    const isBounded = runEnds.every(({ size }) => size <= RUNS_MAX);
-    quietly(() => must(isBounded, 91, `a slow view has applied ${RUNS_MAX} runs of one input, and published none`));
-    if (rows.offset === publishedOffset) return;
-    [publishedOffset, runEnds] = [rows.offset, inputs.map(() => new Set())];
-    publications++;
-  });
-  const [{ thinkMsMax }, speedUp] = [transfers, slowDown(world, machine)];
+  /** Each host's last published offset, and the offsets at which each input has ended a run since. */
+  const waits = new Map<RunningView, { readonly offset: number; readonly runEnds: Set<number>[] }>();
+  let publications = 0;
+  const count = (view: RunningView): void => {
+    const { plan, inputs, result } = view.dataflow;
+    if (plan.definition.name !== LABORIOUS) return;
+    const { offset } = result.partitions.get(0)!;
+    if (waits.get(view)?.offset !== offset) {
+      waits.set(view, { offset, runEnds: inputs.map(() => new Set()) });
+      publications++;
+    }
+    const runs = Math.max(...waits.get(view)!.runEnds.map((ends, i) => ends.add(inputs[i].offset).size));
+    quietly(() =>
+      must(runs <= RUNS_MAX, 91, `a slow view has applied ${RUNS_MAX} runs of one input, and published none`),
+    );
+  };
+  const countings = world.up.map(({ views }) => views!.derived.parts.worked.subscribe(count));
+  const [{ thinkMsMax }, speedUps] = [transfers, world.up.map((machine) => slowDown(world, machine))];
   transfers.thinkMsMax = HURRIED_THINK_MS_MAX;
   // The first publications come before the view has fallen behind.
   world.run(1000);
@@ -63,8 +67,8 @@ const overloadedView = (run: Transactions, transfers: Transfers): void => {
     () => publications >= SLOW_PUBLICATIONS,
   );
   transfers.thinkMsMax = thinkMsMax;
-  counting.unsubscribe();
-  speedUp();
+  for (const counting of countings) counting.unsubscribe();
+  for (const speedUp of speedUps) speedUp();
 };
 
 /** A round is decided, and its coordinator is lost before any marker. */

@@ -86,6 +86,8 @@ export class Transfers {
   /** Each view must answer a default read, now that no transaction is open. */
   async check(caller: Caller): Promise<void> {
     for (const view of TRANSFER_VIEW_NAMES) await this.read(caller, 'default', view, 'retried');
+    const { watchedStates, staleStates } = this.checker.counts;
+    must(watchedStates > 0 && staleStates > 0, 27, 'the watches or the stale reads of derived views have got nothing');
   }
 
   async read(caller: Caller, kind: 'stale' | 'default', view: string, way: 'any' | 'retried' = 'any'): Promise<void> {
