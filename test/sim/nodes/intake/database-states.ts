@@ -1,5 +1,4 @@
 import assert, { AssertionError } from 'node:assert';
-import type { MemoryCommit, MemoryDatabase } from '../../../../libs/kernel/src/testing/index.js';
 import { ALL, WholeStatesChecker } from '../../checkers/whole-states.js';
 import { ask } from '../rest-calls.js';
 import type { SeededNode } from '../seeded-node.js';
@@ -17,58 +16,34 @@ export const SUMMING_VIEWS = `
 
 /** The number of the statement that wrote a row is its `n`, so a sum of those numbers tells the states of a table apart. */
 type Row = { readonly n: number; readonly owner?: string };
-type Tables = Readonly<Record<'accounts' | 'owners', ReadonlyMap<string, Row>>>;
 
-const sumOf = (rows: Iterable<Row>): number => [...rows].reduce((sum, { n }) => sum + n, 0);
+const sumOf = (rows: readonly Row[]): number => rows.reduce((sum, { n }) => sum + n, 0);
 
-const rowsOf = ({ accounts, owners }: Tables): Record<string, object | null> => {
-  const anns = [...accounts.values()].filter(({ owner }) => owner === 'ann');
-  const sums = { n: sumOf(owners.values()), accounts: sumOf(accounts.values()), anns: sumOf(anns) };
-  return { 'one-table': accounts.size > 0 ? { n: sums.accounts } : null, 'two-tables': owners.size > 0 ? sums : null };
-};
-
-const copyOf = ({ accounts, owners }: Tables) => ({ accounts: new Map(accounts), owners: new Map(owners) });
-
-const afterChanges = (before: Tables, { changes }: MemoryCommit): Tables => {
-  const tables = copyOf(before);
-  for (const change of changes) {
-    const rows = tables[change.origin as keyof Tables] as Map<string, Row> | undefined;
-    if (change.kind === 'truncate') rows?.clear();
-    if (change.kind === 'delete') rows?.delete(change.key);
-    if (change.kind !== 'put') continue;
-    rows?.delete(change.formerKey);
-    rows?.set(change.key, change.row as Row);
-  }
-  return tables;
-};
-
-/**
- * 90: each state of a view over followed tables is that of the database after some commit. A migration, or a write to a table that has left
- * the publication, is in no log. Until the intake notices it, the topics go on without it. So an earlier state counts too, if it has all
- * the changes that were logged since.
- */
+/** 90: each state of a view over followed tables is that of the database after some commit. */
 export class DatabaseStates {
   readonly checker: WholeStatesChecker;
   private readonly allowed = new Set<string>();
-  /** The tables after each commit, followed by their versions that lack a change which was not logged. */
-  private readonly versionsAfter = new WeakMap<MemoryCommit, readonly Tables[]>();
 
   constructor(private readonly simulation: Simulation) {
     const { database } = simulation;
     this.checker = new WholeStatesChecker({
-      views: Object.keys(rowsOf(this.tables)),
+      views: Object.keys(this.rows),
       isWhole: (view, row) => this.allowed.has(`${view} ${row}`),
       fail: (_problem, message) => simulation.fail(new AssertionError({ message })),
     });
     simulation.onViewHost = (node, host) => this.checker.follow(node, host);
-    this.allow(this.tables);
-    this.followCommits(database);
+    this.allowPresentRows();
+    const commit = database.commit.bind(database);
+    database.commit = (work) => {
+      const committed = commit(work);
+      this.allowPresentRows();
+      return committed;
+    };
   }
 
   /** Reads a view on the node, which may fail. */
-  async read(node: SeededNode): Promise<void> {
-    const view = this.simulation.pick(Object.keys(this.checker.rowCounts));
-    const consistency = this.simulation.pick(['stale', 'default'] as const);
+  async read(node: SeededNode, consistency: 'stale' | 'default'): Promise<void> {
+    const view = this.simulation.pick(Object.keys(this.rows));
     const query = consistency === 'stale' ? '?consistency=stale' : '';
     const answer = await ask(node, `/v1/views/${view}/entries/${ALL}${query}`).catch(() => null);
     if (answer?.status === 200) this.checker.read(consistency, view, answer.text);
@@ -77,8 +52,9 @@ export class DatabaseStates {
 
   /** Checks that every node has come to the last state. The database must be idle. */
   async end(nodes: readonly SeededNode[]): Promise<void> {
+    assert(this.checker.counts.watchedStates > 0, 'no watch has got a row');
     for (const node of nodes)
-      for (const [view, row] of Object.entries(rowsOf(this.tables))) {
+      for (const [view, row] of Object.entries(this.rows)) {
         const { status, json } = await ask(node, `/v1/views/${view}/entries/${ALL}`);
         assert.deepEqual(
           json.code === 'unknown-entry' ? null : json,
@@ -88,25 +64,23 @@ export class DatabaseStates {
       }
   }
 
-  private get tables(): Tables {
-    const rows = (name: string) => this.simulation.database.table(name).rows as Map<string, Row>;
-    return { accounts: rows('accounts'), owners: rows('owners') };
+  private allowPresentRows(): void {
+    for (const [view, row] of Object.entries(this.rows)) this.allowed.add(`${view} ${JSON.stringify(row)}`);
   }
 
-  private allow(tables: Tables): void {
-    for (const [view, row] of Object.entries(rowsOf(tables))) this.allowed.add(`${view} ${JSON.stringify(row)}`);
-  }
-
-  private followCommits(database: MemoryDatabase): void {
-    const commit = database.commit.bind(database);
-    database.commit = (work) => {
-      const before = this.versionsAfter.get(database.log.at(-1)!) ?? [];
-      const committed = commit(work);
-      const versions = [copyOf(this.tables), ...before.map((tables) => afterChanges(tables, committed))];
-      const different = new Map(versions.map((tables) => [JSON.stringify(rowsOf(tables)), tables]));
-      this.versionsAfter.set(committed, [...different.values()]);
-      for (const tables of different.values()) this.allow(tables);
-      return committed;
+  /** The row that each view has for the database's present state. */
+  private get rows(): Record<string, object | null> {
+    const [accounts, owners] = ['accounts', 'owners'].map(
+      (name) => [...this.simulation.database.table(name).rows.values()] as Row[],
+    );
+    const sums = {
+      n: sumOf(owners),
+      accounts: sumOf(accounts),
+      anns: sumOf(accounts.filter(({ owner }) => owner === 'ann')),
+    };
+    return {
+      'one-table': accounts.length > 0 ? { n: sums.accounts } : null,
+      'two-tables': owners.length > 0 ? sums : null,
     };
   }
 }

@@ -17,7 +17,7 @@ import { EVENT_TOPICS, PARTITIONS, POSTGRES, SHOP_VIEWS } from './shop.js';
 const NODE_FAULTS_PER_RUN = 3;
 const CALM_MS_MAX = 2_500;
 const READS_UNDER_WAY_MAX = 12;
-const STATE_READ_PAUSE_MS_MAX = 400;
+const STATE_READ_PAUSE_MS_MAX = 800;
 const NOTES_SHOWN = 60;
 
 const RESTORE = { 'restored cluster': restoreCluster };
@@ -47,11 +47,11 @@ const beginLoad = (scene: Scene, states: DatabaseStates): (() => Promise<unknown
     }
     await Promise.all(reads);
   };
-  const readStates = async (): Promise<void> => {
+  const readStates = async (consistency: 'stale' | 'default'): Promise<void> => {
     for (; !isOver; await pause(simulation.upTo(STATE_READ_PAUSE_MS_MAX)))
-      await states.read(simulation.pick(scene.cluster.processes));
+      await states.read(simulation.pick(scene.cluster.processes), consistency);
   };
-  const ended = Promise.all([load(), readStates()]);
+  const ended = Promise.all([load(), readStates('stale'), readStates('default')]);
   return () => {
     isOver = true;
     return ended;
