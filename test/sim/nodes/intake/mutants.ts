@@ -25,7 +25,7 @@ export const INTAKE_MUTANTS = {
     { file: POSTGRES_TARGET, find: 'return rank > 2 * position + 1 ||', replace: 'return ' },
   ],
   'piece-is-appended-again': [{ file: POSTGRES_TARGET, find: 'count <= time', replace: 'false' }],
-  'piece-counts-as-whole': [{ file: ROUND, find: 'last.position === unfinished', replace: 'false' }],
+  'piece-counts-as-whole': [{ file: ROUND, find: 'changes[from]?.position ?? openPosition', replace: 'null' }],
   'received-is-confirmed': [
     { file: WRITER, find: 'this.expected === null ? position : 0', replace: 'this.received.position' },
   ],
