@@ -5,7 +5,7 @@ import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } fro
 import { POSTGRES_WRITER, UNSEALED_RANK, encodeBatch, encodeBookmarkedBatch, encodeGuard } from '#wire';
 import { encodeFirstCopy, encodeSeal, type RecordInput } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
-import { SampleProducer, roundMarker, sampleRound } from '../../../../libs/wire/src/testing/transaction-samples.js';
+import { SampleProducer, roundMarker, sampleRound } from '../../../../libs/wire/src/testing/index.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
 
 const total = table<number>('numbers').aggregate({ total: sum((number) => number) });
