@@ -7,7 +7,6 @@ import { hasPostgres, startPostgres, type PostgresServer } from '../../support/p
 import { startRealCluster } from '../../support/real-cluster.js';
 import { TestProcess } from '../../support/test-process.js';
 import { untilTrue } from '../../support/until-true.js';
-import { rest } from '../backup/shop.js';
 import { ready, statusOf } from '../rolling-upgrade.js';
 import { ACCOUNTS, BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, gapsOf, untilFollowing } from './bank.js';
 
@@ -115,9 +114,9 @@ class Prober {
     await server.sql(`
       INSERT INTO accounts SELECT id, 0 FROM generate_series(${ACCOUNTS + 1}, ${ACCOUNTS + LARGE_ROWS}) id;
       SELECT count(move(id, 1)) FROM generate_series(${ACCOUNTS + 1}, ${ACCOUNTS + LARGE_ROWS}) id`);
-    const stored = async (): Promise<number> =>
-      (await rest(nodes[0].basePort, 'GET', '/views/branches/entries/0?consistency=stale')).accounts;
-    await untilTrue('a part of the large transaction', async () => (await stored()) > ACCOUNTS);
+    // The topic shows the rows as they arrive, whereas a derived view waits for all of them.
+    const firstRow = `${nodes[0].url}/v1/views/accounts/entries/${ACCOUNTS + 1}?consistency=stale`;
+    await untilTrue('a part of the large transaction', async () => (await fetch(firstRow)).ok);
     await cluster.launcher.stop('SIGKILL');
     await cluster.launcher.start();
     await prober.untilAnswers(60);

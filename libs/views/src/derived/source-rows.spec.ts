@@ -24,6 +24,7 @@ test('a host that reads only its own partitions lists a key of another one as a 
         end: { view: 't', offset, commitOffset: offset, logTime },
       }),
     );
+    Array.from(dataflow.publish());
     return dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 10 }).events.map(({ error }) => error);
   };
   expect(errorsAfter('1')).toEqual([expect.stringContaining(`the key belongs in partition ${usual}`)]);
