@@ -32,7 +32,7 @@ export interface LiveParts {
   readonly warnings: LiveWarnings;
 }
 
-/** What a query knows about the runs that writers have overtaken since its last result. */
+/** A query keeps this record while writers overtake its runs, and chooses its next step by it. */
 interface Overtaking {
   sinceMs: number;
   /** The watches that have reported the changes. */

@@ -12,7 +12,7 @@ let lastTick = 0;
 /** Returns a number that is greater than all earlier ones. All clients share the count, since a function may read with several. */
 export const tick = (): number => ++lastTick;
 
-/** What is known about the time at which an answer was true. */
+/** These ticks bound the time at which an answer was true. */
 export interface AnswerTimes {
   readonly askedAt: number;
   readonly answeredAt: number;

@@ -111,7 +111,7 @@ const publishTo = message({ topic: text, lag: u64, problem: text });
 const wholeness = message({
   /** False if the view's rows may show a part of a transaction. */
   isWhole: bool,
-  /** What the view needs before it can publish its next whole state, if it has waited for a second; otherwise empty. */
+  /** Names the partition that keeps the view from its next whole state. It is empty during the first second of a wait, and without one. */
   waitsFor: text,
 });
 
