@@ -128,3 +128,4 @@ export { QueryMatcher } from './queries/query-matcher.js';
 export { shareOfPartition } from './queries/partition-search.js';
 export { joinDigests, rangeConditionOf, type RangeCondition } from './ranges/range-condition.js';
 export { RangeCheck, type CheckedPart, type RangeShare } from './ranges/range-check.js';
+export { codeKeyOf, noteCodeKey, type CodeKey } from './code-key.js';
