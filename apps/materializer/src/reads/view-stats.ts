@@ -53,7 +53,7 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
       }),
     };
   });
-  const by = partitions.find(isOpen)?.content.fields?.by;
+  const by = partitions.find(isOpen)?.content.fields?.rule.by;
   return {
     view: name,
     topic,

@@ -1,9 +1,8 @@
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
 import { LargeMap, MapView, type Position } from '#maps';
-import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
+import { checkedKey, type IndexedValues, type ProjectionDefinition } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions, type Write } from '../projection/indexed-table.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import type { IndexedValues } from '../projection/state-index.js';
 import type { StepFailures } from './dead-rows.js';
 import { Operator, type RowTime, type Sink, type Work } from './operator.js';
 import { encodeRow, hashOfEntry } from './rows.js';

@@ -11,12 +11,13 @@ import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../t
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
-import type { IndexedValues } from './state-index.js';
 import { untypedRuleOf, type UntypedRule } from './untyped-records.js';
 import { declaredValueOf, type ViewEvent } from './view-event.js';
 
 /** A value by which states are looked up. Numbers and booleans stand for their text. */
 export type IndexValue = string | number | boolean;
+/** The values of a state in each index, in the order of `ProjectionDefinition.indexNames`. */
+export type IndexedValues = readonly (readonly string[])[];
 export type IndexFunction<State> = (state: State, key: string) => IndexValue | readonly IndexValue[] | null | undefined;
 
 /**

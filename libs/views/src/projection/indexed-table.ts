@@ -20,15 +20,16 @@ import {
   type ViewChangeListener,
 } from '#maps';
 import { writeFound, writeNotAnswered, type EntryToArchive } from '#wire';
-import { FieldIndexes } from '../queries/field-indexes.js';
+import { ruleOfFields } from '../queries/field-index.js';
 import { readJsonRow, type FieldLists, type RowReader } from '../queries/fields.js';
+import { Indexes } from '../queries/indexes.js';
 import { PartitionSearch, type SearchedRows } from '../queries/partition-search.js';
 import { RowChanges } from '../queries/row-changes.js';
+import type { RowIndex } from '../queries/row-index.js';
 import type { FindSelection, ListedSelection } from '../queries/selection.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { walkRange } from './sorted-range.js';
-import type { StateIndex } from './state-index.js';
-import { StateIndexes } from './state-indexes.js';
+import { itemsOfValues, ruleOfFunctions } from './state-indexes.js';
 
 const NO_VALUE = Buffer.alloc(0);
 const RESERVED_KEY_TEXT = RESERVED_KEY_PREFIX.toString('latin1');
@@ -52,10 +53,10 @@ export type Write = Extract<Step, { readonly effect: 'put' | 'delete' }>;
  * entries of its own under reserved keys, which no read shows.
  */
 export class IndexedTable implements SearchedRows {
-  /** Null if the view declares none. If the map has entries, they must be built before it changes. */
-  readonly indexes: StateIndexes | null;
+  /** The indexes of `indexes` and `sorted`; null if there are none. A projection builds them before it serves. */
+  readonly indexes: Indexes | null;
   /** The indexes of `by`; null if there are none. The host takes their `buildStep`s. */
-  fields: FieldIndexes | null = null;
+  fields: Indexes | null = null;
   readRow: RowReader = readJsonRow;
   readonly rowChanges: RowChanges = new RowChanges(this);
 
@@ -64,7 +65,7 @@ export class IndexedTable implements SearchedRows {
     /** Null for a topic's map view. Otherwise `map` must be made with `projectionMapOptions`. */
     private readonly definition: ProjectionDefinition | null = null,
   ) {
-    this.indexes = definition !== null && definition.indexNames.length > 0 ? new StateIndexes(map, definition) : null;
+    this.indexes = definition?.indexNames.length ? new Indexes(this, ruleOfFunctions(definition)) : null;
     if (definition !== null) this.declare(definition.by, readJsonRow);
   }
 
@@ -73,7 +74,7 @@ export class IndexedTable implements SearchedRows {
     this.fields?.close();
     if (readRow !== this.readRow) this.rowChanges.restart();
     this.readRow = readRow;
-    const fields = (this.fields = by.length === 0 ? null : new FieldIndexes(this, by, readRow));
+    const fields = (this.fields = by.length === 0 ? null : new Indexes(this, ruleOfFields(by, readRow)));
     const { indexes } = this;
     this.map.indexMemory = {
       get bytes(): number {
@@ -106,7 +107,7 @@ export class IndexedTable implements SearchedRows {
     const { map, indexes } = this;
     if (write.effect === 'delete') return map.set(write.key, null, at);
     const { key, value, ttlMs, indexed } = write;
-    if (indexes !== null) indexes.given = indexed;
+    if (indexes !== null) indexes.given = itemsOfValues(indexed);
     try {
       map.set(key, { value, ttlMs, contentType: JSON_TYPE, isComputed: true }, at);
     } finally {
@@ -218,10 +219,17 @@ export class IndexedTable implements SearchedRows {
     return this.map.scan({ ...request, after: RESERVED_KEYS_END });
   }
 
-  private indexOf({ kind, index }: Exclude<ListedSelection, { readonly kind: 'scan' }>): StateIndex {
+  /** `name` must be among the view's `indexes` or `sorted`. @throws TidelineError `view-halted` if their build has not ended */
+  indexNamed(name: string): RowIndex {
+    const { indexes, definition } = this;
+    if (indexes!.isBuilt) return indexes!.all[definition!.indexNames.indexOf(name)];
+    throw new TidelineError('view-halted', `the indexes of view ${definition!.name} could not be built`);
+  }
+
+  private indexOf({ kind, index }: Exclude<ListedSelection, { readonly kind: 'scan' }>): RowIndex {
     const { lookupNames = [], sortedNames = [] }: Partial<ProjectionDefinition> = this.definition ?? {};
     const names = kind === 'lookup' ? lookupNames : sortedNames;
-    if (names.includes(index)) return this.indexes!.named(index);
+    if (names.includes(index)) return this.indexNamed(index);
     if (sortedNames.includes(index))
       throw wrongIndex(`index ${index} is sorted: it takes from, to and order, and no value`);
     if (lookupNames.includes(index)) throw wrongIndex(`index ${index} is not sorted: it needs a value to look up`);

@@ -101,10 +101,11 @@ export class Projection {
     this.parked = new ParkedEvents(map, partition);
   }
 
-  /** See `StateIndexes.build`. A call that has to be stopped halts the view. */
+  /** Builds `indexes` and `sorted`, one state with each step. A call that has to be stopped halts the view. */
   *buildIndexes(): Generator<void, void, undefined> {
     const { indexes } = this.table;
-    const stopped = indexes && (yield* indexes.build());
+    while (indexes?.buildStep() === true) yield;
+    const stopped = indexes && indexes.stopped;
     if (stopped === null) return;
     const failure = textOfFailure([this.definition.topic], stopped.key, stopped);
     this.halt = { offset: asOffset(this.offset + 1), reason: `an index, ${failure}. Deploy code that mends this` };

@@ -7,12 +7,12 @@ import { Overrun } from '../boundary/boundary.js';
 import { textOfMistake } from '../boundary/mistakes.js';
 import { DeadRows } from '../derived/dead-rows.js';
 import { DerivedMap } from '../derived/derived-map.js';
+import { SLICE_ITEMS } from '../queries/remembered-items.js';
 import type { ListedSelection } from '../queries/selection.js';
 import { Apply, View, definitionOf, type ProjectionDefinition, type ViewOptions } from './definition.js';
 import { IndexedTable, projectionMapOptions } from './indexed-table.js';
 import { migrateStates } from './migration.js';
 import { Projection } from './projection.js';
-import { SLICE_ITEMS } from './remembered-items.js';
 import { encodeReplay } from './replay-command.js';
 import type { ViewEvent } from './view-event.js';
 
@@ -46,9 +46,9 @@ const recordOf = (key: string, n: number | null) => ({
 const keysOf = (table: IndexedTable, selection: ListedSelection): string[] =>
   table.page(selection, { ...ALL, time: table.logTime }).entries.map(({ key }) => String(key));
 
-const itemsOf = ({ indexes }: IndexedTable, name = 'by'): string[] => {
+const itemsOf = (table: IndexedTable, name = 'by'): string[] => {
   const items: string[] = [];
-  indexes!.named(name).items.walk('', (item) => items.push(item) > 0);
+  table.indexNamed(name).items.walk('', (item) => items.push(item) > 0);
   return items;
 };
 
@@ -229,7 +229,7 @@ describe('an index that is not pure', () => {
         ['k1'],
       ]);
       expect(['1', '2', '99'].map((value) => partition.keysBy(value, 'pure'))).toEqual([[], [], ['k1']]);
-      expect(['pure', 'by'].map((name) => partition.table.indexes!.named(name).remembers)).toEqual([false, true]);
+      expect(['pure', 'by'].map((name) => partition.table.indexNamed(name).remembers)).toEqual([false, true]);
     },
   );
 

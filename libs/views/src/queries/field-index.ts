@@ -1,19 +1,12 @@
-import { SortedBytes } from '#maps';
-import { fieldIn, formsOf } from './fields.js';
+import { fieldIn, formsOf, readJsonRow, type FieldLists, type RowReader } from './fields.js';
+import type { IndexRule } from './indexes.js';
+import type { RowItems } from './row-index.js';
 
 /** The most items of one row in one index, and the most bytes of their forms. */
 export const ROW_ITEMS_MAX = 1000;
 export const ITEM_BYTES_MAX = 2048;
 
-/** The share of one row in an index. */
-export interface RowItems {
-  /** The items without the key. It is empty if they are beyond the limits. */
-  readonly prefixes: readonly string[];
-  /** A bit for each field that holds a list. */
-  readonly lists: number;
-}
-
-const BEYOND_LIMITS: RowItems = { prefixes: [], lists: 0 };
+const BEYOND_LIMITS: RowItems = { prefixes: null, lists: 0 };
 
 export const itemsOfRow = (fields: readonly string[], row: unknown): RowItems => {
   let prefixes = [''];
@@ -29,38 +22,15 @@ export const itemsOfRow = (fields: readonly string[], row: unknown): RowItems =>
   return prefixes.some(({ length }) => length > ITEM_BYTES_MAX) ? BEYOND_LIMITS : { prefixes, lists };
 };
 
-const without = (texts: readonly string[], others: readonly string[]): readonly string[] => {
-  if (others.length <= 1) return others.length === 0 ? texts : texts.filter((text) => text !== others[0]);
-  const unwanted = new Set(others);
-  return texts.filter((text) => !unwanted.has(text));
-};
-
 /**
- * One index of `by` in one partition. It has every row of the partition.
- *
- *     item   the form of each field (fields.ts) · the key
+ * Returns the rule of the indexes of `by`. Each has every row of the partition. A topic's schema may give a row other fields than before,
+ * as a generated default does. It reads a row once for all indexes, so they share one checksum.
  */
-export class FieldIndex {
-  readonly items = new SortedBytes();
-  /** The keys of the rows whose items are beyond the limits. Every query reads these rows. */
-  readonly unlisted = new SortedBytes();
-  /** For each field, the number of rows in which it holds a list. */
-  readonly listRows: number[];
-
-  constructor(readonly fields: readonly string[]) {
-    this.listRows = fields.map(() => 0);
-  }
-
-  /** Replaces the items of a key, which has one character per byte. Null stands for no row. */
-  change(key: string, former: RowItems | null, next: RowItems | null): void {
-    const { items, unlisted, listRows } = this;
-    const [removed, added] = [former?.prefixes ?? [], next?.prefixes ?? []];
-    for (const prefix of without(removed, added)) items.remove(prefix + key);
-    for (const prefix of without(added, removed)) items.add(prefix + key);
-    if (former?.prefixes.length === 0) unlisted.remove(key);
-    if (next?.prefixes.length === 0) unlisted.add(key);
-    const [before, after] = [former?.lists ?? 0, next?.lists ?? 0];
-    if (before !== after)
-      for (let i = 0; i < listRows.length; i++) listRows[i] += ((after >>> i) & 1) - ((before >>> i) & 1);
-  }
-}
+export const ruleOfFields = (by: FieldLists, read: RowReader): IndexRule => ({
+  by,
+  checks: read === readJsonRow ? [] : [[...by.keys()]],
+  itemsOf: (key, text) => {
+    const row = text === null ? undefined : read(key, text);
+    return by.map((fields) => itemsOfRow(fields, row));
+  },
+});

@@ -8,9 +8,9 @@ import {
   type ScanPage,
   type SortedBytes,
 } from '#maps';
-import type { FieldIndexes } from './field-indexes.js';
 import { formEndIn, textAbove, type RowReader } from './fields.js';
 import { FirstPlaces } from './first-places.js';
+import type { Indexes } from './indexes.js';
 import { QueryMatcher } from './query-matcher.js';
 import {
   ITEMS_PER_ROW,
@@ -35,7 +35,7 @@ const EXPIRED_ROWS_MAX = 1000;
 /** One partition of a view, as a search needs it. */
 export interface SearchedRows {
   readonly map: MapView;
-  readonly fields: FieldIndexes | null;
+  readonly fields: Indexes | null;
   readonly readRow: RowReader;
   /** The beginning of the keys that no read shows; null if there are none. */
   readonly reservedPrefix: string | null;

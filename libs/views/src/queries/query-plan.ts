@@ -1,8 +1,8 @@
 import { TidelineError } from '#kernel';
 import type { SortedBytes } from '#maps';
-import type { FieldIndex } from './field-index.js';
 import { textAbove } from './fields.js';
 import type { QueryMatcher } from './query-matcher.js';
+import type { RowIndex } from './row-index.js';
 
 /**
  * The work that one query may take in all partitions together. Parsing a row costs about as much as passing twenty items of an index.
@@ -29,7 +29,7 @@ export interface ItemRange {
 /** A way to find the rows of a query in one partition. */
 export interface QueryPlan {
   /** Null for the order of the keys, whose items are the keys. */
-  readonly index: FieldIndex | null;
+  readonly index: RowIndex | null;
   /** The number of leading fields that the ranges fix. */
   readonly fixed: number;
   /** The number of items in the ranges, or for the order of the keys an upper bound. */
@@ -56,7 +56,7 @@ export const rangeIn = (items: SortedBytes, prefix: string, low: string, high: s
 });
 
 export const indexPlanOf = (
-  index: FieldIndex,
+  index: RowIndex,
   { conditions, orderBy, low, high, prefix: keyPrefix }: QueryMatcher,
 ): QueryPlan => {
   const { fields, items, listRows } = index;
@@ -150,7 +150,7 @@ export const idealFieldsOf = ({ conditions, orderBy }: QueryMatcher): string[] =
   return orderBy === null ? listed : [...listed.filter((field) => field !== orderBy), orderBy];
 };
 
-const remedyOf = (matcher: QueryMatcher, indexes: readonly FieldIndex[]): { text: string; by: string[] | null } => {
+const remedyOf = (matcher: QueryMatcher, indexes: readonly RowIndex[]): { text: string; by: string[] | null } => {
   const by = idealFieldsOf(matcher);
   const text = `[${by.map((field) => `'${field}'`).join(', ')}]`;
   if (matcher.keys !== null) return { text: 'ask for fewer keys', by: null };
@@ -174,7 +174,7 @@ const remedyOf = (matcher: QueryMatcher, indexes: readonly FieldIndex[]): { text
 };
 
 /** Returns the refusal of a query that is beyond the limits. */
-export const noIndexFor = (view: string, matcher: QueryMatcher, indexes: readonly FieldIndex[]): TidelineError => {
+export const noIndexFor = (view: string, matcher: QueryMatcher, indexes: readonly RowIndex[]): TidelineError => {
   const { text, by } = remedyOf(matcher, indexes);
   const { rows, rowBytes, items } = SEARCH_LIMITS;
   const limit = `${rows} rows, ${rowBytes / 2 ** 20} MiB of rows or ${items} items of an index`;

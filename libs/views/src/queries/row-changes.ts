@@ -1,6 +1,6 @@
 import { blocksOf, type StoredEntry, type ViewChange } from '#maps';
 import type { FlushRequest, Flushed, RowChange } from '#wire';
-import type { IndexedRows } from './field-indexes.js';
+import type { IndexedRows } from './indexes.js';
 import { fieldIn, type RowReader } from './fields.js';
 
 /** The most characters of a row's fields in a change. Longer ones are sent as unknown. */

@@ -49,7 +49,7 @@ export const checkIndexable = (declared: DeclaredTopic, record: RecordName, row:
       problem: 'a constraint compares single values, and a key is a text or a number',
     });
   for (const fields of indexesOfTopic(declared)) {
-    if (itemsOfRow(fields, row).prefixes.length > 0) continue;
+    if (itemsOfRow(fields, row).prefixes !== null) continue;
     const problem = `an index takes at most ${ITEM_BYTES_MAX} bytes of a value's fields, and ${ROW_ITEMS_MAX} elements of its lists`;
     throw invalidValue(declared, record, { field: fields.join(', '), problem });
   }

@@ -20,9 +20,11 @@ export class RememberedItems {
   /** For each item: the key's length, a space, the key, and the item's prefix. */
   private readonly byKey = new SortedBytes();
   /** The first item of the next slice, and the keys that have changed since the first slice; null after the last. */
-  private gathering: { next: string; readonly changed: SortedBytes } | null = { next: '', changed: new SortedBytes() };
+  private gathering: { next: string; readonly changed: SortedBytes } | null;
 
-  constructor(private readonly items: SortedBytes) {}
+  constructor(private readonly items: SortedBytes) {
+    this.gathering = items.size === 0 ? null : { next: '', changed: new SortedBytes() };
+  }
 
   get bytes(): number {
     return this.byKey.bytes + (this.gathering?.changed.bytes ?? 0);
