@@ -10,6 +10,7 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from '#views';
+import { noteCodeKeys } from './code-keys/code-keys.js';
 import { defect, shown, type ViewCode } from './view-code.js';
 import { ViewModules, type ViewModule } from './view-modules.js';
 
@@ -30,7 +31,7 @@ export interface LoadedDeclarations extends Declarations {
   readonly codeHash: string;
 }
 
-/** Runs the code's entries, and returns the views and topics that they export. @throws (rejects) TidelineError `bad-option` */
+/** Runs the code's entries, and returns the views and topics that they export, with their keys noted. @throws (rejects) TidelineError `bad-option` */
 export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<LoadedDeclarations> =>
   new Promise((resolve, reject) => {
     const modules = new ViewModules(code);
@@ -44,6 +45,7 @@ export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<
   });
 
 const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): Promise<Declarations> => {
+  const environment = { ...process.env };
   const views = new Map<ViewDeclaration, ViewDefinition>();
   const exporters = new Map<string, string>();
   const topics = new Set<DeclaredTopic>();
@@ -75,6 +77,7 @@ const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): 
       for (const declared of own.topics) topics.add(declared);
     }
   }
+  noteCodeKeys({ code, modules: modules.all, views, topics: [...topics], environment });
   if (views.size > 0 || topics.size > 0) return all();
   throw new TidelineError(
     'bad-option',

@@ -10,6 +10,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { hashOf, type Statement } from './code-keys/statements.js';
 import { defect, type CompiledModule, type ImportTarget, type ViewCode } from './view-code.js';
 
 export const MANIFEST = 'tideline-views.json';
@@ -18,6 +19,8 @@ export const BUNDLE_VERSION = 1;
 export interface BundledModule extends CompiledModule {
   /** The path of each `portableSpecifier`. Node loads a path that is none of the modules. */
   readonly imports: Record<string, string>;
+  /** The statements of the code with this hash. Bundles of 0.5.0 and earlier lack them, and those releases ignore them. */
+  readonly outline?: { readonly codeHash: string; readonly statements: readonly Statement[] };
 }
 
 export interface BundleManifest {
@@ -60,6 +63,11 @@ export class ViewBundle implements ViewCode {
 
   compiled(path: string): BundledModule {
     return this.manifest.modules[portablePath(this.folder, path)];
+  }
+
+  statementsOf(path: string): readonly Statement[] | null {
+    const { code, outline } = this.compiled(path);
+    return outline?.codeHash === hashOf(code) ? outline.statements : null;
   }
 
   resolve(specifier: string, importer: string): ImportTarget | null {

@@ -1,5 +1,6 @@
 import { relative } from 'node:path';
 import { TidelineError } from '#kernel';
+import type { Statement } from './code-keys/statements.js';
 
 /** The node supplies this package, because it may not be installed beside a view's file. */
 export const VIEWS_SPECIFIER = 'tideline/views';
@@ -29,6 +30,8 @@ export interface ViewCode {
   entries(): string[][];
   /** @throws TidelineError `bad-option` with the file and the line */
   compiled(path: string): CompiledModule;
+  /** Describes the statements of a compiled module. Returns null if a bundle does not list them. */
+  statementsOf(path: string): readonly Statement[] | null;
   /** Returns null if there is no such module. */
   resolve(specifier: string, importer: string): ImportTarget | null;
 }

@@ -50,6 +50,11 @@ export class ViewModules {
     return [...this.modules.values()].findLast(({ state }) => state === 'running')?.path;
   }
 
+  /** The modules that were run, in the order in which they began. */
+  get all(): ViewModule[] {
+    return [...this.modules.values()];
+  }
+
   /** A hash of the code of all modules that were run. */
   get hash(): string {
     return [...this.modules.values()].reduce((hash, { code }) => hash.update(code), createHash('sha256')).digest('hex');

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { TidelineError, toTidelineError } from '#kernel';
 import { topicsOf, type Declarations } from '#views';
+import { hashOf } from '../code-keys/statements.js';
 import { exportedDeclarations } from '../exported-declarations.js';
 import { foldersFrom, isWithin } from '../folders.js';
 import { isFolder } from '../sources/view-folder.js';
@@ -19,6 +20,7 @@ import {
   portablePath,
   portableSpecifier,
   type BundleManifest,
+  type BundledModule,
 } from '../view-bundle.js';
 
 export interface BundleOrder {
@@ -110,7 +112,13 @@ const writeBundle = async (
       const copy = isOwn || copied.has(path) ? copyOf(path) : packages.add(path, dirname(copyOf(importer)));
       imports[portableSpecifier(specifier, importer)] = portablePath(folder, copy);
     }
-    manifest.modules[portablePath(root, importer)] = { code, map, isEsm, imports };
+    manifest.modules[portablePath(root, importer)] = {
+      code,
+      map,
+      isEsm,
+      imports,
+      outline: outlineOf(sources, importer),
+    };
   }
   mkdirSync(folder);
   await packages.write();
@@ -118,6 +126,15 @@ const writeBundle = async (
     await cp(path, copyOf(path), { recursive: true, dereference: true, filter: (each) => !isBundle(each) });
   writeFileSync(join(folder, MANIFEST), `${JSON.stringify(manifest, null, 1)}\n`);
   return packages;
+};
+
+/** A module that cannot be described still runs. Its views only get no key. */
+const outlineOf = (sources: ViewSources, path: string): BundledModule['outline'] => {
+  try {
+    return { codeHash: hashOf(sources.compiled(path).code), statements: sources.statementsOf(path) };
+  } catch {
+    return undefined;
+  }
 };
 
 /** A node has neither the repository above the bundle, nor its working directory. */

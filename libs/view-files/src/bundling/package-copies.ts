@@ -29,26 +29,20 @@ export class PackageCopies {
   constructor(private readonly folder: string) {}
 
   get names(): string[] {
-    return [...new Set([...this.originals.values()].map(nameOf))].toSorted();
+    return [...new Set([...this.originals.values()].map(nameOfPackage))].toSorted();
   }
 
   /** Adds the package of a file for a module in the folder `dependent`. Returns where the file's copy will be. */
   add(file: string, dependent: string): string {
     const original = packageOf(file)!;
     const [copy] = [...this.originals].find(([, each]) => each === original) ?? [];
-    return join(copy ?? this.place(nameOf(original), original, dependent), relative(original, file));
+    return join(copy ?? this.place(nameOfPackage(original), original, dependent), relative(original, file));
   }
 
   async write(): Promise<void> {
     // The loop also meets the packages that it adds, each after all the dependencies of its parent have their places.
     for (const [copy, original] of this.originals) {
-      const { dependencies, optionalDependencies, peerDependencies } = manifestOf(original);
-      for (const name of Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies })) {
-        const installed = nearest(original, join('node_modules', name));
-        // Validators name TypeScript as a peer for the sake of their types.
-        const isForTypes = name.startsWith('@types/') || (name === 'typescript' && !dependencies?.[name]);
-        if (installed !== undefined && !isForTypes) this.place(name, realpathSync(installed), copy);
-      }
+      for (const [name, installed] of dependenciesOf(original)) this.place(name, installed, copy);
       await cp(original, copy, { recursive: true, dereference: true, filter: (path) => this.takes(path, original) });
     }
   }
@@ -70,7 +64,7 @@ export class PackageCopies {
 
   private takes(path: string, original: string): boolean {
     if (path === original) return true;
-    if (path.endsWith('.node')) this.native.add(nameOf(original));
+    if (path.endsWith('.node')) this.native.add(nameOfPackage(original));
     if (path === join(original, 'node_modules') || /\.d\.[cm]?ts$|\.[cm]?[jt]s\.map$/.test(path)) return false;
     // A package of the workspace may have secrets, such as a .env file.
     return existsSync(path) && (isInstalled(original) || !(basename(path).startsWith('.') || isBundle(path)));
@@ -82,9 +76,20 @@ const manifestOf = (folder: string): PackageManifest => {
   return existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8').replace(/^\uFEFF/, '')) as PackageManifest) : {};
 };
 
+/** Returns the name and the real folder of each installed package that a package may load. */
+export const dependenciesOf = (folder: string): [name: string, folder: string][] => {
+  const { dependencies, optionalDependencies, peerDependencies } = manifestOf(folder);
+  return Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }).flatMap((name) => {
+    const installed = nearest(folder, join('node_modules', name));
+    // Validators name TypeScript as a peer for the sake of their types.
+    const isForTypes = name.startsWith('@types/') || (name === 'typescript' && !dependencies?.[name]);
+    return installed === undefined || isForTypes ? [] : [[name, realpathSync(installed)]];
+  });
+};
+
 const INSTALLED_NAME = /[/\\]node_modules[/\\]((@[^/\\]+[/\\])?[^/\\@][^/\\]*)$/;
 
-const nameOf = (folder: string): string =>
+export const nameOfPackage = (folder: string): string =>
   INSTALLED_NAME.exec(folder)?.[1].replace('\\', '/') ?? manifestOf(folder).name ?? basename(folder);
 
 /** Returns the folder of the package that a file belongs to. */

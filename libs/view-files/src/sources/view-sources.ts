@@ -3,6 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, resolve } from 'node:path';
 import type typescript from 'typescript';
+import { statementsIn, type Statement } from '../code-keys/statements.js';
 import { VIEWS_SPECIFIER, defect, isInstalled, isModuleFile, type ImportTarget, type ViewCode } from '../view-code.js';
 import { Compiler, type Compilation } from './compiler.js';
 import { Projects, isForNode, type Project } from './projects.js';
@@ -63,6 +64,10 @@ export class ViewSources implements ViewCode {
     const file = this.byPath.get(path)!;
     const hasCode = (specifier: string): boolean => isSupplied(specifier) || this.resolve(specifier, path) !== null;
     return (file.compilation ??= this.compiler.compile(file, this.textOf(path), hasCode));
+  }
+
+  statementsOf(path: string): readonly Statement[] {
+    return statementsIn(this.ts, this.compiled(path).code);
   }
 
   resolve(specifier: string, importer: string): ImportTarget | null {
