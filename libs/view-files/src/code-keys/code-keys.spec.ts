@@ -95,6 +95,8 @@ describe('a release changes the key of the code', () => {
     ['by a method in a constant', `const m = new Map(); ${a('m.get(1)')} const x = m.set(1, §);`],
     ['by a borrowed method', `const l = []; ${a('l[0]')} const x = [].push.call(l, §);`],
     ['by Object.assign', `${RATES} const x = Object.assign(RATES, { LU: § });`],
+    ['by Object.assign under another name', `${RATES} const { assign: put } = Object; const x = put(RATES, { LU: § });`],
+    ['by a method that is passed on', `const s = new Set(); ${a('s.has(1)')} const x = [§].forEach(s.add, s);`],
     ['by a function that changes its argument', `${RATES} const f = (o, n) => { o.LU = n; }; const x = f(RATES, §);`],
     ['by a callback', `${RATES} const x = [§].map((n) => (RATES.LU = n));`],
     ['by a constructor', `${RATES} class C { constructor(n) { RATES.LU = n; } } const c = new C(§);`],
@@ -145,6 +147,17 @@ describe('a changed variable of the environment changes the key', () => {
   });
 });
 
+test('another time zone changes the key', async () => {
+  const path = released(a('1')).path('views.ts');
+  const [before, zone] = [await keyIn(path), process.env['TZ']];
+  process.env['TZ'] = 'Pacific/Chatham';
+  const after = await keyIn(path).finally(() => {
+    if (zone === undefined) delete process.env['TZ'];
+    else process.env['TZ'] = zone;
+  });
+  expect(changesOf(before, after)).toEqual(['the time zone']);
+});
+
 describe('a release keeps the key', () => {
   // prettier-ignore
   test.each(rows([
@@ -187,6 +200,7 @@ describe('a view has no key if its code uses', () => {
     ['Date.now while', `const o = { get now() { return Date.now(); } }; const R = o.now; ${a('R')}`],
     ['Math.random while', `const { random } = Math; const R = random(); ${a('R')}`],
     ['crypto.randomUUID while', `import { randomUUID } from 'node:crypto'; const R = randomUUID(); ${a('R')}`],
+    ['dayjs for the time', `import dayjs from 'dayjs'; const R = dayjs().year; ${a('R')}`, { 'node_modules/dayjs/index.js': 'module.exports = () => 1;' }],
     ['a getter that changes something', `let n = 0; const o = { get next() { return n++; } }; const R = o.next; ${a('R')}`],
   ]))('$name', async ({ name, views, others }) => {
     const key = await keyIn(released(views, others).path('views.ts'));

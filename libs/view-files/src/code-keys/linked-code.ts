@@ -1,6 +1,6 @@
 import { isBuiltin } from 'node:module';
 import { LINKS, VIEWS_SPECIFIER, shown, type ViewCode } from '../view-code.js';
-import { WRITING_GETTER, type NamePath, type Statement, type Use } from './statements.js';
+import { NO_ARGUMENTS, WRITING_GETTER, type NamePath, type Statement, type Use } from './statements.js';
 
 /** Something that code can name. */
 export interface Piece {
@@ -26,6 +26,8 @@ const PURE_MODULES =
   /^(assert|buffer|crypto|events|path|process|punycode|querystring|string_decoder|url|util|zlib)(\/|$)/;
 const CHANCE =
   /^(Date|Math|crypto|Temporal)$|^(Date\.now|Math\.random|Temporal\.Now|performance)\b|^crypto\.(.*[rR]andom|generate|subtle|webcrypto)/;
+/** Without arguments, the functions of these packages give the present time or a random value. */
+const CHANCE_PACKAGES = /^(dayjs|moment(-timezone)?|luxon|date-fns|uuid|nanoid|ulid|@paralleldrive\/cuid2)(\/|$)/;
 const OUTSIDE = new RegExp(
   `^(eval|Function|require|module|globalThis|global|process|fetch|WebSocket|EventSource|navigator|localStorage|__dirname|__filename|${LINKS}|${WRITING_GETTER}|path\\.(resolve|relative)|util\\.parseArgs)(\\.|$)`,
 );
@@ -113,6 +115,8 @@ export class LinkedCode {
       if (!PURE_MODULES.test(name)) return [this.other('problem', `${shown(file)} uses node:${name}`)];
       return [this.global(file, [name.split('/')[0], ...members.slice(members[0] === 'default' ? 1 : 0)])];
     }
+    if (members.at(-1) === NO_ARGUMENTS && CHANCE_PACKAGES.test(specifier))
+      return [this.other('chance', `${shown(file)} uses ${specifier} for the time or a random value`)];
     const target = this.code.resolve(specifier, file);
     if (target !== null && !target.isOwn) return [this.other('package', target.path)];
     if (target !== null && this.files.has(target.path)) return this.exported(target.path, members, seen);
@@ -141,6 +145,7 @@ export class LinkedCode {
 
   private global(file: string, path: NamePath): Piece {
     if (/^global(This)?$/.test(path[0]) && path.length > 1) return this.global(file, path.slice(1));
+    if (path.at(-1) === NO_ARGUMENTS) return this.global(file, path.slice(0, -1));
     const text = path.join('.');
     if (text.startsWith('process.env.') && !(path[2] in Object.prototype)) return this.other('variable', path[2]);
     if (CHANCE.test(text)) return this.other('chance', `${shown(file)} uses ${text}`);

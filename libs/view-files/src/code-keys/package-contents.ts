@@ -3,14 +3,13 @@ import { createRequire } from 'node:module';
 import { sep } from 'node:path';
 import { dependenciesOf, nameOfPackage, packageOf } from '../bundling/package-copies.js';
 import { isBundle, portablePath } from '../view-bundle.js';
-import { isInstalled, shown } from '../view-code.js';
+import { isInstalled, isTypeScript, shown } from '../view-code.js';
 import { hashOf } from './statements.js';
 
 /** Reading a larger package would take too long for a start. */
 const PACKAGE_FILES_MAX = 10_000;
 const PACKAGE_BYTES_MAX = 128 * 2 ** 20;
-/** Node runs no TypeScript of a package, and the application's own is among the statements. */
-const UNREAD = /\.([cm]?ts|tsx|map|md|tsbuildinfo)$/;
+const UNREAD = /\.(d\.[cm]?ts|map|md|tsbuildinfo)$/;
 const VARIABLE = /\bprocess\.env(?:\??\.|\[['"])(\w+)/g;
 
 export interface PackageContents {
@@ -71,7 +70,8 @@ const contentsIn = (root: string): Omit<PackageContents, 'name'> => {
       const path = folder + sep + entry.name;
       const kind = entry.isSymbolicLink() ? statSync(path, { throwIfNoEntry: false }) : entry;
       if (kind?.isDirectory() && (isInstalled(path) || !isBundle(path))) folders.push(path);
-      if (kind?.isFile() && !UNREAD.test(entry.name)) {
+      // Node runs no TypeScript of an installed package.
+      if (kind?.isFile() && !UNREAD.test(entry.name) && !(isTypeScript(path) && isInstalled(path))) {
         const content = readFileSync(path);
         bytes += content.length;
         hashes.push(path.slice(root.length), hashOf(content));

@@ -41,12 +41,16 @@ export interface Statement {
 
 /** The path that stands for a write by a getter, which any read of a property could set off. */
 export const WRITING_GETTER = 'a getter that changes something';
+/** The end of a path that is called without arguments. */
+export const NO_ARGUMENTS = '()';
 /** The methods of schemas that run the users' functions, and return data. */
 export const PARSING = /parse|validate|decode|encode|assert|cast|^test/i;
 
 const WRITES_RECEIVER =
   /^(push|pop|shift|unshift|splice|sort|reverse|fill|copyWithin|add|delete|clear|next|return|throw|config|configure|register|addMethod|(set|write)([A-Z]\w*)?)$/;
-const WRITES_ARGUMENT = /^(Object|Reflect)\.(assign|define|set|delete|freeze|seal|prevent|apply|construct)/;
+const WRITER_OF_LIST = /\.(push|unshift|splice|add|set|delete)$/;
+const WRITES_ARGUMENT =
+  /^(globalThis\.)?(Object|Reflect)\.(assign|define|set|delete|freeze|seal|prevent|apply|construct)/;
 const RETURNS_COPY = /^(slice|map|flatMap|filter|concat|keys|values|entries|from|fromEntries|split|toSorted)$/;
 const HELPER = /^var (__\w+) = \(this && this\.\1\) \|\|/;
 const EXPORT_DESCRIPTOR = /^\{ (value: true|enumerable: true, get: function \(\) \{ return [\w$.()]+; \}) \}$/;
@@ -211,9 +215,16 @@ class StatementReader {
     if (/^(Date|Function)$/.test(path.join()) && !this.topNames.has(path[0]))
       if ((isPlainDate && path[0] === 'Date') || isCompared || ts.findAncestor(node, isMetadata)) return;
     const pattern = ts.isVariableDeclaration(parent) && ts.isObjectBindingPattern(parent.name) ? parent.name : null;
-    if (pattern === null || pattern.elements.length === 0) return this.use(path);
-    for (const { dotDotDotToken, name, propertyName = name } of pattern.elements)
-      this.use(!dotDotDotToken && ts.isIdentifier(propertyName) ? [...path, propertyName.text] : path);
+    const paths = (pattern?.elements ?? []).map(({ dotDotDotToken, name, propertyName = name }) =>
+      !dotDotDotToken && ts.isIdentifier(propertyName) ? [...path, propertyName.text] : path,
+    );
+    const isCalled = ts.isCallExpression(parent) && parent.expression === node;
+    for (const each of paths.length > 0 ? paths : [path]) {
+      this.use(each);
+      // A function that writes may be called under another name.
+      if (!isCalled && (WRITES_ARGUMENT.test(each.join('.')) || WRITER_OF_LIST.test(each.join('.'))))
+        this.use([], true);
+    }
   }
 
   private visitCall(node: Node, given: Node): void {
@@ -227,6 +238,7 @@ class StatementReader {
     if (WRITES_ARGUMENT.test(name) && first) this.write(first);
     else if (WRITES_RECEIVER.test(method) || (method === '' && this.isMember(callee))) this.write(receiver);
     else if (/^(call|apply|bind)$/.test(method) && WRITES_RECEIVER.test(this.methodOf(receiver))) this.use([], true);
+    if (name !== '' && first === undefined) this.use([...this.pathOf(callee)!, NO_ARGUMENTS]);
     if (method === 'constructor') this.use(['Function']);
     ts.forEachChild(node, (child) => this.visit(child));
     if (this.isLater || /^__(metadata|param)$/.test(name)) return;
