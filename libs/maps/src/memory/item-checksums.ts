@@ -1,3 +1,6 @@
+import { bytesOfTable, memoryOfFrame, readParts, readValue } from './frozen-state.js';
+import type { FrozenState, Loading, SharedParts } from './frozen-state.js';
+
 const BUCKETS_MIN = 8;
 const TABLE_HEAP_BYTES = 250;
 /** The first table is divided at this count, so that no later resize takes long. */
@@ -78,6 +81,7 @@ class PairTable {
 /** A checksum of each state's items in one index, outside the heap. A state takes 11 to 22 bytes while the index grows. */
 export class ItemChecksums {
   private tables = [new PairTable()];
+  private shared: SharedParts<PairTable['pairs']> | null = null;
 
   get bytes(): number {
     return this.tables.reduce((sum, { pairs }) => sum + pairs.byteLength, this.heapBytes);
@@ -91,6 +95,7 @@ export class ItemChecksums {
   replace(key: string, former: readonly string[] | null, next: readonly string[] | null): boolean {
     const tag = tagOf(key);
     const table = this.tableOf(tag);
+    if (this.shared?.giveUp(table.pairs) === true) table.pairs = table.pairs.slice();
     if (former === null) {
       if (next !== null) table.add(tag, checksumOf(key, next));
       if (this.tables.length === 1 && table.count > UNDIVIDED_COUNT_MAX) this.divide(table);
@@ -101,6 +106,21 @@ export class ItemChecksums {
     if (next === null) table.removeAt(at);
     else table.pairs[at + 1] = checksumOf(key, next);
     return true;
+  }
+
+  freeze(state: FrozenState): void {
+    const { tables } = this;
+    state.value(tables.map(({ count }) => count));
+    this.shared = state.share(
+      tables.map(({ pairs }) => pairs),
+      ({ byteLength }) => byteLength,
+      bytesOfTable,
+    );
+  }
+
+  *restore(): Loading {
+    this.tables = (yield* readValue<number[]>()).map((count) => Object.assign(new PairTable(), { count }));
+    yield* readParts((frame, number) => (this.tables[number].pairs = new Int32Array(memoryOfFrame(frame))));
   }
 
   private tableOf(tag: number): PairTable {

@@ -1,3 +1,4 @@
+import { readParts, type FrozenState, type Loading, type SharedParts } from './frozen-state.js';
 import { PAGE_BYTES, SortedPage, probe, type Span } from './sorted-page.js';
 
 const FIRST_PAGE_BYTES = 64;
@@ -30,6 +31,7 @@ export class SortedBytes {
   /** The `low` of each page. A search of this list touches half as much memory as one of the pages. */
   private readonly lows: string[] = [];
   private readonly countBytes: number;
+  private shared: SharedParts<SortedPage> | null = null;
 
   /** A counted set keeps a text until it has been removed as often as it was added. */
   constructor({ isCounted = false }: { readonly isCounted?: boolean } = {}) {
@@ -60,7 +62,7 @@ export class SortedBytes {
     if (this.size === 0) this.replace(0, 0, [this.newPage('', bytes)]);
     for (;;) {
       const number = this.pageOf(text);
-      const page = this.pages[number];
+      const page = this.pageToChange(number);
       const index = page.search();
       if (index >= 0) {
         if (this.countBytes > 0) page.setCount(index, page.countAt(index) + 1);
@@ -85,7 +87,7 @@ export class SortedBytes {
       if (this.size > 0) this.trimLast();
       this.replace(pages.length, 0, [new SortedPage(low, capacityBytes, countBytes)]);
     }
-    const page = pages[pages.length - 1];
+    const page = this.pageToChange(pages.length - 1);
     page.write(page.count, text, count);
     this.size++;
   }
@@ -107,7 +109,7 @@ export class SortedBytes {
   remove(text: string): boolean {
     if (this.size === 0) return false;
     const number = this.pageOf(text);
-    const page = this.pages[number];
+    const page = this.pageToChange(number);
     const index = page.search();
     if (index < 0) return false;
     const count = page.countAt(index);
@@ -161,6 +163,29 @@ export class SortedBytes {
     let index = lowerBound(pages[number]) + skipped;
     for (; index >= pages[number].count; number++) index -= pages[number].count;
     return pages[number].textAt(index);
+  }
+
+  freeze(state: FrozenState): void {
+    this.shared = state.share(
+      this.pages,
+      ({ buffer }) => buffer.length,
+      (page) => page.toFrame(),
+    );
+  }
+
+  /** Fills an empty set. */
+  restore(): Loading {
+    return readParts((frame, number) => {
+      const page = SortedPage.ofFrame(frame, this.countBytes);
+      if (number > 0) page.low = separatorOf(this.last!, page.textAt(0));
+      this.replace(number, 0, [page]);
+      this.size += page.count;
+    });
+  }
+
+  private pageToChange(number: number): SortedPage {
+    const page = this.pages[number];
+    return this.shared?.giveUp(page) === true ? (this.pages[number] = page.clone()) : page;
   }
 
   /** Sets the probe, and returns the number of the last page whose `low` is not above the text, or else 0. */

@@ -10,6 +10,8 @@
  */
 export const PAGE_BYTES = 8192;
 const POSITION_BYTES = 2;
+/** A page's frame in a cache file begins with its capacity and its count of items, each as u32. */
+const FRAME_HEAD_BYTES = 8;
 /** Longer texts are copied by a native call, which costs more than a loop over a short one. */
 const LOOPED_BYTES_MAX = 96;
 
@@ -79,7 +81,7 @@ export class SortedPage {
 
   constructor(
     /** A text above all items of earlier pages, and not above any item of this one. */
-    readonly low: string,
+    public low: string,
     capacityBytes: number,
     /** The bytes of an item's count: 0 or 4. */
     private readonly countBytes: number,
@@ -177,6 +179,42 @@ export class SortedPage {
       this.enter(this.count, this.freeStart, end);
     }
     return this;
+  }
+
+  clone(): SortedPage {
+    const clone = new SortedPage(this.low, this.buffer.length, this.countBytes);
+    this.buffer.copy(clone.buffer);
+    [clone.count, clone.usedBytes, clone.freeStart] = [this.count, this.usedBytes, this.freeStart];
+    return clone;
+  }
+
+  /**
+   * Returns the items and their positions, for a cache file. It leaves out all that may be part of an erased value: the bytes of removed
+   * items, the free bytes, which were never cleared, and `low`.
+   */
+  toFrame(): Buffer {
+    const { buffer, count, usedBytes, freeStart } = this;
+    const page = new SortedPage('', FRAME_HEAD_BYTES + usedBytes, this.countBytes);
+    if (freeStart + POSITION_BYTES * count > usedBytes) page.append(this, 0, count);
+    else {
+      buffer.copy(page.buffer, 0, 0, freeStart);
+      buffer.copy(page.buffer, page.positionAt(count - 1), this.positionAt(count - 1));
+    }
+    const itemsEnd = usedBytes - POSITION_BYTES * count;
+    page.buffer.copyWithin(FRAME_HEAD_BYTES, 0, itemsEnd).writeUInt32LE(buffer.length, 0);
+    page.buffer.writeUInt32LE(count, 4);
+    return page.buffer;
+  }
+
+  /** The caller must set `low`. */
+  static ofFrame(frame: Buffer, countBytes: number): SortedPage {
+    const page = new SortedPage('', frame.readUInt32LE(0), countBytes);
+    page.count = frame.readUInt32LE(4);
+    page.usedBytes = frame.length - FRAME_HEAD_BYTES;
+    page.freeStart = page.usedBytes - POSITION_BYTES * page.count;
+    frame.copy(page.buffer, 0, FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + page.freeStart);
+    frame.copy(page.buffer, page.positionAt(page.count - 1), FRAME_HEAD_BYTES + page.freeStart);
+    return page;
   }
 
   /** Returns what the items before `to` take of a page. */
