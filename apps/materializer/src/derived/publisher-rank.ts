@@ -27,7 +27,7 @@ const versionOf = (id: string): number => viewVersionOf(id) || 1;
 
 /** Returns the rank of the published rows. @throws TidelineError `not-ready` while they come from two versions of a projection */
 export const rankOfRows = ({ plan, sources }: Dataflow): PublisherRank => {
-  const ids = plan.viewIds.slice(1);
+  const ids = plan.parts.slice(1).map(({ id }) => id);
   for (const { planned, partitions } of sources.filter((source) => source.planned.partials === null)) {
     const versions = new Set(partitions.map(({ publishedSourceId }) => versionOf(publishedSourceId)));
     if (versions.size > 1)

@@ -26,6 +26,10 @@ export interface Accumulator {
   remove(input: Input): void;
   /** `rows` is the size of the group, at least 1. It includes the rows that gave no input. */
   result(rows: number): unknown;
+  /** Pushes its state for a cache file, as values that never change. */
+  save(values: unknown[]): void;
+  /** Takes those values in the same order. */
+  restore(next: <Value>() => Value): void;
 }
 
 /** The implementation of one kind of aggregate. */
@@ -57,6 +61,15 @@ class Sum implements Accumulator {
   result(_rows: number): number | null {
     return this.summands === 0 ? null : roundedSum(this.parts);
   }
+
+  save(values: unknown[]): void {
+    values.push(this.summands, this.parts.length, ...this.parts);
+  }
+
+  restore(next: <Value>() => Value): void {
+    this.summands = next();
+    for (let [i, length] = [0, next<number>()]; i < length; i++) this.parts[i] = next();
+  }
 }
 
 /** An input that is a text is a number of skipped rows, which must not divide the sum. */
@@ -77,6 +90,16 @@ class Average extends Sum {
     const sum = super.result(rows);
     return sum === null ? null : sum / (rows - this.skipped);
   }
+
+  override save(values: unknown[]): void {
+    super.save(values);
+    values.push(this.skipped);
+  }
+
+  override restore(next: <Value>() => Value): void {
+    super.restore(next);
+    this.skipped = next();
+  }
 }
 
 /** The inputs of one aggregate in all groups, each with its count. An item is the group's prefix, and then the input. */
@@ -84,7 +107,8 @@ export class GroupInputs {
   readonly items = new SortedBytes({ isCounted: true });
   /** No result may be asked for until this is finished. */
   readonly load: SortedLoad | null;
-  private groups = 0;
+  /** The number of prefixes that have been given out. */
+  groups = 0;
 
   /** With `merges`, the first inputs are loaded in batches. */
   constructor(merges?: Work[]) {
@@ -102,7 +126,7 @@ export class GroupInputs {
 /** Keeps all inputs in order, since any of them may be taken back. The result is the number of different inputs. */
 class Distinct implements Accumulator {
   protected readonly items: SortedBytes;
-  protected readonly prefix: string;
+  protected prefix: string;
   private readonly load: SortedLoad | null;
   /** The number of different inputs; null until a result needs it. */
   private size: number | null = null;
@@ -137,6 +161,15 @@ class Distinct implements Accumulator {
     this.size ??= this.items.count(this.prefix, this.prefix + TEXT_END);
     // Partial aggregates of the first rule have null among their inputs.
     return this.size - Number(this.items.has(`${this.prefix}null`));
+  }
+
+  /** The inputs themselves are stored with those of the other groups. */
+  save(values: unknown[]): void {
+    values.push(this.prefix);
+  }
+
+  restore(next: <Value>() => Value): void {
+    this.prefix = next();
   }
 
   protected inputOf(item: string): string {
@@ -224,7 +257,8 @@ const extreme = (kind: 'min' | 'max'): Aggregator => ({
   },
 });
 
-const COUNT: Accumulator = { add: () => undefined, remove: () => undefined, result: (rows) => rows };
+const nothing = (): void => undefined;
+const COUNT: Accumulator = { add: nothing, remove: nothing, result: (rows) => rows, save: nothing, restore: nothing };
 
 export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
   count: { inputOf: () => 0, accumulator: () => COUNT, condense: () => undefined },

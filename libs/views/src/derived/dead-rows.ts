@@ -1,9 +1,10 @@
 import { JSON_TYPE, TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
-import { LargeMap, SortedBytes, sortableNumber, sortedBytesOf } from '#maps';
+import { LargeMap, SortedBytes, Unstorable, readList, readValue, sortableNumber, sortedBytesOf } from '#maps';
+import type { FrozenState, Loading } from '#maps';
 import type { ParkedEvent } from '#wire';
-import { Overrun, textOfFailure, type Boundary } from '../boundary/boundary.js';
+import { Overrun, textOfFailure, type Boundary, type Mistake, type MistakeKind } from '../boundary/boundary.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import type { RowTime, TimedRow } from './operator.js';
+import type { RowTime, TimedRow, Work } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
 
 const ERROR_CHARS_MAX = 512;
@@ -12,6 +13,8 @@ const VALUE_CHARS_MAX = 4096;
 const LETTER_BYTES = 320;
 /** A view goes on after a call was stopped, so that a corrected row ends its halt. Each such call holds up the node, so their number is limited. */
 const OVERRUNS_MAX = 10;
+/** The mistakes that have shaped the rows, and so hold for as long as those are kept. */
+const LASTING_MISTAKES: readonly MistakeKind[] = ['lost', 'changed', 'clock'];
 
 interface DeadRow {
   /** The letter's place in the listing: a hash of its step and key. */
@@ -44,7 +47,9 @@ export class DeadRows {
   private readonly halting = new Set<DeadRow>();
   /** The names of the letters that have come since the last publication. Their rows may be from the half of a transaction. */
   private unpublished = new LargeMap<true>();
-  private steps = 0;
+  /** Whether the view's state comes from a cache file. A drift may then be due to the file, and proves no impure function. */
+  isRestored = false;
+  private readonly steps: StepFailures[] = [];
   private overruns = 0;
 
   /** `sources` are those of the view. A row may have parts of all of them. */
@@ -89,7 +94,32 @@ export class DeadRows {
 
   /** Returns the part of the list that one step of a chain keeps up to date. */
   ofStep(step: string, halts: boolean): StepFailures {
-    return new StepFailures(this, { number: this.steps++, step, halts });
+    this.steps.push(new StepFailures(this, { number: this.steps.length, step, halts }));
+    return this.steps.at(-1)!;
+  }
+
+  /** A mistake is stored without its key, which may be erased later. @throws Unstorable */
+  *freeze(state: FrozenState): Work {
+    if (this.halting.size > 0) throw new Unstorable('it has halted');
+    const mistakes = [...this.boundary.mistakes].filter(([kind]) => LASTING_MISTAKES.includes(kind));
+    state.value(mistakes.map(([kind, { message, place }]) => [kind, { message, place, key: null }]));
+    for (const { ids } of this.steps) yield* state.list(ids, ([, id], values) => values.push(id, this.letters.get(id)));
+  }
+
+  /** Lines may have moved in another release, so its errors name the view's declaration instead. */
+  *restore({ isSameRelease }: { readonly isSameRelease: boolean }): Loading {
+    const { boundary } = this;
+    const moved = isSameRelease ? {} : { place: boundary.placeOf('') };
+    this.isRestored = true;
+    for (const [kind, mistake] of yield* readValue<[MistakeKind, Mistake][]>())
+      if (!boundary.mistakes.has(kind)) boundary.mistakes.set(kind, { ...mistake, ...moved });
+    for (const { ids } of this.steps)
+      yield* readList((next) => {
+        const [id, letter] = [next<string>(), next<DeadRow>()];
+        ids.set(letter.key, id);
+        this.add(id, Object.assign(letter, moved));
+      });
+    this.publish();
   }
 
   add(id: string, letter: DeadRow): void {
@@ -153,7 +183,8 @@ export class Drift extends Error {}
 
 /** The dead letters of one step. */
 export class StepFailures {
-  private readonly ids = new LargeMap<string>();
+  /** The name of each listed key's letter. */
+  readonly ids = new LargeMap<string>();
 
   constructor(
     private readonly list: DeadRows,
@@ -195,7 +226,7 @@ export class StepFailures {
   /** Notes the mistake in the view's boundary. */
   driftOf(key: string): Drift {
     const message = `${this.of.step || 'a step'}, or a function before it, has given an unchanged row another result`;
-    this.list.boundary.report('impure', message, key);
+    if (!this.list.isRestored) this.list.boundary.report('impure', message, key);
     return new Drift(message);
   }
 

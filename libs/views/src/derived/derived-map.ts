@@ -1,5 +1,5 @@
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
-import { LargeMap, MapView, type Position } from '#maps';
+import { LargeMap, MapView, SnapshotReader, type FrozenState, type Loading, type Position } from '#maps';
 import { checkedKey, type IndexedValues, type ProjectionDefinition } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions, type Write } from '../projection/indexed-table.js';
 import { bytesOfKey } from '../projection/key-text.js';
@@ -36,7 +36,7 @@ export interface Ownership {
  * The rows of a derived view, where clients read them. Changes are held back while the last published rows are being served.
  */
 export class DerivedMap extends Operator implements Sink {
-  readonly partitions: ReadonlyMap<number, IndexedTable>;
+  readonly partitions: Map<number, IndexedTable>;
   /** While this is null, changes are held back. Otherwise they are written at once, for this position. */
   writingAt: Position | null = { offset: NO_OFFSET, logTime: ALWAYS };
   private held = new LargeMap<Write>();
@@ -110,6 +110,28 @@ export class DerivedMap extends Operator implements Sink {
     for (const write of this.held.values()) yield this.store(this.partitionOf(write.key)!, write);
     this.held = new LargeMap();
     this.bytes = 0;
+  }
+
+  /** The rows of a partition are a snapshot, whose blocks end with an empty frame. */
+  override *freeze(state: FrozenState): Work {
+    for (const table of this.partitions.values()) {
+      const writer = table.map.freeze();
+      state.add(writer, () => writer.release());
+      state.add([Buffer.alloc(0)], () => undefined);
+      yield table.freezeIndexes(state);
+    }
+  }
+
+  override *restore(): Loading {
+    const options = projectionMapOptions(this.definition);
+    for (const partition of this.ownership.owned) {
+      const reader = new SnapshotReader(options);
+      for (let frame = yield; frame.length > 0; frame = yield) reader.push(frame);
+      const table = new IndexedTable(new MapView(options, reader.finish()), this.definition);
+      this.partitions.set(partition, table);
+      yield* table.restoreIndexes();
+    }
+    this.writingAt = null;
   }
 
   /** Marks the rows as those of the position that they were written for, and holds further changes back. */

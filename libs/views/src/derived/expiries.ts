@@ -5,6 +5,7 @@ import {
   sortableNumber,
   sortedBytesOf,
   textOfSortedBytes,
+  type Loading,
 } from '#maps';
 
 /** Keys in the order in which they expire. */
@@ -21,6 +22,12 @@ export class Expiries {
   /** The key that expires next. There must be one. */
   get nextKey(): string {
     return textOfSortedBytes(this.items.first!.slice(SORTABLE_NUMBER_CHARS));
+  }
+
+  /** Reads the frames of `items`. */
+  *restore(): Loading {
+    yield* this.items.restore();
+    this.earliest = null;
   }
 
   /** Moves a key from the time with which it was added to another. Infinity stands for a key that is not among the items. */

@@ -1,3 +1,5 @@
+import { bytesOfTable, memoryOfFrame, readParts, readValue } from '#maps';
+import type { FrozenState, Loading, SharedParts } from '#maps';
 import type { Contribution } from './grouping.js';
 
 const TABLE_BITS = 6;
@@ -127,6 +129,7 @@ export class Fingerprints {
   bufferBytes = 0;
   private readonly tables: Uint32Array[] = Array.from({ length: 2 ** TABLE_BITS }, () => NO_CELLS);
   private readonly counts = new Uint32Array(2 ** TABLE_BITS);
+  private shared: SharedParts<Uint32Array> | null = null;
 
   /** `input` gives the rows. Its progress tells how many will come, so that a build copies the tables less often. */
   constructor(private readonly input: { readonly loadedShare: number } = { loadedShare: 1 }) {}
@@ -135,7 +138,7 @@ export class Fingerprints {
     const number = tableOf(print);
     const { length } = this.tables[number];
     if (++this.counts[number] > length * LOAD_MAX) this.grow(number);
-    insert(this.tables[number], print >>> 0);
+    insert(this.tableToChange(number), print >>> 0);
   }
 
   has(print: number): boolean {
@@ -145,7 +148,7 @@ export class Fingerprints {
   /** Returns whether it was there. */
   remove(print: number): boolean {
     const number = tableOf(print);
-    const cells = this.tables[number];
+    const cells = this.tableToChange(number);
     const { length } = cells;
     let gap = search(cells, print >>> 0);
     if (gap < 0) return false;
@@ -160,6 +163,29 @@ export class Fingerprints {
     if (--this.counts[number] < length * LOAD_MIN && length > FIRST_CELLS && this.input.loadedShare === 1)
       this.resize(number, length >>> 1);
     return true;
+  }
+
+  /** A table without any hash is left out. */
+  freeze(state: FrozenState): void {
+    const { tables, counts } = this;
+    state.value([...counts]);
+    const filled = tables.filter((_cells, number) => counts[number] > 0);
+    this.shared = state.share(filled, ({ byteLength }) => byteLength, bytesOfTable);
+  }
+
+  *restore(): Loading {
+    const { tables, counts } = this;
+    counts.set(yield* readValue<number[]>());
+    const numbers = [...counts.keys()].filter((number) => counts[number] > 0);
+    yield* readParts((frame, i) => {
+      tables[numbers[i]] = new Uint32Array(memoryOfFrame(frame));
+      this.bufferBytes += frame.length;
+    });
+  }
+
+  private tableToChange(number: number): Uint32Array {
+    const cells = this.tables[number];
+    return this.shared?.giveUp(cells) === true ? (this.tables[number] = cells.slice()) : cells;
   }
 
   private grow(number: number): void {

@@ -1,4 +1,4 @@
-import { LargeMap, type SortedBytes } from '#maps';
+import { LargeMap, readList, readValue, type FrozenState, type Loading, type SortedBytes } from '#maps';
 import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
@@ -223,6 +223,48 @@ export class GroupBy extends Operator implements Sink {
       yield this.emitRows(group);
     }
     this.changed = [];
+  }
+
+  override *freeze(state: FrozenState): Work {
+    this.prints.freeze(state);
+    yield* state.list(this.groups.values(), ({ start, variants }, values) => {
+      for (const { fields, members, rows, accumulators } of variants) {
+        values.push(fields, start, members, rows);
+        for (const accumulator of accumulators) accumulator.save(values);
+      }
+    });
+    yield* state.list(this.kept.entries(), ([key, { variants, rows, inputs }], values) => {
+      const all = Array.isArray(variants) ? variants : [variants];
+      values.push(key, rows, inputs, all.length);
+      for (const { fields, group } of all) values.push(fields, group.start);
+    });
+    for (const { groups, items } of this.groupInputs) {
+      state.value(groups);
+      yield items.freeze(state);
+    }
+  }
+
+  override *restore(): Loading {
+    const variantOf = (fields: GroupFields, start: number | null): Variant =>
+      this.variantOf(fields, fieldsKeyOf(fields), start)!;
+    yield* this.prints.restore();
+    yield* readList((next) => {
+      const variant = variantOf(next(), next());
+      variant.members = next();
+      variant.rows = next();
+      variant.group.emitted++;
+      for (const accumulator of variant.accumulators) accumulator.restore(next);
+    });
+    yield* readList((next) => {
+      const [key, rows, inputs] = [next<string>(), next<number>(), next<Contribution['inputs']>()];
+      const variants = Array.from({ length: next<number>() }, () => variantOf(next(), next()));
+      this.kept.set(key, { variants: variants.length === 1 ? variants[0] : variants, rows, inputs });
+    });
+    for (const inputs of this.groupInputs) {
+      inputs.groups = yield* readValue<number>();
+      inputs.load!.isFinished = true;
+      yield* inputs.items.restore();
+    }
   }
 
   private dropEmptyVariants(group: Group): void {

@@ -1,10 +1,11 @@
-import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
+import { LargeMap, SortedBytes, SortedLoad, TEXT_END, readList, sortedBytesOf, textOfSortedBytes } from '#maps';
+import type { FrozenState, Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import { shown } from '../boundary/shown-value.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
-import { MAP_ENTRY_BYTES, heapBytesOf, textBytes } from './rows.js';
+import { MAP_ENTRY_BYTES, assertStorable, heapBytesOf, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
 /** The heap of a row's wrapper and its entry in a map. */
@@ -198,6 +199,23 @@ export class Join extends Operator {
     }
     this.formerRights = new LargeMap();
     this.bytes = 0;
+  }
+
+  /** Whether one row of this source may have a part in all rows of the join. */
+  hasOnRight(source: Operator): boolean {
+    return sourcesOf(this.rights).includes(source);
+  }
+
+  override *freeze(state: FrozenState): Work {
+    for (const part of [this.index, ...Object.values(this.prints)]) yield part.freeze(state);
+    for (const { rows } of [this.keptLefts, this.keptRights])
+      yield* state.list(rows, (entry, values) => values.push(...entry), assertStorable);
+  }
+
+  override *restore(): Loading {
+    this.load.isFinished = true;
+    for (const part of [this.index, ...Object.values(this.prints)]) yield* part.restore();
+    for (const kept of [this.keptLefts, this.keptRights]) yield* readList((next) => kept.swap(next(), next()));
   }
 
   /** Measures a side's former row, unless the side keeps its rows. @throws Drift */

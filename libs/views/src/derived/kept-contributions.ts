@@ -37,8 +37,7 @@ export class KeptContributions<Variant> {
   take(key: string): Addend<Variant> | undefined {
     const slot = this.slots.get(key);
     if (slot === undefined) return undefined;
-    const inputs = this.inputColumns.map((column) => column[slot]);
-    const addend = { variants: this.variantsColumn[slot]!, rows: this.rowsColumn[slot], inputs };
+    const addend = this.addendAt(slot);
     this.bytes -= this.bytesAt(slot);
     this.slots.delete(key);
     this.freeSlots.push(slot);
@@ -56,6 +55,15 @@ export class KeptContributions<Variant> {
     this.rowsColumn[slot] = rows;
     for (let i = 0; i < inputs.length; i++) this.inputColumns[i][slot] = unwrapped(inputs[i]);
     this.bytes += this.bytesAt(slot);
+  }
+
+  *entries(): Generator<[string, Addend<Variant>], void, undefined> {
+    for (const [key, slot] of this.slots) yield [key, this.addendAt(slot)];
+  }
+
+  private addendAt(slot: number): Addend<Variant> {
+    const inputs = this.inputColumns.map((column) => column[slot]);
+    return { variants: this.variantsColumn[slot]!, rows: this.rowsColumn[slot], inputs };
   }
 
   private bytesAt(slot: number): number {

@@ -1,4 +1,4 @@
-import { LargeMap } from '#maps';
+import { LargeMap, readList, readValue, type FrozenState, type Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import { settled } from '../boundary/json-changes.js';
 import { shown } from '../boundary/shown-value.js';
@@ -99,6 +99,12 @@ export class Operator {
   /** Passes on the changes that it has held back. */
   *flush(): Work {}
 
+  /** Notes all that it keeps, for a cache file. It is called directly after a publication, and no change passes until the work is done. */
+  *freeze(_state: FrozenState): Work {}
+
+  /** Reads what `freeze` has noted, into a new operator. */
+  *restore(): Loading {}
+
   emit(key: string, row: unknown, time: RowTime, former?: TimedRow): void {
     const { sinks } = this;
     const last = sinks.length - 1;
@@ -150,6 +156,14 @@ export class MapRows extends Operator implements Sink {
     const next = failures.attempt(key, row, time, this.change);
     if (row !== undefined && next === undefined) leftOut.add(fingerprintOf(key));
     this.emit(key, next, time, before);
+  }
+
+  override *freeze(state: FrozenState): Work {
+    yield this.leftOut.freeze(state);
+  }
+
+  override restore(): Loading {
+    return this.leftOut.restore();
   }
 
   /** @throws Drift */
@@ -218,6 +232,18 @@ export class FlatMapRows extends Operator implements Sink {
       this.emit(`${key}/${i}`, items[i], time, former && timed(before[i], former.time));
     if (count > FLAT_ITEMS_AT_ONCE) this.leftovers.push(eachBelow(count, emitItem));
     else for (let i = 0; i < count; i++) emitItem(i);
+  }
+
+  override *freeze(state: FrozenState): Work {
+    this.prints.freeze(state);
+    state.value(this.bytes);
+    yield* state.list(this.counts, (entry, values) => values.push(...entry));
+  }
+
+  override *restore(): Loading {
+    yield* this.prints.restore();
+    this.bytes = yield* readValue<number>();
+    yield* readList((next) => this.counts.set(next(), next()));
   }
 
   /** Returns the row's former number of items. */

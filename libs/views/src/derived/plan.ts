@@ -102,8 +102,8 @@ export class DerivedPlan {
   readonly isPartitioned: boolean;
   readonly publishTo: string | null;
   private readonly visited = new Set<ChainStep>();
-  /** The ids of the view, and then of the derived views in its chain. */
-  readonly viewIds: string[] = [];
+  /** The view, and then the derived views in its chain. */
+  readonly parts: DerivedDefinition[] = [];
 
   /** @throws TidelineError `bad-option` */
   constructor(
@@ -114,7 +114,7 @@ export class DerivedPlan {
     this.publishTo = definition.step.options.publishTo ?? null;
     this.visitView(definition.step, []);
     const needed = this.sources.flatMap(({ view, versionMin }) => (versionMin > 0 ? `${view}@${versionMin}` : []));
-    this.id = [...this.viewIds, ...needed].join(' ');
+    this.id = [...this.parts.map(({ id }) => id), ...needed].join(' ');
     definition.result.boundary.sources = this.sourceNames;
   }
 
@@ -142,7 +142,7 @@ export class DerivedPlan {
       throw wrongView(name, `view ${view.options.name} is partitioned, and cannot feed another view`);
     if (this.visited.has(view)) return;
     this.visited.add(view);
-    this.viewIds.push(this.views.definitionOf(view, this.definition).id);
+    this.parts.push(this.views.definitionOf(view, this.definition));
     const seen = new Set<ChainStep>();
     const visit = (given: ChainStep): void => {
       const step = this.resolved(given);

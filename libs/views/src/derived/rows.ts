@@ -1,5 +1,5 @@
 import { JSON_DEPTH_MAX } from '#kernel';
-import { depthOfText } from '#maps';
+import { Unstorable, depthOfText } from '#maps';
 import { checkStored } from '../boundary/json-changes.js';
 import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
 
@@ -72,6 +72,11 @@ export const encodeRow = (row: unknown, limit?: JsonLimit, keepsTypes = false): 
 
 export const textOfRow = (row: unknown): string => encodeRow(row).toString();
 
+/** A test may run in another realm than `JSON.parse` and V8's deserializer. */
+const STORABLE_PROTOTYPES = [{}, [], new Date(0)].flatMap((sample): unknown[] =>
+  [sample, structuredClone(sample)].map(Object.getPrototypeOf),
+);
+
 const WORD_BYTES = 8;
 const OBJECT_BYTES = 48;
 /** An entry of a Map or a Set, whose table is on average two thirds full. */
@@ -91,6 +96,16 @@ export const heapBytesOf = (value: unknown, depth = JSON_DEPTH_MAX): number => {
   if (Array.isArray(value)) for (const item of value) bytes += WORD_BYTES + heapBytesOf(item, depth - 1);
   else for (const name in value) bytes += WORD_BYTES + heapBytesOf((value as Record<string, unknown>)[name], depth - 1);
   return bytes;
+};
+
+/** Refuses a value that a cache file would give back as something else, such as an instance without its class. @throws Unstorable */
+export const assertStorable = (value: unknown): void => {
+  if (typeof value === 'function' || typeof value === 'symbol')
+    throw new Unstorable(`a join keeps a row with a ${typeof value}`);
+  if (typeof value !== 'object' || value === null) return;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (!STORABLE_PROTOTYPES.includes(prototype)) throw new Unstorable('a join keeps a row with an instance of a class');
+  for (const part of Object.values(value)) assertStorable(part);
 };
 
 /** Returns a hash of an entry, from 1 to 2^52. It is the entry's offset, which is thereby equal on all hosts. */

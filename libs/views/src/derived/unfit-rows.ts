@@ -1,3 +1,4 @@
+import { readList, type FrozenState, type Loading } from '#maps';
 import type { StepFailures } from './dead-rows.js';
 import type { Sink, Work } from './operator.js';
 import { MAP_ENTRY_BYTES } from './rows.js';
@@ -43,6 +44,14 @@ export class UnfitRows {
         } else if (keys.size > 0 && keys.has(key)) mended.add(key);
       },
     };
+  }
+
+  *freeze(state: FrozenState): Work {
+    for (const { keys } of this.steps) yield* state.list(keys, (key, values) => values.push(key));
+  }
+
+  *restore(): Loading {
+    for (const { keys } of this.steps) yield* readList((next) => keys.add(next()));
   }
 
   /** Must be called when the view's rows have all changes. */

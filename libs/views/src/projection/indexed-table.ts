@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { JSON_TYPE, TidelineError, type ByteWriter, type LogTime, type Offset } from '#kernel';
 import {
   BUILT_IN_TYPES,
@@ -7,10 +8,12 @@ import {
   prefixOf,
   type ApplyResult,
   type Entry,
+  type FrozenState,
   type HashScanPage,
   type HashScanRequest,
   type KeyChangeListener,
   type KeyCommand,
+  type Loading,
   type MapView,
   type MapViewOptions,
   type PageBounds,
@@ -58,6 +61,8 @@ export class IndexedTable implements SearchedRows {
   /** The indexes of `by`; null if there are none. The host takes their `buildStep`s. */
   fields: Indexes | null = null;
   readRow: RowReader = readJsonRow;
+  /** Why the host has built the indexes at its start; null if it has read them from its cache. It is absent if there were no rows. */
+  whyIndexesBuilt?: string | null;
   readonly rowChanges: RowChanges = new RowChanges(this);
 
   constructor(
@@ -71,6 +76,7 @@ export class IndexedTable implements SearchedRows {
 
   /** Gives the rows another reader and other indexes. */
   declare(by: FieldLists, readRow: RowReader): void {
+    if (readRow === this.readRow && isDeepStrictEqual(by, this.fields?.rule.by)) return;
     this.fields?.close();
     if (readRow !== this.readRow) this.rowChanges.restart();
     this.readRow = readRow;
@@ -84,6 +90,20 @@ export class IndexedTable implements SearchedRows {
         return (indexes?.heapBytes ?? 0) + (fields?.heapBytes ?? 0);
       },
     };
+  }
+
+  /** The indexes of both kinds that the view has. */
+  get allIndexes(): Indexes[] {
+    return [this.indexes, this.fields].filter((each) => each !== null);
+  }
+
+  /** @throws Unstorable */
+  freezeIndexes(state: FrozenState): void {
+    for (const indexes of this.allIndexes) indexes.freeze(state);
+  }
+
+  *restoreIndexes(): Loading {
+    for (const indexes of this.allIndexes) yield* indexes.restore();
   }
 
   get reservedPrefix(): string | null {

@@ -18,6 +18,8 @@ export interface RowReader {
   (key: Buffer, text: string): unknown;
   /** Set once the reader has given up the topic's schema, so that no query can be answered. */
   failure?: string;
+  /** Set once the schema had to be stopped for a row, which the reader then gives as it is stored. */
+  hasStopped?: boolean;
 }
 
 const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER] = '\x01\x02\x03\x04\x05\x06';

@@ -2,8 +2,12 @@ import { asLogTime } from '#kernel';
 import {
   HASH_POSITIONS,
   ItemChecksums,
+  Unstorable,
   blocksOf,
   hashPositionOf,
+  readValue,
+  type FrozenState,
+  type Loading,
   type MapView,
   type StoredEntry,
   type ViewChange,
@@ -14,6 +18,8 @@ import { RowIndex, type RowItems } from './row-index.js';
 
 /** Keys that are gathered at a time while the indexes are built. */
 const BUILD_KEYS = 1000;
+/** The rows whose items are computed again before restored indexes serve. */
+const PROBED_ROWS = 20;
 /** Expired rows are indexed too. They leave the indexes when they leave the map. */
 const ALWAYS = asLogTime(0);
 
@@ -147,6 +153,44 @@ export class Indexes {
   remember(): void {
     for (const index of this.all) index.remember();
     this.checks = [];
+  }
+
+  /** Why the indexes cannot be stored in a cache file now; null if they can. */
+  get whyUnstorable(): string | null {
+    if (!this.isBuilt) return 'they are not built';
+    return this.all.some(({ remembers }) => remembers) ? 'an index depends on more than its rows' : null;
+  }
+
+  /** @throws Unstorable */
+  freeze(state: FrozenState): void {
+    if (this.whyUnstorable !== null) throw new Unstorable(this.whyUnstorable);
+    state.value(this.all.map(({ listRows }) => listRows));
+    for (const part of this.storedParts) part.freeze(state);
+  }
+
+  /** The map must be as it was at `freeze`, and must not change meanwhile. If this fails, call `halt(null)`. */
+  *restore(): Loading {
+    for (const [i, counts] of (yield* readValue<number[][]>()).entries()) Object.assign(this.all[i].listRows, counts);
+    for (const part of this.storedParts) yield* part.restore();
+    this.builtUntil = HASH_POSITIONS;
+  }
+
+  private get storedParts(): Pick<ItemChecksums, 'freeze' | 'restore'>[] {
+    return [...this.all.flatMap(({ items, unlisted }) => [items, unlisted]), ...this.checks.map(({ sums }) => sums)];
+  }
+
+  /** Returns whether the user's code gives some rows the items that the restored indexes have for them. */
+  probe(): boolean {
+    const { map } = this.rows;
+    return map.scanStored({ from: 0, limit: PROBED_ROWS, time: ALWAYS }, keyOf).items.every((text) => {
+      const key = Buffer.from(text, 'latin1');
+      if (this.rows.hides(key)) return true;
+      const items = this.itemsOfStored(map.read(key, ALWAYS)!);
+      if ('message' in items) return false;
+      return this.checks.every(({ numbers, sums }) =>
+        sums.replace(text, textsOf(items, numbers), textsOf(items, numbers)),
+      );
+    });
   }
 
   close(): void {

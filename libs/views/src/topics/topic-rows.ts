@@ -26,7 +26,8 @@ export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
       return withinSchemas(declared, { key }, () => checkedValue(declared, { key, type: null }, stored));
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value')) throw error;
-      if (error.details['isStopped'] === true && stopped.add(text).size >= STOPPED_ROWS_MAX)
+      if (error.details['isStopped'] === true) read.hasStopped = stopped.add(text).size > 0;
+      if (stopped.size >= STOPPED_ROWS_MAX)
         read.failure = `its schema had to be stopped for ${STOPPED_ROWS_MAX} entries: deploy a correction`;
       // A check that has failed may have left its argument changed.
       return readJsonRow(key, text);
