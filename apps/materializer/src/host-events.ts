@@ -31,6 +31,11 @@ interface PartitionEvent {
   readonly partition: number;
 }
 
+interface CacheEvent {
+  readonly view: string;
+  readonly part: 'view' | 'indexes';
+}
+
 /** An event that a host of views reports, for metrics and logs. */
 export type HostEvent =
   /** `count` entries expired, were evicted, were appended to the topic of `expiredTo` or of a stream, or were copied from another host's archive. */
@@ -75,8 +80,16 @@ export type HostEvent =
     }
   /** A derived view, or a projection at a limit of memory, was stopped, and its memory freed. */
   | { readonly type: 'derived-halted' | 'memory-halted'; readonly view: string; readonly reason: string }
+  /** A derived view, or the indexes of one partition, were read from the cache if `whyBuilt` is null, and are built otherwise. */
+  | (CacheEvent & { readonly type: 'started'; readonly whyBuilt: string | null })
+  | (CacheEvent & { readonly type: 'cache-written'; readonly bytes: number })
+  | (CacheEvent & { readonly type: 'cache-unwritten'; readonly why: string })
   | Defect
   | DigestMismatch;
+
+/** Says how a derived view, or a view's indexes, have got their present state. */
+export const startText = (whyBuilt: string | null): string =>
+  whyBuilt === null ? 'resumed from the cache' : `built, because ${whyBuilt}`;
 
 export const codeChangeText = ({ view: id, partition }: ViewPart, { lateOption }: CodeChange): string =>
   lateOption !== null

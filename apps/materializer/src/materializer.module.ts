@@ -20,6 +20,7 @@ import { Intake } from './intake/intake.js';
 import { TopicBindings } from './intake/postgres/topic-bindings.js';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
+import { CacheFolder } from './snapshots/cache-folder.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
 import { ViewHandle, viewHandleToken } from './reads/view-handle.js';
 import { TopicCreation, assertAgreement } from './topic-creation.js';
@@ -65,7 +66,7 @@ interface HostedTopics {
 const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
-  { platform: { options, machine, stop }, openKafka, transport }: MaterializerModuleOptions,
+  { platform: { options, machine, stop }, openKafka, transport, viewFiles }: MaterializerModuleOptions,
   { declared, source, sink }: HostedTopics,
 ): ViewHost => {
   const { clock, scheduler, rng } = machine;
@@ -83,6 +84,13 @@ const makeViewHost = (
     scheduler,
     report: (message) => logger.warn(message),
   });
+  const folder = new CacheFolder({
+    fileSystem: machine.fs,
+    directory: join(options.dataDir, 'cache'),
+    store,
+    report: (message) => new Logger('Cache').warn(message),
+  });
+  if (!options.viewCache) for (const file of folder.names) folder.remove(file);
   const peers = new PeerHosts({ transport, clock, scheduler, rng, own, host: name });
   beats?.onAnswer(({ moveRateBytes }) => {
     peers.fetching.bytesPerSecond = moveRateBytes;
@@ -118,6 +126,7 @@ const makeViewHost = (
       intervalMs: options.snapshotIntervalMs,
       logBytes: options.snapshotLogBytes,
       digestIntervalMs: options.digestIntervalMs,
+      cache: options.viewCache ? { folder, release: viewFiles?.codeHash ?? '' } : undefined,
     },
     clock,
     scheduler,

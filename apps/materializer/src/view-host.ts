@@ -74,6 +74,7 @@ import { MovedKeys } from './projections/moved-keys.js';
 import { HeldVersions } from './projections/held-versions.js';
 import { SourceHosts, type SourceHostsOptions } from './derived/source-hosts.js';
 import { HostPlacement } from './partition/placement.js';
+import { ViewCache, type ViewCacheOptions } from './partition/view-cache.js';
 import { AnswerPace } from './reads/answer-pace.js';
 import { LogView } from './reads/log-view.js';
 import { Leftovers } from './snapshots/leftovers.js';
@@ -107,6 +108,8 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
     readonly peers?: PeerHosts;
     /** Time between two comparisons of digests with other hosts. Without it, digests are not checked. */
     readonly digestIntervalMs?: number;
+    /** Without it, every start builds the derived views and the indexes. */
+    readonly cache?: ViewCacheOptions | undefined;
   };
   /** Classes marked with `@View`, and derived views. The constructor throws `bad-option` for an invalid one. */
   readonly projections?: readonly ViewDeclaration[];
@@ -165,6 +168,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     memory.holders.add(new LogAccounts(views, events));
     const memoryMax = (this.memoryMax = new ViewMemoryMax(views, memory, options, options.memoryMax));
     this.viewBytesMax = options.memoryMax?.bytes;
+    const cache = snapshots?.cache ? new ViewCache(snapshots.cache, { clock, cluster, events, memory }) : null;
     this.rounds = snapshots
       ? new SnapshotRounds({
           ...snapshots,
@@ -177,6 +181,9 @@ export class ViewHost implements VersionHost, ViewCopies {
           },
           retentionOf: (topicId) => placement.topics.get(topicId)?.retention ?? null,
           events,
+          cache,
+          declared,
+          memory,
         })
       : null;
     const { rounds } = this;
@@ -219,14 +226,32 @@ export class ViewHost implements VersionHost, ViewCopies {
     };
     const maps = (this.reader = Object.assign(reader, { upkeep: this.upkeep, backups, memoryMax }, intakeCalls));
     const served = new Subject<HostedPartition>();
-    this.parts = { log, cluster, bookmarks, archive, clock, scheduler, share, events, served, memory, maps, declared };
+    this.parts = {
+      log,
+      cluster,
+      bookmarks,
+      archive,
+      clock,
+      scheduler,
+      share,
+      events,
+      served,
+      memory,
+      maps,
+      declared,
+      cache,
+    };
     const { parts } = this;
     this.outlets = options.outlets ? new Outlets({ ...parts, ...options.outlets, views, placement }) : null;
     if (this.outlets !== null) memory.holders.add(this.outlets);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
     this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
-    this.derived = new DerivedViews({ ...options, ...parts, hosts, upstream, digestIntervalMs }, views, this.leftovers);
-    this.changeProjections((options.projections ?? []).map((view) => viewDefinitionOf(view)));
+    this.derived = new DerivedViews(
+      { ...options, ...parts, hosts, upstream, digestIntervalMs, rounds },
+      views,
+      this.leftovers,
+    );
+    this.declare(new PlannedViews((options.projections ?? []).map((view) => viewDefinitionOf(view))));
     this.sources = new SourceFactory({ views, store, peers, held: this.held, streams: this.streams });
     this.conversions = new ConversionQueue({ scheduler, events, memory });
     const expiry = new Expiry(parts);
@@ -422,6 +447,11 @@ export class ViewHost implements VersionHost, ViewCopies {
 
   /** Replaces all projections and derived views with these. @throws TidelineError `bad-option`; nothing has changed then */
   changeProjections(definitions: readonly ViewDefinition[], planned = new PlannedViews(definitions)): void {
+    this.declare(planned);
+    this.derived.discardUndeclared();
+  }
+
+  private declare(planned: PlannedViews): void {
     this.projected.change([...planned.projections, ...planned.hidden]);
     this.derived.change(planned);
     planned.writers.graph.declared = this.parts.declared;
@@ -456,9 +486,14 @@ export class ViewHost implements VersionHost, ViewCopies {
     return [...splitObstaclesOf(this.hosted), ...this.derived.splitObstacles()];
   }
 
-  /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
+  /** Takes snapshots of the changed partitions before a stop, and then stores the derived views, as far as the time allows. */
   async finish(withinMs: number): Promise<void> {
+    const { cache, clock } = this.parts;
+    if (cache !== null) cache.untilMs = clock.monotonicMs() + withinMs;
     await this.rounds?.finish(withinMs);
+    cache?.folder.sweep();
+    await this.derived.finish();
+    await cache?.folder.settled();
   }
 
   close(): void {

@@ -2,7 +2,7 @@ import { Logger } from '@nestjs/common';
 import { LATE_COMPACTION_NOTICE, confidential, shownViewOf, viewNameOf, type Clock } from '#kernel';
 import { reportOutletMetrics, type GaugeName, type Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
-import type { DigestMismatch, HostEvent } from './host-events.js';
+import { startText, type DigestMismatch, type HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './partition/served-view.js';
 import type { ViewHost } from './view-host.js';
@@ -32,12 +32,30 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
   );
   const changed = new Set<string>();
   const handedOver = new Set<string>();
+  const cache = new Logger('Cache');
+  /** The last line about each view's file or indexes. All partitions, and all rounds, tend to give the same one. */
+  const lastLines = new Map<string, string>();
+  const isNew = (subject: string, line: string): boolean =>
+    lastLines.get(subject) !== line && !!lastLines.set(subject, line);
   return (event) => {
     const where =
       'partition' in event
         ? `view ${shownViewOf(event.view)}, partition ${event.partition}`
         : `view ${shownViewOf(event.view)}`;
+    const stored = 'part' in event && event.part === 'indexes' ? `the indexes of ${where}` : where;
     switch (event.type) {
+      case 'started': {
+        const line = `${stored}: ${startText(event.whyBuilt)}`;
+        if (event.part === 'view' || isNew(stored, line)) cache.log(line);
+        break;
+      }
+      case 'cache-written':
+        lastLines.delete(stored);
+        cache.debug(`stored ${stored} in the cache: ${event.bytes} bytes`);
+        break;
+      case 'cache-unwritten':
+        if (isNew(stored, event.why)) cache.warn(`${stored} could not be stored in the cache, because ${event.why}`);
+        break;
       case 'version-served':
         if (shownViewOf(event.view) === event.view)
           new Logger('Projections').log(`${where}: version ${event.version} is served`);

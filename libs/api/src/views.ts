@@ -36,6 +36,8 @@ export interface View {
   readonly archive?: boolean;
   /** The fields of each index that serves `find`. */
   readonly by?: readonly (readonly string[])[];
+  /** Says that the indexes were resumed from a node's cache at its start, or why they were built. */
+  readonly indexesStart?: string;
   readonly indexes?: readonly string[];
   readonly sorted?: readonly string[];
   readonly derived?: {
@@ -52,6 +54,8 @@ export interface View {
     readonly isWhole?: boolean;
     /** The partition that keeps the view from its next whole state, or empty. */
     readonly waitsFor?: string;
+    /** Says that the view was resumed from a node's cache, or why it was built. */
+    readonly start?: string;
   };
   /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
   readonly stream?: {

@@ -19,7 +19,7 @@ export { canElect, isOrphaned, lostPartitions, newestCopy, revivalTerm } from '.
 export { keptCopies, viewHostsOf } from './places.js';
 export { groupsOf, isBeingSplit, placeKey, type NodeRecord, type TopicEntry } from './records.js';
 export { regionsOf } from './regions.js';
-export { MEMORY_USED_MAX, ViewMemory, mostToFree } from './room.js';
+export { MEMORY_USED_MAX, ViewMemory, isDiskNearlyFull, mostToFree } from './room.js';
 export { successionRecords } from './succession.js';
 export { takeoverCheck } from './takeover.js';
 export type { TopicSpec } from './topics.js';

@@ -95,6 +95,7 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
     rejection: projection?.rejection || null,
     ...(projection?.eventsSince && { eventsSince: projection.eventsSince }),
     ...(stats?.by && { by: stats.by }),
+    ...(stats?.indexesStart && { indexesStart: stats.indexesStart }),
     indexes: projection?.indexes ?? [],
     ...(projection?.sorted && { sorted: projection.sorted }),
     ...(projection?.derived && { derived: projection.derived }),
@@ -116,11 +117,13 @@ const flowsOf = ({
   publishTo,
   isWhole,
   waitsFor,
+  start,
 }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
   sources: sources.map((source) => flowText(source.kind === 'table' ? source.view : source.topic, source)).join(', '),
   ...(publishTo && { publishTo: flowText(publishTo.topic, publishTo) }),
   ...(isWhole === false && { whole: 'no: its rows may show a part of a transaction' }),
   ...(waitsFor && { waitsFor }),
+  ...(start && { start }),
 });
 
 type Stream = NonNullable<NonNullable<ViewDescription['projection']>['stream']>;
@@ -352,6 +355,7 @@ export const registerViewCommands = (program: Command): void => {
           ...(stats?.by && { by: stats.by.map((fields) => `[${fields.join(', ')}]`).join(' ') }),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
+          ...(stats?.indexesStart && { indexesStart: stats.indexesStart }),
           ...(projection?.derived && flowsOf(projection.derived)),
           ...(projection?.stream && streamLinesOf(projection.stream)),
           ...(projection?.eventsSince && { eventsSince: new Date(projection.eventsSince).toISOString() }),

@@ -4,13 +4,18 @@ import type { ArchivedEntry, ArchivePage, ProjectionBuilding, ProjectionDescript
 
 /** Each host reports on its own partitions, and each partition is in one answer. The functions of this file merge the answers. */
 
+/** The reason why one host has built a view tells more than that another one has resumed it. */
+const worseStartOf = (one?: string, other?: string): string | undefined =>
+  one?.startsWith('built') === true ? one : (other ?? one);
+
 export const mergeStats = (answers: readonly (readonly ViewStats[])[]): ViewStats[] => {
   const merged = new Map<string, ViewStats>();
   for (const stats of answers.flat()) {
     const before = merged.get(stats.view);
     const partitions = [...(before?.partitions ?? []), ...stats.partitions].sort((a, b) => a.partition - b.partition);
     const { memory: _ofOneHost, ...rest } = stats;
-    merged.set(stats.view, { ...rest, ...totalsOf(partitions) });
+    const indexesStart = worseStartOf(before?.indexesStart, stats.indexesStart);
+    merged.set(stats.view, { ...rest, ...(indexesStart && { indexesStart }), ...totalsOf(partitions) });
   }
   return [...merged.values()];
 };
@@ -62,7 +67,8 @@ const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription)
   const deadLetters = Math.max(one.deadLetters, other.deadLetters);
   const isWhole = one.derived!.isWhole && other.derived!.isWhole;
   const waitsFor = one.derived!.waitsFor || other.derived!.waitsFor;
-  return { derived: { ...one.derived!, sources, publishTo, isWhole, waitsFor }, deadLetters };
+  const start = worseStartOf(one.derived!.start, other.derived!.start);
+  return { derived: { ...one.derived!, sources, publishTo, isWhole, waitsFor, ...(start && { start }) }, deadLetters };
 };
 
 const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): ProjectionBuilding => {

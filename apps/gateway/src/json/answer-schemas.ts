@@ -24,6 +24,10 @@ export const ref = (name: string) => Type.Ref(`#/components/schemas/${name}`);
 export const pageOf = (content: TProperties) => object({ ...content, cursor: orNull(string) });
 
 const by = Type.Optional({ ...array(array(string)), description: 'The fields of each index that serves find' });
+const indexesStart = Type.Optional({
+  ...string,
+  description: "Says that the indexes were resumed from a node's cache at its start, or why they were built",
+});
 const memory = Type.Optional({
   ...object(integers('entries', 'indexes', 'workingState')),
   description: 'The parts of `bytes`; absent while a host of the view runs a release before 0.5.0',
@@ -201,6 +205,7 @@ export const components = {
     restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
     settings: orNull(object(viewSettings)),
     by,
+    indexesStart,
     memory,
     partitions: array(
       object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string, memory }),
@@ -214,6 +219,7 @@ export const components = {
       state: Type.Enum(['live', 'building', 'halted', 'rejected']),
       indexes: array(string),
       by,
+      indexesStart,
       sorted: Type.Optional(array(string)),
       archive: boolean,
       missedOutcomes: {
@@ -236,6 +242,10 @@ export const components = {
           isPartitioned: boolean,
           isWhole: { ...boolean, description: 'False if the rows may show a part of a transaction' },
           waitsFor: { ...string, description: 'The partition that keeps the view from its next whole state, or empty' },
+          start: Type.Optional({
+            ...string,
+            description: "Says that the view was resumed from a node's cache, or why it was built",
+          }),
           sources: array(
             object({
               kind: Type.Enum(['table', 'events']),

@@ -1,6 +1,7 @@
 import { asOffset } from '#kernel';
 import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
 import type { DerivedDigest, NodeProblem } from '#wire';
+import { startText } from '../host-events.js';
 import { Tally } from '../memory/accounts.js';
 import type { DerivedVersions } from './derived-versions.js';
 import type { RunningView } from './running-view.js';
@@ -78,6 +79,7 @@ export const derivedDescriptionOf = (
       isPartitioned: plan.isPartitioned,
       isWhole: versions.knowsTies && view?.isWhole !== false,
       waitsFor: view?.waitsFor ?? '',
+      ...(view && { start: startText((newest ?? view).stored.whyBuilt) }),
       sources: plan.sources.map((source) => {
         const feeds = view?.feeds.filter(({ input }) => input.source.planned === source) ?? [];
         const broken = feeds.find(({ problem }) => problem !== null);

@@ -37,6 +37,7 @@ import { rejectionProblem } from '../projections/projected-view.js';
 import { derivedDescriptionOf, lateEventsOf, partitionsOf } from './derived-reports.js';
 
 export const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
+const REPLACES_LIVE = 'its code, its sources or their partitions have changed while it ran';
 const STALE: ReadPoint = { offset: NO_OFFSET, time: null };
 
 /**
@@ -100,7 +101,10 @@ export class DerivedVersions implements ServedView {
     this.rejection = rejection || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
     const wanted = this.rejection === '' ? this.layOut(plan, topics) : null;
     if (wanted !== null) [this.partitions, this.topicId] = [wanted.layout.partitions, wanted.topics[0].id];
-    if (wanted === null || wanted.layout.owned.length === 0) return this.close();
+    if (wanted === null || wanted.layout.owned.length === 0) {
+      for (const view of this.running) if (view.isLive) view.stored.discard();
+      return this.close();
+    }
     const id = placementIdOf(wanted);
     if (id === (this.newest?.id ?? this.halt?.id)) return;
     // An older view may serve on only if its keys are in the same partitions, and its topics are still as it reads them.
@@ -114,14 +118,14 @@ export class DerivedVersions implements ServedView {
     this.older = before.find(canServe) ?? null;
     this.halt = null;
     const standIn = this.older === null && before.length > 0 ? standInOf(before[0], wanted) : null;
-    this.newest = this.newViewOf(wanted, standIn);
+    this.newest = this.newViewOf(wanted, standIn, before.some(({ isLive }) => isLive) ? REPLACES_LIVE : null);
     for (const each of before) if (each !== this.older) each.close(REPLACED);
     if (hasOlder) void this.openOlder(this.layOut(olderPlan, topics), this.newest);
   }
 
   /** Begins a newest version. It shows no part of a transaction while an older one has whole rows. */
-  private newViewOf(placement: Placement, standIn: ShownRows | null = null): RunningView {
-    const view = new RunningView(placement, this.host, standIn);
+  private newViewOf(placement: Placement, standIn: ShownRows | null, whyBuilt: string | null): RunningView {
+    const view = new RunningView(placement, this.host, standIn, whyBuilt);
     view.isCovered = () => {
       const { older } = this;
       if (view !== this.newest) return false;
@@ -192,16 +196,17 @@ export class DerivedVersions implements ServedView {
    * Replaces a version that is outdated. Only a scattered source gets the memory that comparing a key's entries takes, and only impure
    * functions get the memory for their results.
    */
-  renew(view: RunningView): void {
+  renew(view: RunningView, why: string): void {
     const { plan, topics, target } = view.placement;
     for (const [i, { isLayoutOutdated }] of view.dataflow.sources.entries())
       if (isLayoutOutdated) this.scatteredTopics.add(topics[i].id);
-    if (view.hasDrifted) this.impurePlans.add(plan.id);
+    if (view.hasDrifted && !view.dataflow.deadRows.isRestored) this.impurePlans.add(plan.id);
     const placement = { ...this.layOut(plan, topics), target };
     const standIn = standInOf(view, placement);
     this.wasResumed ||= view.isLive;
-    if (view === this.newest) this.newest = this.newViewOf(placement, standIn);
-    else if (placementIdOf(placement) !== this.newest?.id) this.older = new RunningView(placement, this.host, standIn);
+    if (view === this.newest) this.newest = this.newViewOf(placement, standIn, why);
+    else if (placementIdOf(placement) !== this.newest?.id)
+      this.older = new RunningView(placement, this.host, standIn, why);
     else [this.older, this.newest.standIn] = [null, this.newest.isLive ? null : standIn];
     view.close(REPLACED);
   }
@@ -210,6 +215,7 @@ export class DerivedVersions implements ServedView {
   promote(): void {
     const { older } = this;
     this.older = null;
+    older?.stored.discard();
     older?.close(REPLACED);
   }
 
@@ -218,7 +224,7 @@ export class DerivedVersions implements ServedView {
     const { newest, older } = this;
     if (newest === null || older !== null) return;
     this.older = isWrong ? null : newest;
-    this.newest = this.newViewOf(newest.placement);
+    this.newest = this.newViewOf(newest.placement, null, 'other hosts have other rows');
     if (isWrong) newest.close(REPLACED);
   }
 
@@ -227,13 +233,14 @@ export class DerivedVersions implements ServedView {
     if (view === this.older) return this.promote();
     this.newest = null;
     this.halt = { id: view.id, placement: view.placement, reason };
+    view.stored.discard();
     view.close(haltOf(this.name, reason));
   }
 
   /** Builds a halted view again. */
   resume(): void {
     if (this.halt === null) return;
-    this.newest = this.newViewOf(this.halt.placement);
+    this.newest = this.newViewOf(this.halt.placement, null, 'it had halted');
     this.halt = null;
     this.wasResumed = true;
   }

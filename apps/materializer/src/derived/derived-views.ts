@@ -5,6 +5,8 @@ import type { DerivedDigest, FeedRequest, DrainRequest, NodeProblem, SplitObstac
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { Account } from '../memory/accounts.js';
 import { shareScanNote } from '../maintenance/key-sorting.js';
+import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
+import { fileOfView } from '../snapshots/cache-folder.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { after } from '../partition/scheduled.js';
@@ -14,6 +16,7 @@ import { derivedDigestsOf, sumOf, waitProblemsOf } from './derived-reports.js';
 import { DerivedVersions, NOT_UPGRADED } from './derived-versions.js';
 import { feedPartition, isOverflowing, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
 import type { RunningView, RunningViewHost } from './running-view.js';
+import { storeAfterBuild, storeAtStop, storeDue } from './view-storing.js';
 import { HERE } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
 import type { Leftovers } from '../snapshots/leftovers.js';
@@ -23,6 +26,7 @@ const MAINTENANCE_MS = 1_000;
 export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'> {
   /** Without it, digests are not compared. */
   readonly digestIntervalMs?: number | undefined;
+  readonly rounds: SnapshotRounds | null;
 }
 
 /** The derived views of a host, and the feeds that it serves to those of any host. */
@@ -49,6 +53,7 @@ export class DerivedViews {
     this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
     this.heldBytesMax = Math.min(this.feedMemory.bytesMax, options.memory.bytesAt('heldRows'));
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
+    this.subscription.add(options.rounds?.ended.subscribe(() => storeDue(this.running, 'round')));
   }
 
   /** Replaces all registered views. A served version continues until its successor is live. */
@@ -67,6 +72,21 @@ export class DerivedViews {
     }
     if (derived.size > 0) this.timers ??= this.startTimers();
     this.follow(this.topics);
+  }
+
+  /** Removes the cache files of the views that are no longer declared. */
+  discardUndeclared(): void {
+    const { folder } = this.parts.cache ?? {};
+    const declared = [...this.byName.values()].flatMap(({ plans }) =>
+      plans.map(({ definition }) => fileOfView(definition.id)),
+    );
+    for (const name of folder?.names ?? [])
+      if (name.endsWith('.view') && !declared.includes(name)) folder!.remove(name);
+  }
+
+  /** Writes the views that have changed to the cache, before a stop. */
+  finish(): Promise<void> {
+    return storeAtStop(this.running, this.parts);
   }
 
   private startTimers(): Subscription {
@@ -178,13 +198,14 @@ export class DerivedViews {
     const { name, version } = view.placement.plan.definition;
     const versions = this.byName.get(name);
     if (view.failure !== null) return this.drop(view, view.failure.message);
-    if ((view.isOutdated || this.holdsTooMuch(view)) && versions?.running.includes(view) === true)
-      return versions.renew(view);
+    const why = view.whyOutdated ?? (this.holdsTooMuch(view) ? 'a transaction was too large to be held back' : null);
+    if (why !== null && versions?.running.includes(view) === true) return versions.renew(view, why);
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
       versions.noteServed(view);
       this.publish(view);
+      if (view.stored.whyBuilt !== null) storeAfterBuild(view, this.options.rounds);
       void this.leftovers.discardPartials(name);
       this.parts.events.next({ type: 'version-served', view: name, version });
     }

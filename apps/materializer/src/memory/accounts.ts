@@ -25,6 +25,8 @@ export interface Account {
   /** Empty if all views share the data. */
   readonly view: string;
   count(tally: Tally): void;
+  /** Present if the data only saves time, as the copies for a cache file do. It frees the data before any view halts. */
+  abandon?(): void;
 }
 
 /** The account of a view that can give up its memory, and be built again later. */

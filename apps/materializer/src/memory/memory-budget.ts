@@ -111,12 +111,20 @@ export class MemoryBudget {
     this.watchedAtMs = nowMs;
     this.heap?.watch();
     if (this.judged === this.recent) return;
+    if (this.recent.bytes > this.bytesAt('derivedViews')) this.abandonCopies();
     this.judged = this.recent;
     const excess = countedExcess(this.views, this.judged.bytes, this.options);
     if (excess !== null) this.halt(excess);
   }
 
+  private abandonCopies(): void {
+    const copies = this.accounts.filter((account) => account.abandon !== undefined);
+    for (const account of copies) account.abandon!();
+    if (copies.length > 0) this.sum = null;
+  }
+
   private relieveHeap(hasGrown: boolean): void {
+    this.abandonCopies();
     const { views, options } = this;
     const heap = this.heap!;
     this.reportHeap();

@@ -15,7 +15,7 @@ export interface MemoryLimits {
 const THRESHOLDS = {
   /** All accounts: the status warns, and the node gets no new replicas. The metadata's leader decides that, by the node's beats. */
   warning: [MEMORY_USED_MAX, 'memory'],
-  /** All accounts: the largest derived view halts. */
+  /** All accounts: a cache file that is being written is given up, and if that is not enough, the largest derived view halts. */
   derivedViews: [1, 'memory'],
   /** All accounts: views of external topics stop applying. */
   externalTopics: [1, 'memory'],

@@ -1,9 +1,12 @@
 import { merge } from 'rxjs';
 import { repeatWithin } from '#kernel';
-import { indexesOfTopic, rowReaderOf } from '#views';
+import { indexesOfTopic, rowReaderOf, type DeclaredTopic, type IndexedTable } from '#views';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
 type BuildingHost = Pick<PartitionHost, 'share' | 'memory' | 'declared'>;
+
+export const declareIndexes = (content: IndexedTable, declared: DeclaredTopic | undefined): void =>
+  content.declare(indexesOfTopic(declared), rowReaderOf(declared));
 
 /**
  * Builds the indexes of `by` while the partition applies its log and answers other reads. A topic has those of its declaration, which
@@ -27,8 +30,7 @@ export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): 
   subscriptions.add(merge(partition.applied, partition.indexesResumed).subscribe(build));
   if (partition.projection !== null || host.declared === undefined) return build();
   const declarations = host.declared.changes.subscribe((topics) => {
-    const declared = topics.get(partition.target.topic);
-    content.declare(indexesOfTopic(declared), rowReaderOf(declared));
+    declareIndexes(content, topics.get(partition.target.topic));
     build();
   });
   subscriptions.add(declarations);

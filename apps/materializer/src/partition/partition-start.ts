@@ -11,6 +11,7 @@ import {
 } from '#kernel';
 import { ViewState, type MapViewOptions } from '#maps';
 import {
+  IndexedTable,
   isLasting,
   isRejection,
   projectionOf,
@@ -23,12 +24,13 @@ import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { codeChangeText } from '../host-events.js';
 import type { Tally } from '../memory/accounts.js';
-import { buildIndexesOf } from './index-building.js';
+import { buildIndexesOf, declareIndexes } from './index-building.js';
 import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostedView } from './hosted-view.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
+import { restoreIndexes } from './stored-indexes.js';
 
 /** Delay after a start has failed for lack of a source. A host with a snapshot may appear meanwhile. */
 const RETRY_MS = 2_000;
@@ -134,7 +136,7 @@ export class PartitionStart {
   }
 
   private async open(wanted: Wanted): Promise<void> {
-    const { sources, store, hosted } = this.options;
+    const { sources, store, hosted, host } = this.options;
     const build = this.begin();
     try {
       const { inheritance, version } = sources;
@@ -147,7 +149,8 @@ export class PartitionStart {
         !needsRecord
       )
         return this.feed(build, sources.empty(), null);
-      await this.prepare(build, await sources.best(wanted, build));
+      const usesOf = host.cache?.usesOf.bind(host.cache, this.source);
+      await this.prepare(build, await sources.best({ ...wanted, usesOf }, build));
     } catch (error) {
       if (build.cancelled) return;
       const problem = toTidelineError(error);
@@ -229,7 +232,7 @@ export class PartitionStart {
     this.scheduler.defer(() => this.closed || this.settled.next());
   }
 
-  /** Starts the archive copy and builds the indexes, before the view applies records. */
+  /** Starts the archive copy, reads the stored indexes, and builds those of a projection's functions, before the view applies records. */
   private async prepare(build: Build, start: Start): Promise<void> {
     const { host, store, copy, source, hosted } = this.options;
     const { view, archiveIncomplete } = start;
@@ -241,6 +244,12 @@ export class PartitionStart {
     }
     build.start = start;
     const projection = hosted.definition && projectionOf(hosted.definition, view, source.partition);
+    const content = projection?.table ?? new IndexedTable(view);
+    if (projection === null) declareIndexes(content, host.declared?.byName.get(hosted.topic));
+    const goesOn = (): boolean => ++build.steps > 0 && !build.cancelled;
+    const indexed = { source, content, definition: hosted.definition };
+    if (content.allIndexes.length > 0)
+      await restoreIndexes(indexed, { isOwnSnapshot: start.isFetched === false, goesOn }, host);
     const steps = projection?.buildIndexes();
     const step = (): boolean => !build.cancelled && steps?.next().done === false;
     for (let isLeft = step(); isLeft; build.steps++) {
@@ -248,20 +257,26 @@ export class PartitionStart {
       // A halt cancels the build.
       host.memory.check();
     }
-    if (!build.cancelled) this.feed(build, start, projection);
+    if (!build.cancelled) this.feed(build, start, projection, content);
   }
 
-  private feed(build: Build, { view, name, isShare, isFetched, isNew }: Start, prepared: Projection | null): void {
+  private feed(
+    build: Build,
+    { view, name, isShare, isFetched, isNew }: Start,
+    prepared: Projection | null,
+    content?: IndexedTable,
+  ): void {
     const { host, hosted, source, copy } = this.options;
     const projection = prepared ?? (hosted.definition && projectionOf(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
-    const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.external);
+    const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.external, content);
     this.problem = null;
     if (isShare || isFetched || isNew) partition.snapshotOffset = asOffset(0);
     if (isNew) partition.startOffset = asOffset(0);
     build.feeding(name, partition);
     buildIndexesOf(partition, host);
     partition.applied.subscribe(() => this.applied(partition));
+    host.cache?.follow(partition);
     this.opened.next(partition);
     partition.open();
     if (build.cancelled) return;

@@ -38,6 +38,8 @@ export interface Wanted {
   readonly notAfter?: Offset;
   /** Exclusive upper bound, because the view is to stop before that offset. */
   readonly below?: Offset;
+  /** Returns how many cache files a start from this host's snapshot at `offset` can use. Such a start is preferred to a newer one. */
+  readonly usesOf?: ((offset: Offset, newestOffset: number) => number) | undefined;
   /** True takes only a snapshot that has what a compacted topic needs. */
   readonly isConverted?: true;
 }
@@ -235,7 +237,9 @@ export class StartSources {
     const fitting = (among ?? (await this.candidates())).filter(
       ({ offset }) => (only === undefined || offset === only) && offset > after && offset <= notAfter && offset < below,
     );
-    if (wanted.notAfter !== undefined) fitting.sort((a, b) => a.offset - b.offset);
+    const newestOffset = Math.max(...fitting.map(({ offset }) => offset));
+    const usesOf = ({ own, offset }: Candidate): number => (own && wanted.usesOf?.(offset, newestOffset)) ?? 0;
+    fitting.sort((a, b) => (wanted.notAfter === undefined ? usesOf(b) - usesOf(a) : a.offset - b.offset));
     for (const candidate of fitting) {
       if (!(await this.logHas(candidate.offset + 1))) continue;
       const view = await this.options.loads.take(() => this.read(candidate, request));

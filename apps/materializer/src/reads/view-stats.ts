@@ -3,6 +3,7 @@ import { NO_OFFSET, SLOTS, type Clock, type Offset } from '#kernel';
 import { totalsOf, type ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import { tallyOf } from '../memory/accounts.js';
+import { startText } from '../host-events.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
@@ -53,11 +54,13 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
       }),
     };
   });
+  const starts = partitions.map((hosted) => hosted?.content.whyIndexesBuilt).filter((why) => why !== undefined);
   const by = partitions.find(isOpen)?.content.fields?.rule.by;
   return {
     view: name,
     topic,
     ...(by && { by }),
+    ...(starts.length > 0 && { indexesStart: startText(starts.find((why) => why !== null) ?? null) }),
     kind: definition === null ? 'map' : 'projection',
     slots: SLOTS,
     ...totalsOf(stats),

@@ -95,6 +95,12 @@ export class SnapshotStore {
     return this.known.get(this.folder(source))?.map(({ offset }) => offset) ?? [];
   }
 
+  /** Like `offsets`, but returns null while the catalog has not been read for a partition that has a folder. */
+  knownOffsets(source: SnapshotSource): readonly Offset[] | null {
+    const folder = this.folder(source);
+    return this.known.has(folder) || !this.options.fileSystem.existsSync(folder) ? this.offsets(source) : null;
+  }
+
   /** Returns the newest of those snapshots, or null if there is none. */
   newest(source: SnapshotSource): KnownSnapshot | null {
     return this.known.get(this.folder(source))?.[0] ?? null;
@@ -461,7 +467,7 @@ const nameOf = ({ view, partition }: SnapshotSource): string => `view ${view}, p
 
 const fileName = (offset: number): string => `${String(offset).padStart(20, '0')}.snap`;
 
-const diskCall = (start: (callback: DiskCallback) => void): Promise<void> =>
+export const diskCall = (start: (callback: DiskCallback) => void): Promise<void> =>
   new Promise((resolve, reject) => {
     start((error) => (error === null ? resolve() : reject(error)));
   });
@@ -471,13 +477,13 @@ const readPiece = (file: DiskFile, position: number, length: number): Promise<Bu
     file.read(length, position, (error, bytes) => (error === null ? resolve(bytes) : reject(error)));
   });
 
-const readExactly = async (file: LargeFileReader, position: number, length: number): Promise<Buffer> => {
+export const readExactly = async (file: LargeFileReader, position: number, length: number): Promise<Buffer> => {
   let bytes = Buffer.alloc(0);
   const copy = (lent: Buffer): void => {
     bytes = Buffer.from(lent);
   };
   await diskCall((callback) => file.read(position, length, copy, callback));
   if (bytes.length !== length)
-    throw new TidelineError('storage-damaged', `the snapshot ends before byte ${position + length}`);
+    throw new TidelineError('storage-damaged', `the file ends before byte ${position + length}`);
   return bytes;
 };

@@ -429,6 +429,12 @@ export const OPTION_TABLE = {
     'snapshot a view partition before the interval ends once it has applied this much log, or twice its size at the last snapshot if that is more',
   ),
   'snapshots-kept': view(VIEW, kind.integer({ min: 1, max: 100 }), 2, 'number of snapshots to keep per view partition'),
+  'view-cache': view(
+    VIEW,
+    kind.flag,
+    true,
+    'keep derived views and indexes in DATA_DIR/cache, so that a start reads them instead of building them; false deletes those files',
+  ),
   'digest-interval-ms': view(
     VIEW,
     kind.durationMs({ min: 100, max: DAY_MS }),

@@ -118,7 +118,11 @@ const wholeness = message({
 /** A derived view is described as a projection of its first source's topic, with these fields. */
 const derived = joined(
   message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) }),
-  since(LEVEL_OF.wholeCuts, wholeness, { isWhole: false, waitsFor: '' }),
+  joined(
+    since(LEVEL_OF.wholeCuts, wholeness, { isWhole: false, waitsFor: '' }),
+    // `start` says that the view was resumed from the host's cache, or why it was built.
+    optionalField<'start', string>(LEVEL_OF.viewCache, 'start', text),
+  ),
 );
 
 /** A stream is described as a projection of its source, with these fields. */

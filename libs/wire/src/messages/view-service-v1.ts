@@ -87,7 +87,11 @@ const viewStats = joined(
     partitions: list(viewPartitionStats),
   }),
   // `by` has the fields of each index, if there are any.
-  joined(memory, optionalField<'by', readonly (readonly string[])[]>(LEVEL_OF.queries, 'by', list(list(text)))),
+  joined(
+    joined(memory, optionalField<'by', readonly (readonly string[])[]>(LEVEL_OF.queries, 'by', list(list(text)))),
+    // `indexesStart` says that the indexes were resumed from the host's cache, or why they were built.
+    optionalField<'indexesStart', string>(LEVEL_OF.viewCache, 'indexesStart', text),
+  ),
 );
 export type ViewStatsMessage = Decoded<typeof viewStats>;
 

@@ -1,0 +1,243 @@
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { isDiskNearlyFull } from '#cluster';
+import { TidelineError, toTidelineError, type Offset } from '#kernel';
+import { CACHE_BLOCK_BYTES, FrameReader, blocksOfFrames, type Loading } from '#maps';
+import { LargeFileReader, LargeFileWriter, namesIfFolder, type FileSystem } from '#storage';
+import type { SnapshotPace } from './snapshot-pace.js';
+import { diskCall, readExactly, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
+
+const OWN_FILE = /\.(view|indexes)(\.tmp)?$/;
+const HEAD_READ_BYTES = 4096;
+
+/** The position in a source partition whose entries a stored state reflects. */
+export interface SourcePosition extends SnapshotSource {
+  readonly offset: Offset;
+  readonly logTime: number;
+  readonly digest: string;
+  /** The state lacks the entries that have expired by this log time. */
+  readonly time: number;
+}
+
+/** The first frame of a file, as JSON. */
+export interface CacheHead {
+  /** A hash of each thing that decides the state beside its sources' entries, under a phrase that completes "… has changed". */
+  readonly key: Readonly<Record<string, string>>;
+  readonly positions: readonly SourcePosition[];
+  /** The entries of those partitions, and the memory of the state. */
+  readonly rows: number;
+  readonly bytes: number;
+  /** A hash of all of the application's code. */
+  readonly release: string;
+}
+
+/** The caller of a read or a write. */
+export interface CacheRequest {
+  /** Called between two blocks. It returns false to give up. */
+  goesOn(): boolean;
+  readonly pace?: SnapshotPace | undefined;
+}
+
+export interface CacheFolderOptions {
+  readonly fileSystem: FileSystem;
+  /** It is made when the first file is written. */
+  readonly directory: string;
+  readonly store: Pick<SnapshotStore, 'knownOffsets'>;
+  readonly report: (message: string) => void;
+}
+
+/** A view's name may be long, or differ from another only by its case. The hash keeps their files apart on every disk. */
+const stemOf = (shown: string, id: string): string =>
+  `${shown.replaceAll(/[^\w@-]/g, '_').slice(0, 64)}.${createHash('sha256').update(id).digest('hex').slice(0, 12)}`;
+
+export const fileOfView = (id: string): string => `${stemOf(id, id)}.view`;
+
+export const fileOfIndexes = ({ topicId, view, partition }: SnapshotSource, offset: number): string =>
+  `${stemOf(`${view}-${partition}`, `${topicId}/${view}`)}.${offset}.indexes`;
+
+/**
+ * The files in `DATA_DIR/cache`, in the format of cache-frames.ts in libs/maps. They are not synced, backed up or sent to other hosts,
+ * and anything may happen to them, since a file that does not read back is only a reason to build.
+ *
+ * A file exists only while this host has the snapshots that lead to it: that of its offset for indexes, and one at or before its offset in
+ * each source for a view. It is useless without them. And since retention replaces the snapshots that have an erased value, this rule also
+ * removes every file that has the value.
+ */
+export class CacheFolder {
+  private readonly heads = new Map<string, CacheHead>();
+  /** Why a file that the start has found is gone. */
+  private readonly losses = new Map<string, string>();
+  /** The files that are to be deleted. A failed deletion is tried again at the next sweep. */
+  private readonly unwanted = new Set<string>();
+  private deleting: Promise<void> = Promise.resolve();
+
+  constructor(private readonly options: CacheFolderOptions) {
+    try {
+      for (const name of namesIfFolder(options.fileSystem, options.directory) ?? [])
+        if (OWN_FILE.test(name)) this.readHead(name);
+    } catch (error) {
+      options.report(`the cache cannot be listed: ${toTidelineError(error).message}`);
+    }
+    this.sweep();
+  }
+
+  get names(): string[] {
+    return [...this.heads.keys()];
+  }
+
+  headOf(name: string): CacheHead | null {
+    return this.heads.get(name) ?? null;
+  }
+
+  /** Returns the end of "it is built, because …" for a file that is not there. */
+  whyMissing(name: string): string {
+    return this.losses.get(name) ?? 'the cache has no file for it';
+  }
+
+  private readHead(name: string): void {
+    if (name.endsWith('.tmp')) return void this.unwanted.add(name);
+    try {
+      const file = this.options.fileSystem.openSync(this.pathOf(name), { readOnly: true });
+      try {
+        const reader = new FrameReader();
+        for (let at = 0; !this.heads.has(name); at += HEAD_READ_BYTES) {
+          const bytes = file.readSync(HEAD_READ_BYTES, at);
+          if (bytes.length === 0) throw endsEarly();
+          const [frame] = reader.framesIn(bytes);
+          if (frame !== undefined) this.heads.set(name, JSON.parse(frame.toString()) as CacheHead);
+        }
+      } finally {
+        file.closeSync();
+      }
+    } catch (error) {
+      this.losses.set(name, unreadable(error));
+      this.unwanted.add(name);
+    }
+  }
+
+  /** Gives the frames after the head to `loading`. Returns null, or the end of "it is built, because …". Never rejects. */
+  async read(name: string, loading: Loading, request: CacheRequest): Promise<string | null> {
+    let file: LargeFileReader | null = null;
+    try {
+      file = LargeFileReader.openSync(this.options.fileSystem, this.pathOf(name));
+      const reader = new FrameReader();
+      let step: IteratorResult<void> | null = null;
+      for (let at = 0; !reader.isEnded; at += CACHE_BLOCK_BYTES) {
+        if (at >= file.bytes) throw endsEarly();
+        const block = await readExactly(file, at, Math.min(CACHE_BLOCK_BYTES, file.bytes - at));
+        if (!request.goesOn()) return 'its file was not read to the end';
+        for (const frame of reader.framesIn(block)) {
+          // Somebody may have put another file in its place since the start.
+          if (step === null ? frame.toString() !== JSON.stringify(this.heads.get(name)) : step.done)
+            throw new TidelineError('storage-damaged', 'it has other contents than expected');
+          step = loading.next(frame);
+        }
+      }
+      if (step?.done !== true) throw endsEarly();
+      return null;
+    } catch (error) {
+      this.remove(name);
+      return unreadable(error);
+    } finally {
+      file?.closeSync();
+    }
+  }
+
+  /** Writes a file in the place of an earlier one. Returns its size, or null if it was given up. Rejects if the disk or `frames` fails. */
+  async write(name: string, head: CacheHead, frames: Iterable<Buffer>, request: CacheRequest): Promise<number | null> {
+    const { fileSystem, directory } = this.options;
+    const temporary = `${name}.tmp`;
+    const goesOn = (): boolean => request.goesOn() && this.hasSnapshotsFor(name, head);
+    await this.deleting;
+    if (!fileSystem.existsSync(directory)) fileSystem.mkdirSync(directory);
+    if (this.isDiskShort(head.bytes)) throw new TidelineError('not-ready', 'the disk is nearly full');
+    try {
+      const file = LargeFileWriter.createSync(fileSystem, this.pathOf(temporary));
+      try {
+        if (!goesOn()) return null;
+        for (const block of blocksOfFrames([Buffer.from(JSON.stringify(head))], frames)) {
+          await diskCall((callback) => file.append(block, callback));
+          await request.pace?.rest();
+          if (!goesOn()) return null;
+        }
+      } finally {
+        file.closeSync();
+      }
+      // A rename over a large file would free its blocks in this turn of the event loop.
+      this.remove(name);
+      await this.deleting;
+      if (!goesOn()) return null;
+      fileSystem.renameSync(this.pathOf(temporary), this.pathOf(name));
+      this.heads.set(name, head);
+      this.unwanted.delete(name);
+      return file.bytes;
+    } finally {
+      if (fileSystem.existsSync(this.pathOf(temporary))) this.delete(temporary);
+    }
+  }
+
+  /** The log needs the room more than the cache does. */
+  private isDiskShort(bytes: number): boolean {
+    const { free, size } = this.options.fileSystem.roomSync(this.options.directory);
+    return isDiskNearlyFull({ free: free - bytes, size });
+  }
+
+  /** A partition whose snapshots have not been listed yet counts as having them. */
+  hasSnapshotsFor(name: string, { positions }: Pick<CacheHead, 'positions'>): boolean {
+    const isExact = name.endsWith('.indexes');
+    return positions.every((position) => {
+      const offsets = position.offset === 0 ? null : this.options.store.knownOffsets(position);
+      return offsets?.some((offset) => (isExact ? offset === position.offset : offset <= position.offset)) ?? true;
+    });
+  }
+
+  /** Removes the files that have lost their snapshots, and all files if the disk is nearly full. Never throws. */
+  sweep(): void {
+    for (const name of this.unwanted) this.delete(name);
+    try {
+      const isShort = this.heads.size > 0 && this.isDiskShort(0);
+      for (const [name, head] of this.heads)
+        if (isShort) this.remove(name, 'the disk is nearly full, so the cache was emptied');
+        else if (!this.hasSnapshotsFor(name, head)) this.remove(name, 'the snapshots that lead to its file are gone');
+    } catch (error) {
+      // Somebody has deleted the folder, which is allowed at any time.
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.heads.clear();
+      else this.options.report(`the cache cannot be checked: ${toTidelineError(error).message}`);
+    }
+  }
+
+  remove(name: string, why?: string): void {
+    if (!this.heads.delete(name)) return;
+    if (why !== undefined && name.endsWith('.view')) this.losses.set(name, why);
+    this.delete(name);
+  }
+
+  private delete(name: string): void {
+    const { fileSystem, report } = this.options;
+    const isRetry = this.unwanted.has(name);
+    this.unwanted.add(name);
+    this.deleting = this.deleting.then(async () => {
+      if (!this.unwanted.has(name)) return;
+      try {
+        await diskCall((callback) => fileSystem.unlink(this.pathOf(name), callback));
+        this.unwanted.delete(name);
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.unwanted.delete(name);
+        else if (!isRetry) report(`${this.pathOf(name)} cannot be deleted: ${toTidelineError(error).message}`);
+      }
+    });
+  }
+
+  /** Resolves when the files that were removed so far are gone. */
+  settled(): Promise<void> {
+    return this.deleting;
+  }
+
+  private pathOf(name: string): string {
+    return join(this.options.directory, name);
+  }
+}
+
+const endsEarly = (): TidelineError => new TidelineError('storage-damaged', 'it ends too early');
+
+const unreadable = (error: unknown): string => `its file cannot be read: ${toTidelineError(error).message}`;
