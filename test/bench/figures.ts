@@ -32,7 +32,7 @@ export const FIGURES: readonly Figure[] = [
   ['kafka-latency', '48 partitions', { ...RELEASED, ...SCATTERED }],
   ['streams', 'sessions', { vs: 'kafka' }],
   ['streams', 'sessions', RELEASED],
-  ['growth', 'four views 1 M', { ...RELEASED, ...ONCE }],
+  ['growth', 'restarts', { ...RELEASED, ...ONCE }],
 
   ['put-rest', null, compiledPeer('etcd')],
   ['get-rest', null, compiledPeer('etcd')],
@@ -86,7 +86,7 @@ export const FIGURES: readonly Figure[] = [
 
   // Each of these takes minutes.
   ['kafka-follow', 'sessions', { vs: 'kafka' }],
-  ['growth', 'four views 10 M', ONCE],
+  ['growth', 'restarts and load', ONCE],
   ['postgres', 'memory of a repair', ONCE],
   ['kafka-load', null, ONCE],
   ['scale', null, ONCE],

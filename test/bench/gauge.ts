@@ -1,7 +1,8 @@
 /**
  * This file is loaded with `--import` into a server whose memory and turns a benchmark reads. Each connection to the socket BENCH_GAUGE
- * gets one `Reading` as JSON.
+ * gets one `Reading` as JSON. At its exit, the server writes a `LastReading` to a file with the socket's path and `.last`.
  */
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -14,6 +15,11 @@ export interface Reading {
   /** Bytes after a full collection. */
   readonly heapBytes: number;
   readonly bufferBytes: number;
+}
+
+export interface LastReading extends Pick<Reading, 'longestTurnMs'> {
+  /** The CPU time of the process since its start. */
+  readonly cpuSeconds: number;
 }
 
 const TICK_MS = 5;
@@ -43,6 +49,12 @@ const serve = (path: string): void => {
     lastMs = ranMs();
     return reading;
   };
+  process.once('exit', () => {
+    tick();
+    const { user, system } = process.cpuUsage();
+    const last: LastReading = { longestTurnMs, cpuSeconds: (user + system) / 1e6 };
+    writeFileSync(`${path}.last`, JSON.stringify(last));
+  });
   setInterval(tick, TICK_MS).unref();
   createServer((socket) => socket.end(JSON.stringify(read())))
     .listen(path)

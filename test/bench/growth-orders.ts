@@ -2,7 +2,8 @@ import { deepStrictEqual } from 'node:assert';
 import type { TidelineClient } from '#client';
 import type { Customer, Order } from './growth-views.js';
 
-export type ViewName = 'orders' | 'counted' | 'largest' | 'daily' | 'countries' | 'joined' | 'states';
+/** `indexes` stands for the two indexes of the orders. */
+export type ViewName = 'orders' | 'counted' | 'largest' | 'spent' | 'countries' | 'joined' | 'states' | 'indexes';
 
 const SHOPS = 1000;
 const DAYS = 365;
@@ -41,7 +42,8 @@ export class Orders {
 
   constructor(
     private readonly rows: number,
-    private readonly views: readonly ViewName[],
+    /** The views that are asked and checked. */
+    public views: readonly ViewName[],
   ) {
     this.customers = Math.ceil(rows / 10);
   }
@@ -71,19 +73,50 @@ export class Orders {
   /** Resolves once every view has answered a default read. The projection answers from its index. */
   async ask(client: TidelineClient): Promise<void> {
     await client.get('customers', '0');
-    for (const view of this.views) await (view === 'states' ? this.lookUp(client, 0) : client.get(view, '0'));
+    for (const view of this.views) {
+      if (view === 'indexes') await this.find(client, 0);
+      else await (view === 'states' ? this.lookUp(client, 0) : client.get(view, '0'));
+    }
   }
 
   /** Compares sampled rows of each view with the model. @throws AssertionError */
   async check(client: TidelineClient): Promise<void> {
     for (const view of this.views) {
-      for (const [key, row] of this.expected(view))
-        deepStrictEqual({ view, key, row: await rowOf(client, view, key) }, { view, key, row });
+      if (view === 'indexes') await this.checkIndexes(client);
+      else
+        for (const [key, row] of this.expected(view))
+          deepStrictEqual({ view, key, row: await rowOf(client, view, key) }, { view, key, row });
     }
     if (!this.views.includes('states')) return;
     const ids: string[] = [];
     for (let n = 0; n < this.rows; n++) if (this.order(n)?.customer === customerId(1)) ids.push(orderId(n));
     deepStrictEqual(await this.lookUp(client, 1), ids.sort());
+  }
+
+  /** Returns the number of a customer's orders and the last day among them, and the number of a shop's and their largest amount. */
+  private async find(client: TidelineClient, number: number): Promise<number[][]> {
+    const top = async (where: Record<string, string | number>, orderBy: 'day' | 'cents'): Promise<number[]> => {
+      const { total, entries } = await client.find('orders', { where, orderBy, order: 'desc', limit: 1 });
+      return [
+        total ?? Number.NaN,
+        ...entries.map(({ value }) => (JSON.parse(Buffer.from(value).toString()) as Order)[orderBy]),
+      ];
+    };
+    return [await top({ customer: customerId(number) }, 'day'), await top({ shop: number }, 'cents')];
+  }
+
+  private async checkIndexes(client: TidelineClient): Promise<void> {
+    const groups = Array.from({ length: SAMPLES }, (): number[][] => [[], []]);
+    for (let n = 0; n < this.rows; n++) {
+      const order = this.order(n);
+      if (order === null) continue;
+      groups[customerNumber(order.customer)]?.[0].push(order.day);
+      groups[order.shop]?.[1].push(order.cents);
+    }
+    for (const [number, lists] of groups.entries()) {
+      const found = lists.map((list) => [list.length, ...list.sort((a, b) => b - a).slice(0, 1)]);
+      deepStrictEqual({ number, found: await this.find(client, number) }, { number, found });
+    }
   }
 
   private async lookUp(client: TidelineClient, customer: number): Promise<string[]> {
@@ -131,28 +164,30 @@ export class Orders {
     await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, send));
   }
 
-  private expected(view: ViewName): [key: string, row: unknown][] {
+  private expected(view: Exclude<ViewName, 'indexes'>): [key: string, row: unknown][] {
     if (view === 'orders' || view === 'joined' || view === 'states') {
       // The cubes put samples among the deleted, the changed and the untouched orders.
       const numbers = Array.from({ length: SAMPLES }, (_, i) => Math.floor((i / SAMPLES) ** 3 * this.rows));
       return numbers.map((n) => [orderId(n), this.rowOfOrder(view, this.order(n))]);
     }
-    const field = ({ counted: 'shop', largest: 'shop', daily: 'day', countries: 'country' } as const)[view];
+    const field = ({ counted: 'shop', largest: 'shop', spent: 'customer', countries: 'country' } as const)[view];
     const groups = Array.from({ length: SAMPLES }, () => ({ orders: 0, cents: 0, most: 0 }));
     for (let n = 0; n < this.rows; n++) {
       const order = this.order(n);
       if (order === null) continue;
-      const number = field === 'country' ? this.customer(customerNumber(order.customer))?.country : order[field];
+      const customer = customerNumber(order.customer);
+      const number = field === 'country' ? this.customer(customer)?.country : field === 'shop' ? order.shop : customer;
       if (number === undefined || number >= SAMPLES) continue;
       const group = groups[number];
       group.orders++;
       group.cents += order.cents;
       group.most = Math.max(group.most, order.cents);
     }
-    return groups.map(({ orders, cents, most }, number) => [
-      String(number),
-      orders === 0 ? null : { [field]: number, ...(view === 'largest' ? { cents: most } : { orders, cents }) },
-    ]);
+    return groups.map(({ orders, cents, most }, number) => {
+      const key = field === 'customer' ? customerId(number) : number;
+      const columns = view === 'largest' ? { cents: most } : { orders, cents };
+      return [String(key), orders === 0 ? null : { [field]: key, ...columns }];
+    });
   }
 
   private rowOfOrder(view: 'orders' | 'joined' | 'states', order: Order | null): unknown {

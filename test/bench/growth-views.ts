@@ -25,10 +25,6 @@ const withCustomers = orders.join(
 
 export const counted = byShop.aggregate(totals).view({ name: 'counted', version: 1 });
 export const largest = byShop.aggregate({ cents: max(({ cents }) => cents) }).view({ name: 'largest', version: 1 });
-export const daily = orders
-  .groupBy(({ day }) => ({ day }))
-  .aggregate(totals)
-  .view({ name: 'daily', version: 1 });
 export const countries = withCustomers
   .groupBy(({ country }) => ({ country }))
   .aggregate(totals)

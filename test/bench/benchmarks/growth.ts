@@ -1,6 +1,7 @@
 import { FULL_SIZE_SECONDS, type Benchmark, type Sample } from '../bench.js';
 import type { Reading } from '../gauge.js';
 import type { ViewName } from '../growth-orders.js';
+import { RestartRun } from '../growth-restarts.js';
 import { GrowthRun, type GrowthFigures, type GrowthLoad } from '../growth-run.js';
 import { RELEASE } from '../release.js';
 
@@ -15,18 +16,16 @@ const KINDS: Readonly<Record<string, ViewName>> = {
   join: 'joined',
   projection: 'states',
 };
-const LARGE = 'four views 10 M';
-/** The figure of this case is the CPU time of the start. */
-const START = 'four views 1 M';
-const FOUR_VIEWS: readonly ViewName[] = ['orders', 'counted', 'largest', 'daily', 'countries'];
+/** These cases have four views and two indexes. The first also measures a busy node, which takes most of its time. */
+const BUSY_RESTARTS = 'restarts and load';
+const RESTARTS = [BUSY_RESTARTS, 'restarts'];
+const ROWS_OF_RESTARTS = 1e6;
 
-const LOADS = new Map<string, Omit<GrowthLoad, 'profiling'>>([
-  ...Object.entries(SIZES).flatMap(([size, rows]) =>
+const LOADS = new Map<string, Omit<GrowthLoad, 'profiling'>>(
+  Object.entries(SIZES).flatMap(([size, rows]) =>
     Object.entries(KINDS).map(([kind, view]) => [`${kind} ${size}`, { rows, views: [view] }] as const),
   ),
-  [START, { rows: 1e6, views: FOUR_VIEWS }],
-  [LARGE, { rows: 1e7, views: FOUR_VIEWS }],
-]);
+);
 
 /** The plain topic's figures by build, rows and number of the run. The cases of one invocation share them. */
 const plainFigures = new Map<string, GrowthFigures>();
@@ -72,18 +71,20 @@ export const growth: Benchmark = {
   name: 'growth',
   unit: 'B/row',
   higherIsBetter: false,
-  summary: 'memory that a view adds for each row of its source, with its start, a change and the longest turn',
-  cases: [...LOADS.keys()],
-  onRequest: [START, LARGE],
+  summary:
+    'memory that a view adds for each row of its source, with its start and a change; restarts with stored views',
+  cases: [...LOADS.keys(), ...RESTARTS],
+  onRequest: RESTARTS,
   peers: [RELEASE.version],
   ours: (settings, which) => {
-    const { views, rows: wanted } = LOADS.get(which)!;
+    const { views, rows: wanted } = LOADS.get(which) ?? { views: [], rows: ROWS_OF_RESTARTS };
+    const isOfRestarts = RESTARTS.includes(which);
     const rows = settings.rows ?? (settings.seconds >= FULL_SIZE_SECONDS ? wanted : ROWS_OF_A_SHORT_RUN);
     // The variables of `--profile` are set only during this call, and each run starts its own servers.
     const { NODE_OPTIONS, BENCH_PROFILE_DIR } = process.env;
     const profiling = BENCH_PROFILE_DIR === undefined ? null : { NODE_OPTIONS, BENCH_PROFILE_DIR };
-    const isWhole = views.includes('orders');
-    let running: GrowthRun | null = null;
+    const isWhole = views.some((view) => view === 'orders');
+    let running: GrowthRun | RestartRun | null = null;
     let runs = 0;
     const measure = (load: GrowthLoad): Promise<GrowthFigures> => {
       const run = new GrowthRun(settings, load);
@@ -91,17 +92,22 @@ export const growth: Benchmark = {
       return run.measure().finally(() => run.stop());
     };
     const run = async (): Promise<Sample> => {
+      if (isOfRestarts) {
+        const restarts = new RestartRun(settings, { rows, isBusy: which === BUSY_RESTARTS, profiling });
+        running = restarts;
+        return restarts.measure().finally(() => restarts.stop());
+      }
       const key = [settings.release, rows, runs++].join();
       const own = await measure({ rows, views, profiling });
-      if (which === START) return { ...wholeOf(own, rows), value: own.startCpuSeconds };
-      if (isWhole && which !== LARGE) plainFigures.set(key, own);
+      if (isWhole) plainFigures.set(key, own);
       if (isWhole) return wholeOf(own, rows);
       if (!plainFigures.has(key)) plainFigures.set(key, await measure({ rows, views: ['orders'], profiling: null }));
       return addedOf(own, plainFigures.get(key)!, rows);
     };
     return Promise.resolve({
       description: `Tideline ×1, ${rows.toLocaleString('en-US')} rows`,
-      ...(isWhole && { unit: which === START ? 'CPU s of the start' : 'B/row of the whole node' }),
+      ...(isWhole && { unit: 'B/row of the whole node' }),
+      ...(isOfRestarts && { unit: 'CPU s of a start after a stop' }),
       warmUp: () => Promise.resolve(),
       run,
       stop: async () => running?.stop(),
