@@ -16,7 +16,7 @@ import { derivedDigestsOf, sumOf, waitProblemsOf } from './derived-reports.js';
 import { DerivedVersions, NOT_UPGRADED } from './derived-versions.js';
 import { feedPartition, isOverflowing, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
 import type { RunningView, RunningViewHost } from './running-view.js';
-import { storeAfterBuild, storeAtStop, storeDue } from './view-storing.js';
+import { storeAfterStart, storeAtStop, storeDue } from './view-storing.js';
 import { HERE } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
 import type { Leftovers } from '../snapshots/leftovers.js';
@@ -205,7 +205,7 @@ export class DerivedViews {
       versions.promote();
       versions.noteServed(view);
       this.publish(view);
-      if (view.stored.whyBuilt !== null) storeAfterBuild(view, this.options.rounds);
+      storeAfterStart(view, this.options.rounds);
       void this.leftovers.discardPartials(name);
       this.parts.events.next({ type: 'version-served', view: name, version });
     }

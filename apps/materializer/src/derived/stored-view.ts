@@ -4,13 +4,16 @@ import { FrozenState } from '#maps';
 import { chainOf, codeKeyOf, type Dataflow, type Work } from '#views';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import { CACHE_IS_OFF, isWorthResuming, type ViewCache } from '../partition/view-cache.js';
-import { fileOfView, type CacheHead } from '../snapshots/cache-folder.js';
+import { fileOfView, type CacheHead, type SourcePosition } from '../snapshots/cache-folder.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import { InPlaceReader } from './in-place-reader.js';
 import type { SourceReader } from './source-reader.js';
 
 /** After a round of snapshots, a view is written again if its sources have had one record for this many rows. */
 const ROWS_PER_DUE_RECORD = 64;
+
+/** A view is written when it has become live, after a round of snapshots, and at a stop. */
+export type Occasion = 'start' | 'round' | 'stop';
 
 /** The part of a RunningView that its file works with. */
 export interface StorableView {
@@ -135,18 +138,23 @@ export class StoredView {
 
   /* ---- writing ---- */
 
-  /** Whether the view's file should be replaced, after a round of snapshots or at a stop. */
-  isDue(occasion: 'round' | 'stop'): boolean {
+  /** Whether the view's file should be replaced. */
+  isDue(occasion: Occasion): boolean {
     const head = this.storing?.cache.folder.headOf(this.name) ?? null;
     if (head === null) return this.storing !== null;
     let records = 0;
     for (const [i, { hosted }] of this.readers.entries()) {
       const { offset } = head.positions[i];
       // The next snapshot would replace the last one that leads to the file.
-      if (hosted!.snapshotOffset > offset) return true;
+      if (this.isPassed(head.positions[i])) return true;
       if (hosted!.backlog.recordsOffset > offset) records += hosted!.view.offset - offset;
     }
-    return records > 0 && (occasion === 'stop' || records * ROWS_PER_DUE_RECORD >= head.rows);
+    if (records === 0 || occasion === 'start') return false;
+    return occasion === 'stop' || records * ROWS_PER_DUE_RECORD >= head.rows;
+  }
+
+  private isPassed(position: SourcePosition): boolean {
+    return this.storing!.cache.folder.newestSnapshotOf(position) > position.offset;
   }
 
   /** Has the view written after one of its next publications. */
@@ -167,7 +175,7 @@ export class StoredView {
     const { cache, key } = this.storing!;
     const positions = readers.flatMap((reader) => reader.position ?? []);
     if (positions.length < readers.length || !cache.folder.hasSnapshotsFor(name, { positions })) return;
-    if (readers.some(({ hosted }, i) => positions[i].offset < hosted!.snapshotOffset)) return;
+    if (positions.some((position) => this.isPassed(position))) return;
     const { dataflow } = view;
     const rows = readers.reduce((sum, { hosted }) => sum + hosted!.view.entries, 0);
     const maps = [...dataflow.result.partitions.values()];

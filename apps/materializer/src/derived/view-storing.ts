@@ -1,16 +1,18 @@
-/** When a host writes its derived views to the cache: after their builds, after rounds of snapshots, and at its stop. */
+/** Decides when a host writes its derived views to the cache. */
 import { pause } from '#kernel';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import { SLOW_BUILD_ROWS } from '../partition/view-cache.js';
 import type { RunningView } from './running-view.js';
+import type { Occasion } from './stored-view.js';
 
 const POLL_MS = 5;
 /** A stop waits this long for a view to reach a whole cut. The rest of a transaction may never come, since the writers have stopped. */
 const WHOLE_CUT_WAIT_MS = 500;
 
 /** A file needs a snapshot of each source. A small view whose source has none yet waits for the first round. */
-export const storeAfterBuild = ({ stored }: RunningView, rounds: SnapshotRounds | null): void => {
+export const storeAfterStart = ({ stored }: RunningView, rounds: SnapshotRounds | null): void => {
+  if (!stored.isDue('start')) return;
   const sources = stored.readers.map(({ hosted }) => hosted!);
   const lacking = sources.filter(({ snapshotOffset }) => snapshotOffset === 0);
   const rows = sources.reduce((sum, { view }) => sum + view.entries, 0);
@@ -19,7 +21,7 @@ export const storeAfterBuild = ({ stored }: RunningView, rounds: SnapshotRounds 
   stored.want();
 };
 
-export const storeDue = (views: readonly RunningView[], occasion: 'round' | 'stop'): void => {
+export const storeDue = (views: readonly RunningView[], occasion: Occasion): void => {
   for (const { stored, isLive } of views) if (isLive && stored.isDue(occasion)) stored.want();
 };
 

@@ -96,7 +96,7 @@ const storableKeyOf = (hosted: HostedPartition, host: IndexHost): CacheHead['key
 /** Whether a kill would cost a long build of the partition's indexes, which a new snapshot would prevent. */
 export const lacksStoredIndexes = (hosted: HostedPartition, host: IndexHost): boolean =>
   hosted.view.entries >= SLOW_BUILD_ROWS &&
-  host.cache?.folder.headOf(fileOfIndexes(hosted.source, hosted.snapshotOffset)) === null &&
+  host.cache?.folder.headOf(fileOfIndexes(hosted.source, host.cache.folder.newestSnapshotOf(hosted.source))) === null &&
   storableKeyOf(hosted, host) !== null;
 
 export interface FrozenIndexes {

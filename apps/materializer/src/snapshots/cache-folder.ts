@@ -182,6 +182,11 @@ export class CacheFolder {
     return isDiskNearlyFull({ free: free - bytes, size });
   }
 
+  /** Returns the offset of the partition's newest snapshot, which need not be the one that it has started from; 0 if there is none. */
+  newestSnapshotOf(source: SnapshotSource): number {
+    return this.options.store.knownOffsets(source)?.at(0) ?? 0;
+  }
+
   /** A partition whose snapshots have not been listed yet counts as having them. */
   hasSnapshotsFor(name: string, { positions }: Pick<CacheHead, 'positions'>): boolean {
     const isExact = name.endsWith('.indexes');
