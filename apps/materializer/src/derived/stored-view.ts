@@ -44,7 +44,7 @@ const keyOf = (
     if (!covered.has(step)) return `no file of --views exports view ${name}`;
     if (code !== null && 'whyNone' in code) return code.whyNone;
     for (const [part, hash] of Object.entries(code?.parts ?? {}))
-      parts[step === plan.definition.step ? part : `view ${name}, which it reads, or ${part}`] = hash;
+      parts[step === plan.definition.step ? part : `in view ${name}, which it reads, ${part}`] = hash;
   }
   return cache.keyOf({ ...parts, 'a source, or its partitions,': createHash('sha256').update(id).digest('hex') });
 };

@@ -200,14 +200,15 @@ export class CacheFolder {
   sweep(): void {
     for (const name of this.unwanted) this.delete(name);
     try {
+      // Somebody may have deleted files, which is allowed at any time. They are then written again.
+      for (const name of this.names)
+        if (!this.options.fileSystem.existsSync(this.pathOf(name))) this.heads.delete(name);
       const isShort = this.heads.size > 0 && this.isDiskShort(0);
       for (const [name, head] of this.heads)
         if (isShort) this.remove(name, 'the disk is nearly full, so the cache was emptied');
         else if (!this.hasSnapshotsFor(name, head)) this.remove(name, 'the snapshots that lead to its file are gone');
     } catch (error) {
-      // Somebody has deleted the folder, which is allowed at any time.
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.heads.clear();
-      else this.options.report(`the cache cannot be checked: ${toTidelineError(error).message}`);
+      this.options.report(`the cache cannot be checked: ${toTidelineError(error).message}`);
     }
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
-import { MapView } from '#maps';
+import { FrozenState, MapView } from '#maps';
 import type { FeedChange } from '#wire';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ViewEvent } from '../projection/view-event.js';
@@ -289,4 +289,119 @@ test('random chains equal a plain recomputation, with kept rows or without, thro
   let compared = 0;
   for (let seed = 1; seed <= 50; seed++) compared += play(seed);
   expect(compared).toBeGreaterThan(5000);
+});
+
+/** A host that freezes its view, writes it some rounds later, and resumes it on sources that have replayed their logs. Returns its resumes. */
+const playRestarts = (seed: number): number => {
+  const rng = new SeededRng(seed);
+  const below = (bound: number): number => randomBelow(rng, bound);
+  const planOf = (chain: Chain) => {
+    const view = chain.rows.view({ name: 'v', version: 1, partitioned: seed % 2 === 0, by: [['n']] });
+    return new PlannedViews([viewDefinitionOf(view)]).derived.get('v')![0];
+  };
+  const chain = randomChain(below, 1 + below(4), []);
+  const plan = planOf(chain);
+  // Aggregates of events come by a feed, and are not stored.
+  if (plan.sources.some(({ partials }) => partials !== null)) return 0;
+  const sources = plan.sources.map(() => ({ partitions: PARTITIONS, isScattered: false, inPlace: 'all' }) as const);
+  const partitions = plan.isPartitioned ? PARTITIONS : 1;
+  const newHosts = () =>
+    (plan.isPartitioned ? [[0, 2], [1]] : [[0]]).map((owned) => new Dataflow(plan, { partitions, owned, sources }));
+  const inputsOf = (host: Dataflow) => host.inputs as InPlacePartition[];
+  const log: { view: string; key: string; value: string | null; ttlMs: number | null; now: number }[] = [];
+  let maps = new Map<string, MapView>();
+  const mapOf = (view: string, partition: number): MapView =>
+    maps.get(view + partition) ?? maps.set(view + partition, new MapView()).get(view + partition)!;
+  const replay = (from: number, to = log.length): void => {
+    for (const [i, { view, key, value, ttlMs, now }] of log.slice(from, to).entries()) {
+      const made = value === null ? null : { value: Buffer.from(value), ttlMs, isComputed: true };
+      const at = { offset: asOffset(from + i + 1), logTime: asLogTime(now) };
+      mapOf(view, partitionOf(Buffer.from(key), PARTITIONS)).set(Buffer.from(key), made, at);
+    }
+  };
+  const attach = (input: InPlacePartition): unknown =>
+    input.attach(mapOf(input.source.planned.view, input.partition), { isProjection: false, memory: { bytes: 0 } });
+  let hosts = newHosts();
+  hosts.flatMap(inputsOf).forEach(attach);
+  let frozen: { states: FrozenState[]; length: number; time: number } | null = null;
+  let stored: { files: Buffer[][]; length: number; time: number } | null = null;
+  let [now, resumes] = [0, 0];
+  for (let round = 1; round <= 30; round++) {
+    const [from, logTime] = [log.length, asLogTime((now += below(4)))];
+    for (let left = below(6); left > 0; left--) {
+      const row = JSON.stringify({ g: KEYS[below(KEYS.length)], n: below(60) - 20 });
+      const [value = row] = [null, 'not JSON'].slice(below(8));
+      log.push({
+        view: 'ab'[below(2)],
+        key: KEYS[below(KEYS.length)],
+        value,
+        ttlMs: below(3) === 0 ? 1 + below(8) : null,
+        now,
+      });
+    }
+    if (stored !== null && below(4) === 0) {
+      [maps, hosts, frozen] = [new Map(), newHosts(), null];
+      replay(0, stored.length);
+      for (const [i, host] of hosts.entries()) {
+        for (const input of inputsOf(host)) {
+          input.resume({ view: input.source.planned.view, offset: asOffset(0), time: stored.time });
+          attach(input);
+        }
+        const loading = host.restore({ isSameRelease: true });
+        loading.next();
+        expect(stored.files[i].map((frame) => loading.next(frame).done).at(-1)).toBe(true);
+      }
+      replay(stored.length);
+      for (const host of hosts)
+        Array.from(
+          (function* () {
+            expect(yield* host.probe()).toBe(true);
+          })(),
+        );
+      resumes++;
+    } else replay(from);
+    for (const map of maps.values()) {
+      map.moveTime(now);
+      if (below(3) === 0) map.expire({ until: logTime, max: 10 });
+    }
+    const got: string[] = [];
+    for (const host of hosts) {
+      for (const input of inputsOf(host).toReversed()) {
+        while (input.hasWork) Array.from(host.apply(input.applyNext()));
+        input.cut({ view: input.source.planned.view, offset: asOffset(round), commitOffset: asOffset(round), logTime });
+        Array.from(host.apply(input.applyNext()));
+      }
+      Array.from(host.publish());
+      for (const { map, fields } of host.result.partitions.values()) {
+        map.scanStored({ from: 0, limit: 1e6, time: logTime }, ({ key, valueText }) =>
+          got.push(`${String(key)} ${valueText}`),
+        );
+        expect(fields!.all[0].items.size).toBe(map.entries);
+      }
+    }
+    const [a, b] = ['a', 'b'].map((name): Rows => {
+      const latest = new Map(log.filter(({ view }) => view === name).map((entry) => [entry.key, entry]));
+      const live = [...latest.values()].filter(
+        (it) => it.value?.startsWith('{') && it.now + (it.ttlMs ?? Infinity) > now,
+      );
+      return new Map(live.map(({ key, value }) => [key, JSON.parse(value!)]));
+    });
+    const expected = [...chain.plain({ a, b, events: [], now })].map(([key, row]) => `${key} ${JSON.stringify(row)}`);
+    expect([seed, round, got.sort()]).toEqual([seed, round, expected.sort()]);
+    if (frozen !== null && below(2) === 0) {
+      const files: Buffer[][] = frozen.states.map((state) => Array.from(state.frames(), (frame) => Buffer.from(frame)));
+      for (const state of frozen.states) state.release();
+      [stored, frozen] = [{ files, length: frozen.length, time: frozen.time }, null];
+    } else if (frozen === null && below(3) === 0) {
+      frozen = { states: hosts.map(() => new FrozenState()), length: log.length, time: now };
+      for (const [i, host] of hosts.entries()) Array.from(host.freeze(frozen.states[i]));
+    }
+  }
+  return resumes;
+};
+
+test('random chains equal a plain recomputation after they were stored, while they changed, and resumed on replayed sources', () => {
+  let resumes = 0;
+  for (let seed = 1; seed <= 60; seed++) resumes += playRestarts(seed);
+  expect(resumes).toBeGreaterThan(100);
 });
