@@ -76,7 +76,9 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
     <>
       <ViewTabs name={name} shown="snapshots" />
       {view?.derived ? (
-        <p class="lead">A derived view has no snapshots: a node computes it from its sources when it starts.</p>
+        <p class="lead">
+          A derived view has no snapshots: a starting node reads it from its cache, or computes it from its sources.
+        </p>
       ) : (
         view && <SnapshotTable key={name} view={view} />
       )}
