@@ -7,12 +7,15 @@ import type { SourceHosts } from '../derived/source-hosts.js';
 /** A view may have a long way to go after a copy or a start. */
 const TIMEOUT_MS = 10_000;
 const ANSWER_BYTES_MAX = 1024 * 1024;
-const PAGE_KEYS = 5_000;
+/** A scan by hashes has no limit in bytes, and a key can have 4 KiB. */
+const PAGE_KEYS = 1_000;
+
+type HashScan = Parameters<ViewQuery['scanHashes']>[0];
 
 export interface EntriesParts {
   readonly log: CommandLog;
   readonly hosts: SourceHosts;
-  readonly reader: Pick<ViewQuery, 'getMany' | 'page'>;
+  readonly reader: Pick<ViewQuery, 'getMany' | 'scanHashes'>;
 }
 
 /** Reads a topic's own view, on any host, with all that its log had at the call. A default read would wait for the intake itself. */
@@ -55,17 +58,33 @@ export class TopicEntries {
     return texts;
   }
 
-  /** Returns the keys of a partition that follow `after`. There are none at the end. */
-  async keysAfter(partition: number, after: Buffer | null, limit = PAGE_KEYS): Promise<Buffer[]> {
+  /**
+   * Yields the keys of a partition in pages, none of which is empty. The caller may delete keys meanwhile. They come in the order of their
+   * hashes, because a view that is once asked for sorted keys spends memory on their order from then on.
+   */
+  async *keyPages(partition: number): AsyncGenerator<Buffer[], void> {
     const { hosts, reader } = this.parts;
     const { name: view } = this.topic;
-    const prefix = Buffer.alloc(0);
-    const range = { prefix, after, limit, bytesMax: ANSWER_BYTES_MAX, values: false };
-    const request = { view, partition, at: await this.pointOf(partition), timeoutMs: TIMEOUT_MS, ...range };
-    const { entries } = await hosts.askNearest({ topic: view, partition }, viewServiceV1.scan, request, () =>
-      reader.page({ ...request, selection: { kind: 'scan', prefix } }),
-    );
-    return entries.map(({ key }) => key);
+    const at = await this.pointOf(partition);
+    for (let from: number | null = 0; from !== null;) {
+      const request: HashScan = { view, partition, at, timeoutMs: TIMEOUT_MS, from, limit: PAGE_KEYS };
+      const { keys, next } = await hosts.askNearest({ topic: view, partition }, viewServiceV1.scanHashes, request, () =>
+        reader.scanHashes(request),
+      );
+      let [page, bytes]: [Buffer[], number] = [[], 0];
+      for (const { key } of keys) {
+        page.push(key);
+        if ((bytes += key.length) < ANSWER_BYTES_MAX) continue;
+        yield page;
+        [page, bytes] = [[], 0];
+      }
+      if (page.length > 0) yield page;
+      from = next;
+    }
+  }
+
+  async isEmpty(partition: number): Promise<boolean> {
+    return (await this.keyPages(partition).next()).done === true;
   }
 
   private async pointOf(partition: number): Promise<ReadPoint> {

@@ -1,8 +1,9 @@
 import { expect, test } from '@jest/globals';
+import type { ViewHost } from '#apps/materializer';
 import { LEVEL_OF, THIS_PROGRAM } from '#kernel';
 import { ROUND_BYTES } from '../../../../apps/materializer/src/intake/postgres/change-writer.js';
 import { untilTrue } from '../../../support/until-true.js';
-import { call } from '../rest-calls.js';
+import { ask, call } from '../rest-calls.js';
 import { onSeededNodes } from '../seeded-cluster.js';
 import { Scene } from './scene.js';
 import { POSTGRES } from './shop.js';
@@ -171,4 +172,24 @@ test.each(['has left the filter', 'is deleted'])(
       await untilTrue('the last state', async () => seen.includes(2));
       expect(seen).toEqual([1, 'live', 2]);
     })(),
+);
+
+test(
+  'a copy and a truncation do not make the topic keep its keys in order',
+  onNotes(async (notes) => {
+    const hosts: ViewHost[] = [];
+    notes.cluster.simulation.onViewHost = (_process, host) => void hosts.push(host);
+    const get = async (key: string) => (await ask(notes.running[0], `/v1/views/notes/entries/${key}`)).status;
+    const areSorted = () =>
+      hosts
+        .at(-1)!
+        .hosted.named('notes')
+        .partitions.map((each) => each!.view.isScanned);
+    await notes.restart(viewsOf('undefined'));
+    expect([await get('a'), areSorted()]).toEqual([200, [false, false]]);
+    await notes.restart(viewsOf(BY_LENGTH, 3));
+    expect([await get('a'), await get('b'), await get('c')]).toEqual([404, 404, 200]);
+    notes.shop.database.commit((each) => each.truncate('notes'));
+    expect([await get('c'), areSorted()]).toEqual([404, [false, false]]);
+  }),
 );

@@ -82,8 +82,7 @@ const truncate = async (taken: Taken): Promise<void> => {
   const hasKeys = target.topic.view.kind !== 'none';
   for (let partition = 0; partition < target.topic.partitions; partition++) {
     if (isAppended(taken, partition)) continue;
-    let keys = hasKeys ? await target.entries.keysAfter(partition, null) : [];
-    for (; keys.length > 0; keys = await target.entries.keysAfter(partition, keys.at(-1)!)) {
+    for await (const keys of hasKeys ? target.entries.keyPages(partition) : []) {
       const tombstones = keys.map((key) => ({ key, value: null, timestamp: record.timestamp }));
       await target.append(partition, tombstones, { time, rank: target.rankOf(partition) });
     }

@@ -82,10 +82,11 @@ const truncate = async (gathered: GatheredChange, end: BookmarkPosition): Promis
   topic.leftOut.clear(partitions.length < target.partitions.length ? partitions : undefined);
   await topic.saveLosses();
   const empty = async (partition: number): Promise<void> => {
-    for (let keys = await target.entries.keysAfter(partition, null); keys.length > 0;) {
-      const deletions = keys.map((key) => ({ key, value: null, timestamp }));
-      keys = await target.entries.keysAfter(partition, keys.at(-1)!);
-      await target.append(partition, deletions, keys.length === 0 ? end : placeWithin({ position, count: count - 1 }));
+    const pages = target.entries.keyPages(partition);
+    for (let page = await pages.next(); page.done !== true;) {
+      const deletions = page.value.map((key) => ({ key, value: null, timestamp }));
+      page = await pages.next();
+      await target.append(partition, deletions, page.done ? end : placeWithin({ position, count: count - 1 }));
     }
   };
   await Promise.all(partitions.map(empty));

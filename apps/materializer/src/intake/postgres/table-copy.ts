@@ -33,8 +33,8 @@ export class TableCopy {
   /** @throws (rejects) the errors of `recordOf`, the snapshot, the view and the log */
   async run(takeSnapshot: () => Promise<TableSnapshot>): Promise<number> {
     const { entries, partitions } = this.target;
-    const firstKeys = await Promise.all(partitions.map((partition) => entries.keysAfter(partition, null, 1)));
-    const keys = firstKeys.flat().length === 0 ? null : new HashSet();
+    const areEmpty = await Promise.all(partitions.map((partition) => entries.isEmpty(partition)));
+    const keys = areEmpty.every(Boolean) ? null : new HashSet();
     const snapshot = await takeSnapshot();
     try {
       await this.putRows(snapshot, keys);
@@ -63,8 +63,7 @@ export class TableCopy {
 
   private async deleteOthers(partition: number, keys: HashSet): Promise<void> {
     const { target, timestamp } = this;
-    let page = await target.entries.keysAfter(partition, null);
-    for (; page.length > 0; page = await target.entries.keysAfter(partition, page.at(-1)!))
+    for await (const page of target.entries.keyPages(partition))
       await this.append(page.filter((key) => !keys.has(hashOf(key))).map((key) => ({ key, value: null, timestamp })));
   }
 
