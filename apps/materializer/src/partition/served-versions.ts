@@ -35,6 +35,22 @@ export class ServedVersions {
     return (await Promise.all(highest)).some((each) => each === null || each > version);
   }
 
+  /**
+   * Whether the version with this id may have served although none of these partitions remembers any. Release 0.4.0 noted only that a
+   * version had migrated its states, which it does shortly before it serves.
+   */
+  async mayHaveServed(id: string, partitions: Iterable<number>): Promise<boolean> {
+    const { name: topic, id: topicId } = this.topic;
+    const answers = [...partitions].map((partition) =>
+      this.repeated(async () => {
+        const start = await new StartRecords(this.host, { topic, id: topicId, partition }, id).last();
+        const hasMigrated = start?.migrates === true && (start.stage === 'built' || start.stage === 'final');
+        return Number(hasMigrated && (await this.recordsOf(partition).last()) === null);
+      }),
+    );
+    return answers.length > 0 && (await Promise.all(answers)).every((each) => each !== 0);
+  }
+
   /** Resolves when these partitions remember the version, or that is no longer wanted. A first version, or a draft, replaces none. */
   async note({ version, isDraft }: { version: number; isDraft: boolean }, partitions: Iterable<number>): Promise<void> {
     const level = this.host.cluster?.describe().level ?? THIS_PROGRAM.level;

@@ -114,7 +114,10 @@ export class ProjectionVersions {
         view.older = null;
         return this.options.views.close(older, REPLACED);
       }
-      if (!isReplaced) for (const partition of unknown) standsIn.add(partition);
+      // If the log leaves it open, the earlier version answers only once its successor has turned out unable to take over.
+      const isInDoubt =
+        standsIn.size === 0 && isOnItsWay(view) && (await served.mayHaveServed(view.newest!.name, unknown));
+      if (!isReplaced && !isInDoubt) for (const partition of unknown) standsIn.add(partition);
       await pause(this.options.scheduler, PROGRESS_MS);
     }
   }
@@ -134,7 +137,7 @@ export class ProjectionVersions {
     if (view.older) this.options.views.close(view.older);
     view.topicId = view.newest = view.older = view.began = null;
     view.refusal = '';
-    view.caughtUp = false;
+    view.caughtUp = view.waitsForOthers = false;
     view.targets = null;
   }
 
@@ -175,6 +178,7 @@ export class ProjectionVersions {
             if (mayTakeOver && view.older !== null) await noteServed();
             if (this.closed || view.newest !== newest) return;
             if (mayTakeOver) break;
+            view.waitsForOthers = true;
             await pause(scheduler, ELSEWHERE_POLL_MS);
           }
         }
@@ -227,6 +231,15 @@ export class ProjectionVersions {
 
 const isReplaceable = (definition: ProjectionDefinition): boolean =>
   !(definition instanceof StreamDefinition) && ownerOfPartials(definition.name) === null;
+
+/** Whether nothing is known that keeps the newest version from taking over. */
+const isOnItsWay = ({ newest, waitsForOthers }: ProjectedView): boolean =>
+  newest !== null &&
+  !waitsForOthers &&
+  [...newest.starts.values()].every(
+    ({ rejection, lacksSource, memoryHalt, served }) =>
+      rejection === null && !lacksSource && memoryHalt === null && !served?.haltedError,
+  );
 
 const unknownOf = (older: HostedView): number[] =>
   [...older.starts.keys()].filter((partition) => mayBeReplaced(older, partition));

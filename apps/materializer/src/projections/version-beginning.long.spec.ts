@@ -20,7 +20,15 @@ import {
 import { batchIsStart, decodeRecords, type RecordInput } from '#wire';
 import { switchMap } from 'rxjs';
 import { after } from '../partition/scheduled.js';
-import { VIEW, diskOf, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
+import {
+  VIEW,
+  diskOf,
+  put,
+  startHosts,
+  type Host,
+  type Name,
+  type World as Hosts,
+} from '../testing/hosts-with-archives.js';
 import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
 import { ViewHost } from '../view-host.js';
 import { canBeginElsewhere } from './other-partitions.js';
@@ -546,6 +554,22 @@ test('migrate is rejected over a log that takes no start records, and the earlie
 });
 
 describe('a version that was replaced', () => {
+  /** Returns all that a new host answers in its first seconds, to reads that wait for nothing. */
+  const answersIn = async (world: Hosts, ...projections: ViewDeclaration[]): Promise<unknown[]> => {
+    const { views } = await world.host('three', { projections, settleMs: 0 });
+    const request = { view: 'totals', partition: 0, key: Buffer.from('a'), timeoutMs: 1 };
+    const answers = new Set<string>();
+    for (let ms = 0; ms < 3000; ms += 5) {
+      const read = views.reader.get({ ...request, at: { offset: asOffset(0), time: null } });
+      read.then(
+        ({ entry }) => entry && answers.add(entry.value.toString()),
+        () => undefined,
+      );
+      await world.time.advance(5);
+    }
+    return [...answers].map((each) => JSON.parse(each));
+  };
+
   /** Version 2 has served on two hosts. Nothing is trimmed, so version 1 can always be built again. */
   const replaced = async (first: ViewDeclaration, ...second: ViewDeclaration[]) => {
     const world = await startHosts(cleanups);
@@ -557,22 +581,7 @@ describe('a version that was replaced', () => {
       ];
       for (const host of hosts) await host.crash();
     }
-    /** Returns all that a new host answers in its first seconds, to reads that wait for nothing. */
-    const answersOfNewHost = async (...projections: ViewDeclaration[]): Promise<unknown[]> => {
-      const { views } = await world.host('three', { projections, settleMs: 0 });
-      const request = { view: 'totals', partition: 0, key: Buffer.from('a'), timeoutMs: 1 };
-      const answers = new Set<string>();
-      for (let ms = 0; ms < 3000; ms += 5) {
-        const read = views.reader.get({ ...request, at: { offset: asOffset(0), time: null } });
-        read.then(
-          ({ entry }) => entry && answers.add(entry.value.toString()),
-          () => undefined,
-        );
-        await world.time.advance(5);
-      }
-      return [...answers].map((each) => JSON.parse(each));
-    };
-    return answersOfNewHost;
+    return (...projections: ViewDeclaration[]) => answersIn(world, ...projections);
   };
 
   test('does not serve on a new host while its successor migrates there', async () => {
@@ -599,6 +608,43 @@ describe('a version that was replaced', () => {
     const answersOf = await replaced(listed(1, VIEW), listed(1, VIEW), listed(2, VIEW));
     const waiting = table(totals(2, { name: 'other' })).view({ name: 'totals', version: 2 });
     expect(await answersOf(listed(1, VIEW), waiting, totals(1, { name: 'other' }))).toEqual([]);
+  });
+
+  describe('by release 0.4.0, which did not note that in the log', () => {
+    /** Returns what a host without snapshots answers, while version 2 begins at a start record that says it was built. */
+    const answersAfterRestore = async (projection: ViewDeclaration): Promise<unknown[]> => {
+      const world = await startHosts(cleanups);
+      const { log, time } = world;
+      const firstOffset = asOffset((await world.append(put('a', '5'))) + 1);
+      const records = new StartRecords({ log, bookmarks: log }, { topic: VIEW, partition: 0 }, 'totals@2');
+      await time.until(records.append(null, { stage: 'built', firstOffset, partitions: 1, migrates: true }));
+      await world.append(put('late', '1'));
+      await world.host('one');
+      await world.host('two');
+      return answersIn(world, projection);
+    };
+
+    test('does not serve while its successor migrates again', async () => {
+      expect(await answersAfterRestore(inCents())).toEqual([500]);
+    });
+
+    test('serves if its successor is rejected, since that may never have served', async () => {
+      const failing = inCents(() => {
+        throw new RangeError('no');
+      });
+      expect(await answersAfterRestore(failing)).toEqual([5]);
+    });
+
+    test('serves if its successor halts, since that may never have served', async () => {
+      @View<number, number>({ topic: VIEW, name: 'totals', version: 2, migrate: { from: totals(1), state: (n) => n } })
+      class Halting {
+        @Apply()
+        add(): number {
+          throw new RangeError('no');
+        }
+      }
+      expect(await answersAfterRestore(Halting)).toEqual([5]);
+    });
   });
 
   test('serves if it is deployed alone again', async () => {
