@@ -33,10 +33,11 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from '#views';
-import { memoryServiceV1, type SplitObstacle, type ViewReport } from '#wire';
+import { memoryServiceV1, type DerivedReport, type SplitObstacle, type ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
+import { derivedReportsOf } from './derived/derived-builds.js';
 import { DerivedViews } from './derived/derived-views.js';
 import { Intake, type IntakeOptions } from './intake/intake.js';
 import { Outlets, type OutletOptions } from './outlet/outlets.js';
@@ -472,6 +473,10 @@ export class ViewHost implements VersionHost, ViewCopies {
       const dormant = isStuck ? dormantReportsOf(this.held.dormant(view), partitions, store!) : [];
       return [viewReportOf(view, partitions, store), ...dormant];
     });
+  }
+
+  derivedCopies(): readonly DerivedReport[] {
+    return derivedReportsOf(this.derived);
   }
 
   get viewBytes(): number {

@@ -6,7 +6,8 @@ export class Findings {
   add(name: string, finding: string | null): void {
     if (finding === null) return;
     if (!this.names.has(finding)) this.names.set(finding, []);
-    this.names.get(finding)!.push(name);
+    const names = this.names.get(finding)!;
+    if (names.at(-1) !== name) names.push(name);
   }
 
   get sentences(): string[] {

@@ -5,7 +5,7 @@ import { Findings } from './findings.js';
 import type { ClusterMetadata } from './metadata.js';
 import { viewHostsOf } from './places.js';
 import { ReportedCopies } from './reports.js';
-import { missingView, viewsHeldBy } from './view-handover.js';
+import { missingViews, viewsHeldBy } from './view-handover.js';
 
 export interface StopContext {
   readonly metadata: ClusterMetadata;
@@ -49,22 +49,21 @@ export const decideStop = (id: NodeId, { metadata, configuration, earlier, beats
       if (!place.voters.map(nodeOfCopy).includes(id)) unavailable.add(name, `node ${id} is the only host of the views`);
       continue;
     }
-    const missing = missingView(reported, partition, { from: id, remaining }, 'serves');
-    if (missing === null) continue;
-    if (missing.stuck === 'halted')
-      reasons.add(name, `view ${missing.view} has halted on the other hosts, so give one of those the new code first`);
-    else if (missing.stuck === 'replaced')
-      reasons.add(
-        name,
-        `only node ${id} runs the new version of view ${missing.view}, so release it on another host first`,
-      );
-    else if (missing.stuck !== null && remaining.every((node) => beats.has(node)))
-      unavailable.add(name, `only node ${id} has view ${missing.view}`);
-    else
-      reasons.add(
-        name,
-        `no other host serves ${missing.view === partition.topic.name ? 'the view' : `view ${missing.view}`} yet`,
-      );
+    const missing = missingViews(reported, partition, { from: id, remaining }, 'serves');
+    for (const { view, stuck, obstacle } of missing) {
+      const why = obstacle === undefined ? '' : ` (${obstacle})`;
+      if (stuck === 'halted')
+        reasons.add(name, `view ${view} has halted on the other hosts${why}, so give one of those the new code first`);
+      else if (stuck === 'replaced')
+        reasons.add(name, `only node ${id} runs the new version of view ${view}, so release it on another host first`);
+      else if (stuck !== null && remaining.every((node) => beats.has(node)))
+        unavailable.add(name, `only node ${id} has view ${view}`);
+      else
+        reasons.add(
+          name,
+          `no other host serves ${view === partition.topic.name ? 'the view' : `view ${view}`} yet${why}`,
+        );
+    }
   }
   return { reasons: reasons.sentences, unavailable: unavailable.sentences };
 };

@@ -2,6 +2,7 @@ import { NO_NODE, NO_OFFSET, viewNameOf, type Clock, type GroupId, type NodeId }
 import type { Configuration } from '#raft';
 import type { ReplicaNode } from '#replica';
 import type { Beat, LogCopy, ViewCopy } from '#wire';
+import { DerivedHandovers } from './derived-handover.js';
 import type { Members } from './metadata.js';
 import { DiskTrend } from './room.js';
 
@@ -155,6 +156,7 @@ export type NamedView = readonly [baseName: string, copy: ViewCopy];
 /** The copies of logs and views in the last beats, by node and partition. */
 export class ReportedCopies {
   readonly leaders: ReadonlyMap<GroupId, LeadingCopy>;
+  readonly derived: DerivedHandovers;
   private readonly logs = new Map<NodeId, ReadonlyMap<GroupId, LogCopy>>();
   private readonly views = new Map<NodeId, ReadonlyMap<string, ReadonlyMap<GroupId, ViewCopy>>>();
   private readonly viewsByGroup = new Map<NodeId, Map<GroupId, NamedView[]>>();
@@ -162,6 +164,7 @@ export class ReportedCopies {
 
   constructor(readonly beats: ReadonlyMap<NodeId, Beat>) {
     this.leaders = leadersIn(beats);
+    this.derived = new DerivedHandovers(beats);
     for (const [node, { logs, views, viewNames = [] }] of beats) {
       this.logs.set(node, byGroup(logs));
       this.views.set(node, new Map(views.map(({ name, copies }) => [name, byGroup(copies)])));

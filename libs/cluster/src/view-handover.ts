@@ -1,5 +1,6 @@
 import { nodeOfCopy, type NodeId } from '#kernel';
 import type { ViewCopy } from '#wire';
+import type { HandoverHosts, MissingView } from './derived-handover.js';
 import type { ClusterMetadata, Partition } from './metadata.js';
 import { viewHostsAfter, viewHostsOf } from './places.js';
 import type { ReportedCopies } from './reports.js';
@@ -7,17 +8,6 @@ import type { ReportedCopies } from './reports.js';
 /* No host gives up a view before another has it. The log alone does not replace a view, since it may be trimmed and has no archive. Pure. */
 
 type ViewedPartition = Pick<Partition, 'group' | 'topic'>;
-
-/** A view that the remaining hosts do not have yet. */
-export interface MissingView {
-  /** Without a version. Empty if the leaving host has not reported its views yet. */
-  readonly view: string;
-  /**
-   * Why waiting does not help: a remaining host was started without the view, it has halted on all, all have a version that has given way,
-   * or none can build it.
-   */
-  readonly stuck: 'not-run' | 'halted' | 'replaced' | 'unbuildable' | null;
-}
 
 /** The names of the partition's views that would be lost with this host. */
 export const viewsHeldBy = (reported: ReportedCopies, node: NodeId, partition: ViewedPartition): string[] =>
@@ -35,21 +25,21 @@ export const hostsWithout = (reported: ReportedCopies, hosts: readonly NodeId[],
   );
 
 /**
- * Returns a view of the partition that the leaving host has and the remaining ones lack, or null. Any version stands in for another, and a
+ * Returns the views of the partition that the leaving host has and the remaining ones lack. Any version stands in for another, and a
  * halted copy only for a halted one. `has` asks that one could restart with the view, archive included, and that all run it; `serves` only
  * that one answers now. A host that is away may have any view that the others are building.
  */
-export const missingView = (
+export const missingViews = (
   reported: ReportedCopies,
   partition: ViewedPartition,
-  { from, remaining }: { readonly from: NodeId; readonly remaining: readonly NodeId[] },
+  { from, remaining }: HandoverHosts,
   need: 'has' | 'serves' = 'has',
-): MissingView | null => {
+): MissingView[] => {
   const { group, topic } = partition;
-  if (reported.beats.get(from)?.holds.includes('views') === false) return null;
+  if (reported.beats.get(from)?.holds.includes('views') === false) return [];
   const isKnown = hasReported(reported, from);
   if (!isKnown && reported.beats.has(from) && remaining.some((node) => hasReported(reported, node)))
-    return { view: '', stuck: null };
+    return [{ view: '', stuck: null }];
   const theirs = remaining.flatMap((node) => reported.viewsOf(node, group));
   const mapView = topic.view.kind === 'map' ? [topic.name] : [];
   const names = isKnown ? viewsHeldBy(reported, from, partition) : [...mapView, ...theirs.map(([name]) => name)];
@@ -70,7 +60,20 @@ export const missingView = (
     if (isHealthy && are(({ state }) => state === 'halted')) return [{ view, stuck: 'halted' }];
     return [{ view, stuck: are(({ lacks }) => lacks === 'source') ? 'unbuildable' : null }];
   });
-  return missing.find(({ stuck }) => stuck !== null) ?? missing[0] ?? null;
+  return [...missing, ...reported.derived.missingIn(group, { from, remaining })];
+};
+
+/** Returns the view for which a handover waits, or null. One for which an operator must act comes first. */
+export const missingView = (
+  reported: ReportedCopies,
+  partition: ViewedPartition,
+  hosts: HandoverHosts,
+): MissingView | null => {
+  const missing = [
+    ...missingViews(reported, partition, hosts),
+    ...reported.derived.readersOf(partition.topic.name, hosts.from),
+  ];
+  return missing.find(({ stuck }) => stuck !== null) ?? missing.find(({ obstacle }) => obstacle) ?? missing[0] ?? null;
 };
 
 /** A host that is to give up a partition's views, and has not done so yet. */

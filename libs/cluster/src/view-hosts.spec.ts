@@ -112,6 +112,31 @@ describe('a materializer of a trimmed topic', () => {
     expect(settle()).toEqual([3]);
   });
 
+  test('is kept until its successor serves a derived view, and the status says what that waits for', () => {
+    const reportDerived = (id: number, state: 'ready' | 'building' | 'halted', obstacle = ''): void => {
+      const derivedViews = [{ name: 'sums', copies: [{ group: asGroupId(1), state }], obstacle, topics: ['visits'] }];
+      beats.set(asNodeId(id), { ...beats.get(asNodeId(id))!, viewNames: ['sums'], derivedViews });
+    };
+    const heldFor = (obstacle: string) => [
+      {
+        code: 'move-held',
+        detail: expect.stringContaining(`sums, which no other host serves (on node 3, ${obstacle})`),
+      },
+    ];
+    visits([2]);
+    report(3, { visits: {}, 'sessions@2': {} });
+    reportDerived(2, 'ready');
+    reportDerived(3, 'building');
+    wish(2, 'remove');
+    expect([settle(), problems()]).toEqual([[2, 3], []]);
+    reportDerived(3, 'building', 'it waits for rates/0');
+    expect([settle(), problems()]).toEqual([[2, 3], heldFor('it waits for rates/0')]);
+    reportDerived(3, 'halted', 'it is too large');
+    expect([settle(), problems()]).toEqual([[2, 3], heldFor('it is too large')]);
+    reportDerived(3, 'ready');
+    expect([settle(), stateOf(2)]).toEqual([[3], 'gone']);
+  });
+
   test('is kept until a split has settled', () => {
     visits([2], { isSettling: true });
     report(3, { visits: {}, 'sessions@2': {} });

@@ -20,9 +20,12 @@ const LARGE_PARTITION_SHARE = 1 / 3;
 const SPLIT_WARNING_SHARE = 2 / 3;
 
 const heldText = ({ from, remaining, missing }: Handover, reported: ReportedCopies): string | null => {
-  if (missing === null || missing.stuck === null) return null;
-  const { view, stuck } = missing;
+  if (missing === null) return null;
+  const { view, stuck, obstacle } = missing;
   const stays = `node ${from} stays a host for view ${view}`;
+  if (obstacle !== undefined)
+    return `${stays}, which no other host serves (${obstacle}): mend that, or start node ${from} without that view`;
+  if (stuck === null) return null;
   if (!reported.beats.has(from))
     return `${stays}, which no other has: start it again with its data directory, or restore a backup, or give the view up: tideline cluster replace ${from}`;
   if (remaining.length === 0) return `${stays}, which has no other: start a materializer with room for it`;

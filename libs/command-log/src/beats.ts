@@ -2,6 +2,7 @@ import { NO_OFFSET, toTidelineError, type NodeId, type Offset, type Scheduler, t
 import type {
   Beat,
   BeatAnswer,
+  DerivedReport,
   IntakeStatus,
   LogCopy,
   NodeProblem,
@@ -34,6 +35,7 @@ export interface ViewCopies {
   viewCopies(): readonly ViewReport[];
   /** The names of the registered projections and derived views. */
   readonly viewNames?: readonly string[];
+  derivedCopies?(): readonly DerivedReport[];
   splitObstacles?(): readonly SplitObstacle[];
   /** The bytes of all views, with derived ones and those that are being built. */
   readonly viewBytes: number;
@@ -139,6 +141,9 @@ export class Beats {
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
     const { viewBytes = 0, viewBytesMax, viewNames } = this.views ?? {};
+    const derivedViews = this.views
+      ?.derivedCopies?.()
+      .map((view) => ({ ...view, obstacle: view.obstacle.slice(0, DETAIL_CHARS_MAX) }));
     const problems = [...this.problemSources]
       .flatMap((source) => source())
       .slice(0, PROBLEMS_MAX)
@@ -149,6 +154,7 @@ export class Beats {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
+      ...(derivedViews !== undefined && { derivedViews }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
       ...(intakes.length > 0 && { intakes }),
       ...(outlets.length > 0 && { outlets }),

@@ -172,13 +172,32 @@ const published = optionalField(
   message({ topics: list(text), needs: list(message({ group: groupId, from: offset })) }),
 );
 
+/**
+ * A derived view in the partitions of its first topic that the node hosts. A view that is not partitioned belongs to the first of them.
+ * The state `halted` includes a view that is rejected. `obstacle` says why it has halted, or what its build waits for; it is empty while a
+ * build makes progress.
+ */
+const derivedReport = message({
+  name: text,
+  copies: list(message({ group: groupId, state: choice('ready', 'building', 'halted') })),
+  obstacle: text,
+  /** The topics of its sources. A host that gives up a partition of one builds the view again. */
+  topics: list(text),
+});
+export type DerivedReport = Decoded<typeof derivedReport>;
+
+const derivedViews = optionalField(LEVEL_OF.derivedCopies, 'derivedViews', list(derivedReport));
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
     joined(
       optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
-      joined(viewTotals, joined(isStopping, joined(constraints, joined(intakes, joined(outlets, published))))),
+      joined(
+        viewTotals,
+        joined(isStopping, joined(constraints, joined(intakes, joined(outlets, joined(published, derivedViews))))),
+      ),
     ),
   ),
 );
