@@ -3,10 +3,11 @@ import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
 import { toTidelineError, shownViewOf } from '#kernel';
-import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry, type Machine } from '#platform';
+import { FaultJudge, sharedCheck, type CheckResult, type Fault, type HealthRegistry, type Machine } from '#platform';
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
+import { buildObstacleOf, firstBuildsOf } from './derived/derived-builds.js';
 import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
@@ -88,21 +89,36 @@ export class ViewHealth {
   }
 
   private checkLag(): CheckResult {
-    const { views, judge } = this;
-    const { lagRecords: lag, progress } = views;
-    const { building } = this.derived;
+    const { views, judge, builds } = this;
+    const lag = views.lagRecords;
+    // A derived view may wait for a source that is being built, so the progress of either counts for both.
+    const progress = `${views.progress} ${builds?.progress}`;
     if (lag === null) {
       const detail = views.health.map(healthText).join('; ') || 'the views are not open yet';
       return judge.failed({ detail, isOwn: false, progress });
     }
-    // A derived view counts as being built only while it makes progress.
-    if (building.length > 0) {
-      const detail = `being built from their sources: ${building.join(', ')}`;
-      return judge.failed({ detail, isOwn: false, progress: this.machine.clock.monotonicMs() });
-    }
     const detail = `${lag} records behind`;
-    if (lag <= LAG_RECORDS_MAX) return judge.passed(detail);
-    return judge.failed({ detail, isOwn: this.ports.beats?.isAloneWith('view-lag') === true, progress });
+    if (lag <= LAG_RECORDS_MAX) return builds === null ? judge.passed(detail) : judge.failed({ ...builds, progress });
+    const isOwn = this.ports.beats?.isAloneWith('view-lag') === true;
+    return judge.failed({ detail, isOwn, progress });
+  }
+
+  /** The derived views and indexes that are being built; null if there are none. */
+  private get builds(): Fault | null {
+    const nowMs = this.machine.clock.monotonicMs();
+    const derived = firstBuildsOf(this.views);
+    const indexed = new Set(this.views.indexing.map(({ source }) => shownViewOf(source.view)));
+    const names = derived.map((view) => {
+      const [{ name }, obstacle] = [view.placement.plan.definition, buildObstacleOf(view, nowMs)];
+      return obstacle === '' ? name : `${name} (${obstacle})`;
+    });
+    const details = [
+      ...(names.length > 0 ? [`being built from their sources: ${names.join(', ')}`] : []),
+      ...(indexed.size > 0 ? [`indexes are being built: ${[...indexed].join(', ')}`] : []),
+    ];
+    // The build of an index waits for nothing, so it always makes progress.
+    const progress = indexed.size > 0 ? nowMs : Math.max(...derived.map(({ progressMs }) => progressMs));
+    return details.length === 0 ? null : { detail: details.join('; '), isOwn: false, progress };
   }
 
   private get archiveFaults(): string[] {

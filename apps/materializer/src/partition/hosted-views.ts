@@ -146,6 +146,15 @@ export class HostedViews extends Map<string, HostedView> {
     return lag;
   }
 
+  /** The partitions that answer reads, and are building the indexes of `by`. */
+  get indexing(): HostedPartition[] {
+    return [...this.values()].flatMap((view) =>
+      [...(this.isBuilding(view) ? [] : view.starts.values())].flatMap(({ served, isMovingHere }) =>
+        served?.content.fields?.isBuilding === true && !isMovingHere ? [served] : [],
+      ),
+    );
+  }
+
   /** A number that changes while any view is loaded or catches up. */
   get progress(): number {
     return this.starts.reduce((sum, start) => sum + start.progress, 0);
