@@ -173,7 +173,9 @@ export class ProjectionVersions {
         if (barriers !== null) {
           view.targets = new Map(barriers);
           for (const hosted of partitions()) hosted.logEnd ??= view.targets.get(hosted.partition) ?? null;
-          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX, false)) {
+          // The earlier version answers queries until this one has its indexes.
+          const lacksIndexes = view.older !== null && partitions().some(({ content }) => content.fields?.isBuilding);
+          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX, false) && !lacksIndexes) {
             const mayTakeOver = view.older === null || (await canBeginElsewhere(newest, this.options));
             if (mayTakeOver && view.older !== null) await noteServed();
             if (this.closed || view.newest !== newest) return;

@@ -492,3 +492,26 @@ test("a watch reads entries only as its reader consumes them, and shows each key
   expect(types.length).toBe(3000 + 1 + 1);
   watching.unsubscribe();
 });
+
+test('a migrated version takes over only when it has its indexes', async () => {
+  const world = new World([{ name: 'events' }]);
+  const { time } = world;
+  await world.append(0, ...Array.from({ length: 1000 }, (_, n) => event(`k${n}`, 'x')));
+  const migrate = { from: Counts, state: (state: Count) => state };
+  @View<Count, Count>({ topic: 'events', name: 'counts', version: 2, by: [['last']], migrate })
+  class Indexed {
+    @Apply()
+    any(state: Count): Count {
+      return state;
+    }
+  }
+  // Each look at the clock takes time, and each turn comes late, so the indexes take seconds.
+  let workMs = 0;
+  const clock = { wallMs: () => time.wallMs(), monotonicMs: () => time.monotonicMs() + (workMs += 0.1) };
+  const scheduler = { after: time.after.bind(time), defer: (task: () => void) => void time.after(50, task) };
+  const host = world.host([Indexed], clock, scheduler);
+  const isIndexed = new Promise((resolve) => {
+    host.events.subscribe(({ type }) => type === 'version-served' && resolve(host.hosted.indexing.length === 0));
+  });
+  expect(await time.until(isIndexed)).toBe(true);
+});
