@@ -66,6 +66,7 @@ export const AREAS = {
       'processes/mistakes',
       'processes/release-check',
       'sim/nodes/queries',
+      'sim/nodes/slow-builds',
       'sim/nodes/live',
       'sim/nodes/erasing',
     ],

@@ -1,6 +1,6 @@
 import { NO_OFFSET } from '#kernel';
 import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#net';
-import { queryOf } from '#views';
+import { queryOf, type PageRequest } from '#views';
 import {
   archiveServiceV1,
   changeServiceV1,
@@ -15,9 +15,11 @@ import {
   type PlacedEntry,
   type Position,
 } from '#wire';
+import { throwError } from 'rxjs';
+import type { BuildRefusals } from './build-refusals.js';
 import type { ViewHost } from './view-host.js';
 
-const { watch, resumableWatch, scan, ...reads } = viewServiceV1;
+const { watch, resumableWatch, scan, get, getOrRemoved, getMany, readCommands, scanHashes, ...reads } = viewServiceV1;
 const { lookup, range, find, ...ofProjections } = projectionServiceV1;
 
 /** Every entry of a range or a query has a place. */
@@ -31,21 +33,42 @@ export const serveViewQuery = ({
   held,
   memoryMax,
   intake,
-}: ViewHost): ConnectionHandler =>
-  serveCalls('materializer', [
+}: ViewHost): ConnectionHandler => {
+  const unlessBuilding =
+    <Request extends Parameters<BuildRefusals['of']>[0], Answer>(answer: (request: Request) => Promise<Answer>) =>
+    (request: Request): Promise<Answer> => {
+      const refusal = query.refusals.of(request);
+      return refusal === null ? answer(request) : Promise.reject(refusal);
+    };
+  const page = unlessBuilding((request: PageRequest) => query.page(request));
+  const watched: typeof query.watch = (request) => {
+    const refusal = query.refusals.of(request);
+    return refusal === null ? query.watch(request) : throwError(() => refusal);
+  };
+  return serveCalls('materializer', [
+    ...servedCalls(
+      { get, getOrRemoved, getMany, readCommands, scanHashes },
+      {
+        get: unlessBuilding((request) => query.get(request)),
+        getOrRemoved: unlessBuilding((request) => query.getOrRemoved(request)),
+        getMany: unlessBuilding((request) => query.getMany(request)),
+        readCommands: unlessBuilding((request) => query.readCommands(request)),
+        scanHashes: unlessBuilding((request) => query.scanHashes(request)),
+      },
+    ),
     ...servedCalls({ ...reads, ...ofProjections }, query),
     ...servedCalls(
       { scan, lookup, range, find },
       {
-        scan: (request) => query.page({ ...request, selection: { ...request, kind: 'scan' } }),
-        lookup: (request) => query.page({ ...request, selection: { ...request, kind: 'lookup' } }),
-        range: (request) => query.page({ ...request, selection: { ...request, kind: 'range' } }) as Promise<PlacedPage>,
+        scan: (request) => page({ ...request, selection: { ...request, kind: 'scan' } }),
+        lookup: (request) => page({ ...request, selection: { ...request, kind: 'lookup' } }),
+        range: (request) => page({ ...request, selection: { ...request, kind: 'range' } }) as Promise<PlacedPage>,
         find: async (request) => {
-          const page = await query.page({
+          const found = await page({
             ...request,
             selection: { ...request, kind: 'find', query: queryOf(request.query) },
           });
-          return { total: 0, ...(page as PlacedPage) };
+          return { total: 0, ...(found as PlacedPage) };
         },
       },
     ),
@@ -53,16 +76,16 @@ export const serveViewQuery = ({
       { watch, resumableWatch },
       {
         watch: (request, producer) =>
-          sendChunks(producer, query.watch(request), ({ events }, level) => watch.encodeItem(events, level)),
+          sendChunks(producer, watched(request), ({ events }, level) => watch.encodeItem(events, level)),
         resumableWatch: (request, producer) =>
-          sendChunks(producer, query.watch(request), ({ events, position = NO_OFFSET, isRestart = false }, level) =>
+          sendChunks(producer, watched(request), ({ events, position = NO_OFFSET, isRestart = false }, level) =>
             resumableWatch.encodeItem({ events, position, isRestart }, level),
           ),
       },
     ),
     ...servedCalls(changeServiceV1, {
       changes: (request, producer) =>
-        sendChunks(producer, query.watch({ ...request, prefix: Buffer.alloc(0), current: false }), (chunk, level) =>
+        sendChunks(producer, watched({ ...request, prefix: Buffer.alloc(0), current: false }), (chunk, level) =>
           changeServiceV1.changes.encodeItem(
             { changes: chunk.changes ?? [], ...(chunk.flushed && { flushed: chunk.flushed }) },
             level,
@@ -81,3 +104,4 @@ export const serveViewQuery = ({
     ...servedCalls(versionServiceV1, { heldVersions: (part) => held.here(part) }),
     ...servedCalls(memoryServiceV1, { fullness: async () => memoryMax.fullness(), use: async () => memoryMax.use() }),
   ]);
+};

@@ -37,6 +37,7 @@ import { memoryServiceV1, type DerivedReport, type SplitObstacle, type ViewRepor
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
+import { BuildRefusals } from './build-refusals.js';
 import { derivedReportsOf } from './derived/derived-builds.js';
 import { DerivedViews } from './derived/derived-views.js';
 import { Intake, type IntakeOptions } from './intake/intake.js';
@@ -132,7 +133,7 @@ export class ViewHost implements VersionHost, ViewCopies {
   /** The ViewQuery of this host. */
   readonly reader: ViewReader &
     Pick<ViewHost, 'upkeep' | 'memoryMax'> &
-    IntakeCalls & { readonly backups: HostBackups };
+    IntakeCalls & { readonly backups: HostBackups; readonly refusals: BuildRefusals };
   readonly placement: HostPlacement;
   readonly leftovers: Leftovers;
   readonly derived: DerivedViews;
@@ -225,7 +226,8 @@ export class ViewHost implements VersionHost, ViewCopies {
       drainIntake: async (request) => intake?.drainIntake(request) ?? { isDecoded: false },
       changeIntake: async (request) => intake?.changeIntake(request) ?? [],
     };
-    const maps = (this.reader = Object.assign(reader, { upkeep: this.upkeep, backups, memoryMax }, intakeCalls));
+    const extras = { upkeep: this.upkeep, backups, memoryMax, refusals: new BuildRefusals(views, hosts, clock) };
+    const maps = (this.reader = Object.assign(reader, extras, intakeCalls));
     const served = new Subject<HostedPartition>();
     this.parts = {
       log,

@@ -81,7 +81,15 @@ export type { Emit, FoldEvent, FoldTimer, StreamOptions } from './streams/stream
 export type { TopicWriter, TopicWriters } from './streams/topic-writers.js';
 export { TopicDifferences } from './derived/topic-differences.js';
 export * from './declarations.js';
-export { endsLiveQuery, isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
+export {
+  buildRefusal,
+  isBuildRefusal,
+  endsLiveQuery,
+  isLasting,
+  isRejection,
+  lastingRefusal,
+  versionRejection,
+} from './lasting-refusal.js';
 export {
   isSchema,
   misfitsOf,

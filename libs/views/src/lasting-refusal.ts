@@ -15,3 +15,9 @@ export const versionRejection = (message: string): TidelineError =>
   new TidelineError('not-ready', message, { details: { lasting: true, rejected: true } });
 
 export const isRejection = ({ details }: TidelineError): boolean => details['rejected'] === true;
+
+/** The `not-ready` of a host that is still building what a read needs. The reader asks the other hosts, and this one again. */
+export const buildRefusal = (message: string): TidelineError =>
+  new TidelineError('not-ready', message, { details: { building: true } });
+
+export const isBuildRefusal = ({ details }: TidelineError): boolean => details['building'] === true;

@@ -1,4 +1,4 @@
-import { NO_OFFSET, isTidelineError } from '#kernel';
+import { NO_OFFSET, isTidelineError, type TidelineError } from '#kernel';
 import { ask, readChunks, type Connection, type ReconnectingPeer } from '#net';
 import type { PageRequest, Selection, ViewQuery, ViewUpkeep, WatchChunk } from '#views';
 import {
@@ -17,12 +17,16 @@ import { Observable, catchError, concat, defer, map, of, switchMap } from 'rxjs'
 
 /* One call to one host of views, in this process or in another. */
 
+type PointRead = Pick<PageRequest, 'view' | 'partition'> & Partial<Pick<PageRequest, 'at'>>;
+
 /** The views that this process hosts. */
 export interface LocalViews extends ViewQuery {
   readonly upkeep: ViewUpkeep;
   readonly memoryMax?: { fullness(): FullHost | null; use(): MemoryUse | null };
   /** Whether this process has the partition and is not behind the other hosts. */
   isReady(view: string, partition: number): boolean;
+  /** Returns an error for a read that would wait for a build here although the partition has other hosts, or else null. */
+  readonly refusals?: { of(read: PointRead): TidelineError | null };
   /** Whether the view is built from a topic that other programs write. */
   isExternal?(view: string): boolean;
 }
@@ -46,6 +50,15 @@ export const answerHere = <N extends Name>(views: LocalViews, name: N, request: 
   const port = name in snapshotServiceV1 ? views.upkeep : name in viewBackupServiceV1 ? views.backups : views;
   const answers = port as unknown as Methods;
   return answers[name](request as never) as Promise<Response<N>>;
+};
+
+/** The reads that a host turns away while it builds their view. The other calls are the cluster's own, and wait. */
+const PASSED_ON: readonly Name[] = ['get', 'getOrRemoved', 'getMany', 'readCommands', 'scanHashes', 'page'];
+
+/** Answers like `answerHere`, but turns a read away as a host in another process would. */
+export const askHere = <N extends Name>(views: LocalViews, name: N, request: Request<N>): Promise<Response<N>> => {
+  const refusal = PASSED_ON.includes(name) ? views.refusals?.of(request as PointRead) : null;
+  return refusal ? Promise.reject(refusal) : answerHere(views, name, request);
 };
 
 export const askHost = <N extends Name>(

@@ -1,5 +1,5 @@
 import type { Clock, TidelineError } from '#kernel';
-import { isLasting } from '#views';
+import { isBuildRefusal, isLasting } from '#views';
 
 /** A host that refuses for good may only not have heard of a new topic yet, so the hosts are asked for this long. */
 const LASTING_REFUSAL_MS = 1_000;
@@ -7,7 +7,9 @@ const LASTING_REFUSAL_MS = 1_000;
 /** The failures of the hosts that one query has asked. They decide how long it goes on, and which error it ends with. */
 export class HostFailures {
   /** The last failure, unless an earlier one says more. */
-  best: TidelineError | null = null;
+  private failure: TidelineError | null = null;
+  /** The refusals of the hosts that are building the view. They will answer in the end, whatever the others say. */
+  private readonly builds = new Map<unknown, TidelineError>();
   private untilMs = Infinity;
   /** Whether a host has failed for a reason that passes. */
   private hasHope = false;
@@ -17,10 +19,17 @@ export class HostFailures {
     private readonly deadlineMs: number,
   ) {}
 
+  /** The error with which the query ends if no host answers. */
+  get best(): TidelineError | null {
+    return this.builds.values().next().value ?? this.failure;
+  }
+
   /** `isOfTopic` says that the view is a topic's own, which every host has as soon as it knows the topic. */
-  add(error: TidelineError, isOfTopic: boolean): void {
-    const { best } = this;
-    if (best === null || (best.code !== 'view-halted' && error.code !== 'unknown-view')) this.best = error;
+  add(host: unknown, error: TidelineError, isOfTopic: boolean): void {
+    if (isBuildRefusal(error)) return void this.builds.set(host, error);
+    this.builds.delete(host);
+    const { failure } = this;
+    if (failure === null || (failure.code !== 'view-halted' && error.code !== 'unknown-view')) this.failure = error;
     // Other code on the next host may help, but no wait does.
     if (error.code === 'view-halted' || error.code === 'no-index' || (error.code === 'unknown-view' && !isOfTopic))
       this.untilMs = -Infinity;
@@ -30,7 +39,7 @@ export class HostFailures {
 
   /** The time until which the query starts over after all hosts have failed. */
   get retriesUntilMs(): number {
-    return this.hasHope && this.best?.code !== 'view-halted'
+    return this.builds.size > 0 || (this.hasHope && this.failure?.code !== 'view-halted')
       ? this.deadlineMs
       : Math.min(this.deadlineMs, this.untilMs);
   }

@@ -4,6 +4,7 @@ import {
   NO_NODE,
   NO_OFFSET,
   TidelineError,
+  isTidelineError,
   partitionsOfKey,
   toTidelineError,
   viewVersionOf,
@@ -15,7 +16,7 @@ import {
 import type { Position } from '#maps';
 import { FirstAnswer, type ReconnectingPeer, type Transport } from '#net';
 import { ViewDescriptions } from '#view-reads';
-import { lastingRefusal } from '#views';
+import { isBuildRefusal, lastingRefusal } from '#views';
 import type {
   ArchivePage,
   ArchiveRequest,
@@ -32,11 +33,12 @@ import type {
   WatchChunk,
 } from '#views';
 import { viewBackupServiceV1, viewServiceV1, type OfferedSnapshot } from '#wire';
-import { Observable, defer, from, switchMap } from 'rxjs';
+import { Observable, defer, of, retry, switchMap } from 'rxjs';
 import { PeerMemory } from './peer-memory.js';
 import {
   ANSWER_SLACK_MS,
   answerHere,
+  askHere,
   askHost,
   watchAt,
   type LocalViews,
@@ -183,7 +185,27 @@ export class RoutingViewQuery implements ViewQuery {
     };
     return defer(() => {
       if (local?.views.isReady(request.view, request.partition)) return open(HERE);
-      return from(this.hostFor(request, firstRound(), clock.monotonicMs() + STATS_TIMEOUT_MS)).pipe(switchMap(open));
+      const [round, beganMs] = [firstRound(), clock.monotonicMs()];
+      let refusal: TidelineError | null = null;
+      const nextHost = (): Promise<Host> => {
+        const waitMs = (refusal && request.from?.timeoutMs) ?? STATS_TIMEOUT_MS;
+        return this.hostFor(request, round, beganMs + waitMs).catch((error: Error) => Promise.reject(refusal ?? error));
+      };
+      // A host that is building the view refuses before it has sent anything, so the next one can take its place.
+      const goOn = (thrown: unknown): Observable<unknown> => {
+        if (!isTidelineError(thrown) || !isBuildRefusal(thrown)) throw thrown;
+        refusal = thrown;
+        return of(null);
+      };
+      return defer(nextHost).pipe(
+        switchMap((host) => {
+          round.failedHosts.add(host);
+          const own = host === HERE && local!.views.refusals?.of({ ...request, ...request.from });
+          if (own) throw own;
+          return open(host);
+        }),
+        retry({ delay: goOn }),
+      );
     });
   }
 
@@ -347,7 +369,7 @@ export class RoutingViewQuery implements ViewQuery {
           askHost(each, name, request, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
         const isHedged = this.hosts.hasSeveralRegions && (name === 'page' || name in viewServiceV1);
         if (host === HERE || !isHedged || this.followed.hostOf(part) !== null) {
-          const response = await (host === HERE ? answerHere(local!.views, name, request) : askOne(host));
+          const response = await (host === HERE ? askHere(local!.views, name, request) : askOne(host));
           this.followed.noteAnswer(part, host);
           return response;
         }
@@ -365,7 +387,7 @@ export class RoutingViewQuery implements ViewQuery {
         if (!this.mayAskAnother(error, part)) throw await explained(error);
         const isOfTopic = isOfView && this.hosts.knows(part.view);
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
-        failures.add(error.code === 'connection-lost' ? unreachable(part, error) : error, isOfTopic);
+        failures.add(host, error.code === 'connection-lost' ? unreachable(part, error) : error, isOfTopic);
         round.failedHosts.add(host);
       }
     }
@@ -382,7 +404,9 @@ export class RoutingViewQuery implements ViewQuery {
   }
 
   /** Whether another host may succeed: this one is unreachable, starting or overloaded, does not know the topic yet, or runs other code. */
-  private mayAskAnother({ code }: TidelineError, { view, partition }: PartitionOfView): boolean {
+  private mayAskAnother(error: TidelineError, { view, partition }: PartitionOfView): boolean {
+    if (isBuildRefusal(error)) return true;
+    const { code } = error;
     const topic = this.knownTopicOf(view);
     // The host has not learned of a split yet.
     if (code === 'unknown-partition') return this.hosts.isChild({ topic, partition });

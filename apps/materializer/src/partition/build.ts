@@ -4,7 +4,7 @@ import type { HostedPartition } from './hosted-partition.js';
 import type { Start, StartRequest } from './start-sources.js';
 
 /** Up to this lag a partition is ready, and a read waits for it instead of going to another host. */
-const READY_LAG_RECORDS_MAX = 1000;
+export const READY_LAG_RECORDS_MAX = 1000;
 
 /** A view that is being built, until it is served and has caught up with the log. */
 export class Build implements StartRequest {
