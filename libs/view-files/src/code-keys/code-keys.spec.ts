@@ -147,6 +147,14 @@ describe('a changed variable of the environment changes the key', () => {
   });
 });
 
+test('any changed variable changes the key if an imported package can read them all', async () => {
+  const others = { 'node_modules/p/index.js': 'exports.get = (name) => process.env[name];' };
+  const path = released(`import { get } from 'p'; ${a(`get('KEYS_RATE')`)}`, others).path('views.ts');
+  const before = await keyIn(path);
+  process.env['KEYS_RATE'] = '7';
+  expect(changesOf(before, await keyIn(path))).toEqual(['the environment, all of which p can read,']);
+});
+
 test('another time zone changes the key', async () => {
   const path = released(a('1')).path('views.ts');
   const [before, zone] = [await keyIn(path), process.env['TZ']];

@@ -107,6 +107,10 @@ const partsOf = ({ pieces, hash }: Influence, before: NodeJS.ProcessEnv): Record
     const part = `the package ${contents.name}`;
     parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash}`);
     variables.push(...contents.variables);
+    if (contents.readsAnyVariable)
+      parts[`the environment, all of which ${contents.name} can read,`] = hashOf(
+        JSON.stringify(Object.entries(process.env).sort()),
+      );
   }
   for (const name of variables)
     parts[`the environment variable ${name}`] = hashOf(JSON.stringify([before[name], process.env[name]]));

@@ -11,12 +11,18 @@ const PACKAGE_FILES_MAX = 10_000;
 const PACKAGE_BYTES_MAX = 128 * 2 ** 20;
 const UNREAD = /\.(d\.[cm]?ts|map|md|tsbuildinfo)$/;
 const VARIABLE = /\bprocess\.env(?:\??\.|\[['"])(\w+)/g;
+/** A use of the environment that names no variable, as in Nest's `ConfigService`. */
+const ANY_VARIABLE = /\bprocess\.env\s*(?:[,);}]|\[[^'"])/;
+/** These packages set variables, or read them only for their own settings. */
+const GIVES_NO_VARIABLE = /^(dotenv|typeorm|tideline|@nestjs\/(?!config$).+)$/;
 
 export interface PackageContents {
   readonly name: string;
   readonly hash: string;
   /** The environment variables that the files name in so many words. */
   readonly variables: readonly string[];
+  /** Whether the package's own files can read any variable for their caller. */
+  readonly readsAnyVariable: boolean;
 }
 
 /** Node keeps a package that it has loaded, so a reload of the views must keep the hash of that time too. */
@@ -46,7 +52,9 @@ export const packageContentsOf = (file: string): PackageContents => {
     );
     for (const name of contents.variables) variables.add(name);
   }
-  byFile.set(file, { name: nameOfPackage(home), hash: hashOf(JSON.stringify(parts)), variables: [...variables] });
+  const name = nameOfPackage(home);
+  const readsAnyVariable = byFolder.get(home)!.readsAnyVariable && !GIVES_NO_VARIABLE.test(name);
+  byFile.set(file, { name, hash: hashOf(JSON.stringify(parts)), variables: [...variables], readsAnyVariable });
   return byFile.get(file)!;
 };
 
@@ -63,7 +71,7 @@ const contentsIn = (root: string): Omit<PackageContents, 'name'> => {
   const hashes: string[] = [];
   const variables = new Set<string>();
   const folders = [root];
-  let bytes = 0;
+  let [bytes, readsAnyVariable] = [0, false];
   for (const folder of folders) {
     for (const entry of readdirSync(folder, { withFileTypes: true }).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
       if (entry.name === 'node_modules' || entry.name === '.git' || entry.name === '.turbo') continue;
@@ -75,12 +83,13 @@ const contentsIn = (root: string): Omit<PackageContents, 'name'> => {
         const content = readFileSync(path);
         bytes += content.length;
         hashes.push(path.slice(root.length), hashOf(content));
-        if (content.includes('process.env'))
-          for (const [, name] of content.toString('latin1').matchAll(VARIABLE)) variables.add(name);
+        const text = content.includes('process.env') ? content.toString('latin1') : '';
+        for (const [, name] of text.matchAll(VARIABLE)) variables.add(name);
+        readsAnyVariable ||= ANY_VARIABLE.test(text);
       }
       if (hashes.length / 2 + folders.length > PACKAGE_FILES_MAX || bytes > PACKAGE_BYTES_MAX)
         throw new Error(`the package in ${shown(root)} is too large to be read at each start`);
     }
   }
-  return { hash: hashOf(JSON.stringify(hashes)), variables: [...variables] };
+  return { hash: hashOf(JSON.stringify(hashes)), variables: [...variables], readsAnyVariable };
 };
