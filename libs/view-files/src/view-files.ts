@@ -1,7 +1,7 @@
 import { watch, type FSWatcher } from 'node:fs';
 import { join } from 'node:path';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
-import type { Declarations, DeclaredTopic, ViewDefinition } from '#views';
+import { keepRecordDate, type Declarations, type DeclaredTopic, type ViewDefinition } from '#views';
 import { ViewBundle, isBundle } from './view-bundle.js';
 import { exportedDeclarations, type LoadedDeclarations } from './exported-declarations.js';
 import { isFolder, isPassedOver } from './sources/view-folder.js';
@@ -45,11 +45,16 @@ export class ViewFiles implements Declarations {
   static async of({
     options: { views, watch: isWatched },
     logger,
+    errorClaims,
   }: {
     readonly options: { readonly views: string | null; readonly watch: boolean };
     readonly logger: Warnings;
+    /** Present if the process is the node's own. */
+    readonly errorClaims?: unknown;
   }): Promise<ViewFiles | null> {
-    return views === null ? null : ViewFiles.open(views, isWatched, logger);
+    if (views === null) return null;
+    if (errorClaims !== undefined) keepRecordDate();
+    return ViewFiles.open(views, isWatched, logger);
   }
 
   /**

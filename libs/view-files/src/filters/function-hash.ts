@@ -63,7 +63,8 @@ class Description {
     if (!isObject(value)) return void parts.push(`${typeof value} ${String(value)}`);
     if (numbers.has(value)) return void parts.push(`object ${numbers.get(value)}`);
     numbers.set(value, numbers.size);
-    if (types.isProxy(value) || [process, process.env, globalThis].includes(value as never))
+    // In a node's own process, `Date` is a proxy of ours.
+    if ((types.isProxy(value) && value !== Date) || [process, process.env, globalThis].includes(value as never))
       throw new Error(`${place} is used as a whole, and not by the name of a member`);
     if (types.isDate(value)) parts.push(`date ${value.getTime()}`);
     else if (types.isRegExp(value)) parts.push(`pattern ${String(value)}`);

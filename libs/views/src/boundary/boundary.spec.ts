@@ -386,6 +386,39 @@ describe('the clock', () => {
     }
   });
 
+  const inView = (read: () => unknown) => (derived(left().map(read)).stored as any).k;
+
+  test('leaves a date recognizable, inside a call and after it', () => {
+    const [Kept, { now }, made] = [Date, Date, new Date(5)];
+    class Day extends Date {}
+    const recognitions = () =>
+      [new Date(), new Date(5), made, structuredClone(made)].flatMap((date) => [
+        date.constructor === Date,
+        date.constructor.name === 'Date',
+        date instanceof Date && date instanceof Kept && new Day() instanceof Date && new Day().constructor === Day,
+        Object.getPrototypeOf(date) === Date.prototype,
+        Object.prototype.toString.call(date) === '[object Date]',
+      ]);
+    expect(inView(recognitions)).not.toContain(false);
+    expect(recognitions()).not.toContain(false);
+    expect(inView(() => [Kept.now(), +new (made.constructor as any)(), +new (class extends Date {})()])).toEqual([
+      NOW,
+      NOW,
+      NOW,
+    ]);
+    expect([Date, Date.now]).toEqual([Kept, now]);
+  });
+
+  test("is the record's in a formatter of Intl that is given no date", () => {
+    const years = new Intl.DateTimeFormat('en', { year: 'numeric', timeZone: 'UTC' });
+    const read = () => [years.format(), years.formatToParts()[0].value, years.format(Date.UTC(2001, 0))];
+    const year = String(new Date().getUTCFullYear());
+    expect([inView(read), read()]).toEqual([
+      ['1970', '1970', '2001'],
+      [year, year, '2001'],
+    ]);
+  });
+
   test('is the real one behind an aggregate, where hosts then differ, which is reported', () => {
     const warned = warn();
     const { stored } = derived(

@@ -12,7 +12,7 @@
 import { createHash } from 'node:crypto';
 import { TidelineError, confidential, murmur2, viewNameOf } from '#kernel';
 import { placeIn, textOfPlace, type Place } from './places.js';
-import { recordDateFor, recordRandom } from './record-clock.js';
+import { withRecordClock } from './record-clock.js';
 import { Cell, nextCallNumber, running, stoppable, type Subject } from './running-call.js';
 
 /** A call that was stopped. Hosts differ in speed, so another host may have finished it. */
@@ -151,21 +151,14 @@ export class Boundary {
 
   private runOutermost<Result>(work: () => Result): Result {
     const { cells } = running;
-    const date = Date;
-    const { random } = Math;
-    if (this.owner.kind === 'view' || this.owner.kind === 'filter') {
-      globalThis.Date = recordDateFor(date);
-      Math.random = recordRandom;
-    }
+    const { kind } = this.owner;
     cells[Cell.owner] = this.number;
     cells[Cell.call] = nextCallNumber();
     try {
-      return stoppable(work);
+      return kind === 'view' || kind === 'filter' ? withRecordClock(stoppable, work) : stoppable(work);
     } finally {
       cells[Cell.call] = 0;
       running.call = null;
-      globalThis.Date = date;
-      Math.random = random;
     }
   }
 

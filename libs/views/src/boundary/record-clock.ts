@@ -1,30 +1,137 @@
+/**
+ * The clocks and the `Math.random` that users' functions get. They depend only on the running call, so all hosts compute the same.
+ *
+ * Only another `Date` can change what `new Date()` gives, and libraries recognize a date by `value.constructor === Date`. So the global and
+ * the constructor of all dates are always replaced together:
+ *
+ *     in a node's own process    once, before the files of `--views` are loaded, so that no code of the user's ever sees a second `Date`
+ *     in an application          for the time of each call, because its ORM and its decorators have kept the real `Date` and compare with it
+ */
 import { createHash } from 'node:crypto';
 import { running } from './running-call.js';
 
-/* The `Date` and `Math.random` that users' functions get. They depend only on the running call, so all hosts compute the same. */
-
 const NO_TIME = 'a function reads the clock behind an aggregate, where a row has no time, so hosts differ';
 
-const dateOver = (real: DateConstructor): DateConstructor => {
-  const now = (): number => {
-    const { call } = running;
-    if (call?.subject.logTime === null) call.boundary.report('clock', NO_TIME);
-    return call?.subject.logTime ?? real.now();
-  };
-  return new Proxy(real, {
-    get: (target, name) => (name === 'now' ? now : Reflect.get(target, name)),
-    construct: (target, args, made) => Reflect.construct(target, args.length === 0 ? [now()] : args, made),
-    apply: () => new real(now()).toString(),
-  });
+/** Returns the time of the running call, or null if the real clock applies. */
+const recordTime = (): number | null => {
+  const { call } = running;
+  if (call === null || running.hasRecordClock !== true) return null;
+  if (call.subject.logTime === null) call.boundary.report('clock', NO_TIME);
+  return call.subject.logTime;
 };
 
-let real: DateConstructor | null = null;
-let ofRecords: DateConstructor;
+/** Stands in for one `Date`, which may be a test's fake. */
+class RecordDate {
+  private realNow = Date.now;
+  /** This function is bound, so that the hash of a `postgres.where` which keeps it does not depend on our variables. */
+  private readonly now = ((): number => recordTime() ?? this.realNow.call(this.real)).bind(null);
+  private readonly standIn: DateConstructor;
 
-/** Returns the `Date` to put in the place of this one, which may be a test's fake. */
-export const recordDateFor = (present: DateConstructor): DateConstructor => {
-  if (present !== real) [real, ofRecords] = [present, dateOver(present)];
-  return ofRecords;
+  constructor(readonly real: DateConstructor) {
+    this.standIn = new Proxy(real, {
+      construct: (_real, args, made) =>
+        Reflect.construct(real, args.length === 0 ? [this.now()] : args, made === this.standIn ? real : made),
+      apply: () => new real(this.now()).toString(),
+    });
+  }
+
+  install(): void {
+    this.realNow = this.real.now;
+    this.put(this.standIn, this.now);
+  }
+
+  remove(): void {
+    this.put(this.real, this.realNow);
+  }
+
+  private put(date: DateConstructor, now: () => number): void {
+    globalThis.Date = date;
+    this.real.prototype.constructor = date;
+    this.real.now = now;
+  }
+}
+
+type Format<Result> = (this: Intl.DateTimeFormat | void, date?: Date | number) => Result;
+
+const giveIntlTheRecordTime = (): void => {
+  const { prototype } = Intl.DateTimeFormat;
+  const timed = <Result>(format: Format<Result>): Format<Result> =>
+    function (date) {
+      return format.call(this, date === undefined ? (recordTime() ?? undefined) : date);
+    };
+  // `format` is a getter, which returns one bound function for each formatter.
+  const formatOf = Object.getOwnPropertyDescriptor(prototype, 'format')?.get;
+  // The formatter of a test's fake timers has no such getter.
+  if (formatOf === undefined) return;
+  const formats = new WeakMap<object, Format<string>>();
+  Object.defineProperty(prototype, 'format', {
+    get(this: Intl.DateTimeFormat) {
+      if (!formats.has(this)) formats.set(this, timed(formatOf.call(this) as Format<string>));
+      return formats.get(this);
+    },
+  });
+  prototype.formatToParts = timed(Reflect.get(prototype, 'formatToParts') as Format<Intl.DateTimeFormatPart[]>);
+};
+
+/** The parts of `Temporal` that are used here. Node has it from version 26 on. */
+interface TemporalClock {
+  readonly Now: Record<string, (zone?: unknown) => unknown>;
+  readonly Instant: new (epochNs: bigint) => { toZonedDateTimeISO(zone: unknown): Record<string, () => unknown> };
+}
+
+const giveTemporalTheRecordTime = ({ Now, Instant }: TemporalClock): void => {
+  const instantAt = (timeMs: number) => new Instant(BigInt(Math.trunc(timeMs)) * 1_000_000n);
+  const zonedAt = (timeMs: number, zone: unknown = (Now['timeZoneId'] ?? Now['timeZone'])()) =>
+    instantAt(timeMs).toZonedDateTimeISO(zone);
+  const readings: Record<string, (timeMs: number, zone: unknown) => unknown> = {
+    instant: instantAt,
+    zonedDateTimeISO: zonedAt,
+    plainDateTimeISO: (timeMs, zone) => zonedAt(timeMs, zone)['toPlainDateTime'](),
+    plainDateISO: (timeMs, zone) => zonedAt(timeMs, zone)['toPlainDate'](),
+    plainTimeISO: (timeMs, zone) => zonedAt(timeMs, zone)['toPlainTime'](),
+  };
+  for (const [name, readAt] of Object.entries(readings)) {
+    const readReal = Now[name];
+    Now[name] = (zone) => {
+      const timeMs = recordTime();
+      return timeMs === null ? readReal(zone) : readAt(timeMs, zone);
+    };
+  }
+};
+
+let date: RecordDate | null = null;
+
+/** `Intl` and `Temporal` are changed once and for good: they keep their identities, and give the real time outside a call. */
+const recordDate = (): RecordDate => {
+  if (date === null) {
+    const { Intl, Temporal } = globalThis as { Intl?: unknown; Temporal?: TemporalClock };
+    if (Intl !== undefined) giveIntlTheRecordTime();
+    if (Temporal !== undefined) giveTemporalTheRecordTime(Temporal);
+  }
+  if (date?.real !== Date) date = new RecordDate(Date);
+  return date;
+};
+
+/** Replaces `Date` for the rest of the process, which must be a node's own. Outside a call, it gives the real time. */
+export const keepRecordDate = (): void => {
+  if (running.keepsRecordDate !== true) recordDate().install();
+  running.keepsRecordDate = true;
+};
+
+/** Runs the outermost call of a view with the record's time and random numbers. */
+export const withRecordClock = <Result>(run: (work: () => Result) => Result, work: () => Result): Result => {
+  const { random } = Math;
+  const swapped = running.keepsRecordDate === true ? null : recordDate();
+  swapped?.install();
+  Math.random = recordRandom;
+  running.hasRecordClock = true;
+  try {
+    return run(work);
+  } finally {
+    running.hasRecordClock = false;
+    Math.random = random;
+    swapped?.remove();
+  }
 };
 
 const systemRandom = Math.random;
@@ -39,7 +146,7 @@ const nextBits = (state: Uint32Array): number => {
   return bits;
 };
 
-export const recordRandom = (): number => {
+const recordRandom = (): number => {
   const { call } = running;
   if (call === null) return systemRandom();
   if (call.random === null) {

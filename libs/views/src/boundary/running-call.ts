@@ -40,6 +40,10 @@ interface Running {
   cells: Int32Array;
   /** Set by a watchdog before it restarts the frame of `stoppable`. */
   overrun: Overrun | null;
+  /** Whether the clocks give the time of the running call. This field and the next are missing if an older release has made the object. */
+  hasRecordClock?: boolean;
+  /** Whether `Date` has been replaced for the rest of the process. */
+  keepsRecordDate?: boolean;
 }
 
 const RUNNING = Symbol.for('tideline.running-call');
