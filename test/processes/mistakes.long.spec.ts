@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import { THIS_PROGRAM } from '#kernel';
@@ -10,6 +11,7 @@ import { runTideline } from '../support/command-line.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
+import { ENDLESS_SHAPES } from './endless-shapes.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-mistakes-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -54,9 +56,12 @@ const restOf = (url: string) => {
   };
 };
 
-const start = async (file: string, { data = join(folder, `data-${made++}`) } = {}) => {
+const start = async (
+  file: string,
+  { data = join(folder, `data-${made++}`), flags = [] as string[], execPath = process.execPath } = {},
+) => {
   const program = ['apps/cli/bin/tideline.cjs', 'start', '--data-dir', data, '--views', file, '--view-time-max', '1s'];
-  const started: NodeProcess = await startNodeProcess(program);
+  const started: NodeProcess = await startNodeProcess([...flags, ...program], { execPath });
   stops.push(() => started.stop('SIGKILL'));
   const cli = (...words: string[]) => runTideline(['--address', `127.0.0.1:${started.basePort + 1}`, ...words]);
   return { ...started, ...restOf(started.url), data, cli };
@@ -64,17 +69,83 @@ const start = async (file: string, { data = join(folder, `data-${made++}`) } = {
 
 const OTHER_NODES = (process.env['TIDELINE_TEST_NODES'] ?? '').split(delimiter).filter(Boolean);
 
-test.each([process.execPath, ...OTHER_NODES.map((bin) => join(bin, 'node'))])(
-  'calls of every shape are stopped by %s',
-  async (node) => {
-    const shapes = ['empty', 'recursion', 'expression', 'expressions', 'json', 'copy', 'sort', 'wait'];
-    // Only this Node is tried in a thread too: from 22.15 on, a node runs in the main one.
-    for (const where of node === process.execPath ? ['main', 'thread'] : ['main']) {
-      const { stdout } = await promisify(execFile)(node, ['dist/test/processes/endless-calls.js', where]);
-      expect(stdout).toBe(shapes.map((shape) => `${shape} was stopped and other work went on\n`).join(''));
-    }
-  },
-);
+const ALL_SHAPES = [...Object.keys(ENDLESS_SHAPES), 'expression+empty'];
+/** One shape for each way in which a stop goes. */
+const MAIN_SHAPES = ['empty', 'recursion', 'expression', 'wait', 'condition', 'retry', 'iteration'];
+
+const expectStops = async (command: readonly string[], where: 'main' | 'thread', shapes: readonly string[]) => {
+  const [node, ...flags] = command;
+  const { stdout } = await promisify(execFile)(node, [
+    ...flags,
+    'dist/test/processes/endless-calls.js',
+    where,
+    ...shapes,
+  ]);
+  expect(stdout).toBe(shapes.map((shape) => `${shape} was stopped and other work went on\n`).join(''));
+};
+
+test('calls of every shape are stopped, also in a worker thread', async () => {
+  await expectStops([process.execPath], 'main', ALL_SHAPES);
+  // Only this Node is tried in a thread too: from 22.15 on, a node runs in the main one.
+  await expectStops([process.execPath], 'thread', MAIN_SHAPES);
+});
+
+for (const bin of OTHER_NODES)
+  test(`calls are stopped by the Node in ${bin}`, () => expectStops([join(bin, 'node')], 'main', MAIN_SHAPES));
+
+const [NEWEST_NODE, SENTRY] = [process.env['TIDELINE_TEST_NEWEST_NODE'], process.env['TIDELINE_TEST_SENTRY']];
+const hasSentry = NEWEST_NODE !== undefined && SENTRY !== undefined;
+if (!hasSentry)
+  process.stderr.write('skipped: the tests beside Sentry need TIDELINE_TEST_NEWEST_NODE and TIDELINE_TEST_SENTRY\n');
+
+// Sentry opens the inspector's port on loopback, pauses at every exception, and resumes every pause from a thread of its own.
+(hasSentry ? describe : describe.skip)('beside Sentry with local variables', () => {
+  /** Returns the flags of Node that load Sentry. The process goes on only when the agent has put variables on an error. */
+  const withSentry = (): string[] => {
+    const file = join(folder, 'sentry.mjs');
+    writeFileSync(
+      file,
+      `import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isMainThread } from 'node:worker_threads';
+const isWatched = () => { try { throw new Error('probe'); } catch (error) { return '__SENTRY_ERROR_LOCAL_VARIABLES__' in error; } };
+if (isMainThread) {
+  const transport = () => ({ send: async () => ({}), flush: async () => true });
+  createRequire(${JSON.stringify(join(SENTRY!, 'index.js'))})('@sentry/node').init({ dsn: 'http://key@127.0.0.1/1', transport, includeLocalVariables: true });
+  while (!isWatched()) await sleep(20);
+}`,
+    );
+    return ['--import', pathToFileURL(file).href];
+  };
+
+  test('calls are stopped by this Node and by the newest', async () => {
+    await expectStops([process.execPath, ...withSentry()], 'main', ['expression', 'condition', 'retry']);
+    await expectStops([NEWEST_NODE!, ...withSentry()], 'main', ALL_SHAPES);
+  });
+
+  test('a node on the newest Node halts only the view whose function does not return', async () => {
+    const file = declare(["counting('waits', () => { const seen = []; while (!seen.includes('id')); })"]);
+    const node = await start(file, { execPath: NEWEST_NODE!, flags: withSentry() });
+    await node.append('waits', 'bad', true);
+    await node.problem(/^view waits halted.*did not return.*for key "bad"/);
+    await node.ask('PUT', 'views/default/entries/a', 'Dragons');
+    expect(await node.ask('GET', 'views/default/entries/a')).toBe('Dragons');
+  });
+});
+
+test("in a node, code that has kept Date since it was loaded recognizes dates, and every clock has the record's time", async () => {
+  const kept = 'Kept = Date, kinds = new Map([[Date, true]]), Day = class extends Date {}, now = Date.now';
+  const zoned = "Temporal.Now.zonedDateTimeISO('UTC').epochMilliseconds";
+  const dates = 'new Date().constructor === Date, new Date(5).constructor === Kept, kinds.has(new Date().constructor)';
+  const times = `Date.now(), +new Kept(), +new Day(), now(), Temporal.Now.instant().epochMilliseconds, ${zoned}`;
+  const file = declare([
+    `0, ${kept}`,
+    `fold(topic('clocks-log', { events: { e: schema() } }), { name: 'clocks', version: 1, initial: null, on: (_state, _value, { logTime }) => [${dates}, ...[${times}].map((time) => time === logTime)] })`,
+  ]);
+  const node = await start(file, { flags: 'Temporal' in globalThis ? [] : ['--harmony-temporal'] });
+  await node.append('clocks', 'k', true);
+  expect(await node.ask('GET', 'views/clocks/entries/k')).toEqual(Array.from({ length: 9 }, () => true));
+});
 
 describe('a function that does not return', () => {
   const HANGS = [
@@ -143,6 +214,49 @@ describe('a function that does not return', () => {
     if (!hang.includes('function*')) return;
     const third = await start(declare(["counting('lazy', () => undefined)"], file), { data: first.data });
     expect([await third.ask('GET', 'views/lazy/entries/bad'), existsSync(memory)]).toEqual([1, false]);
+  });
+
+  const PERMISSION = process.allowedNodeEnvironmentFlags.has('--permission')
+    ? '--permission'
+    : '--experimental-permission';
+  const WITHOUT_INSPECTOR = [PERMISSION, '--allow-worker', '--allow-fs-read=*', '--allow-fs-write=*'];
+
+  test('ends the node once if V8 does not answer, and the next start halts at that very row', async () => {
+    // V8 takes no interruption during this search, as it takes hardly any in a loop around a large JSON.parse.
+    const blocks = 'Array.prototype.indexOf.call({ length: 2 ** 53 - 1 }, 1)';
+    const file = declare([
+      `table('default').filter((isBad) => (isBad && ${blocks}, true)).view({ name: 'deaf', version: 1 })`,
+    ]);
+    const first = await start(file);
+    const records = ['a', 'b', 'c'].map((key) => ({ key, value: key === 'b' }));
+    await Promise.allSettled([first.ask('POST', 'topics/default/records', { records })]);
+    expect(await first.process.ended).not.toBe(0);
+    expect(first.process.lastLines()).toMatch(
+      /fatal: view deaf: a function did not return.*V8 has not stopped it in time/,
+    );
+
+    const second = await start(file, { data: first.data });
+    await second.problem(/^view deaf has halted.*row "b"/);
+    await second.ask('PUT', 'views/default/entries/b', false);
+    expect((await second.ask('GET', 'views/deaf/entries')).entries).toHaveLength(3);
+  });
+
+  test('ends the process with its name, and does not abort it, if Node forbids the inspector', async () => {
+    const command = [...WITHOUT_INSPECTOR, 'dist/test/processes/endless-calls.js', 'main', 'wait'];
+    await expect(promisify(execFile)(process.execPath, command)).rejects.toMatchObject({
+      signal: 'SIGKILL',
+      stdout: expect.stringContaining('will end the process'),
+      stderr: expect.stringMatching(/fatal: topic shapes: .*inspector is not available/),
+    });
+  });
+
+  test('ends the process with its name if the stop has left an asynchronous context open', async () => {
+    const command = ['dist/test/processes/endless-calls.js', 'main', 'scope'];
+    await expect(promisify(execFile)(process.execPath, command)).rejects.toMatchObject({
+      signal: 'SIGKILL',
+      stdout: '',
+      stderr: expect.stringMatching(/fatal: topic shapes: .*similar scope/),
+    });
   });
 
   test('holds up a node for few rows of a table, however many have the fault', async () => {

@@ -194,7 +194,11 @@ export class MaterializerModule {
           useFactory: ({ beats }: LogPorts) => {
             const supervisor = new Supervisor(parts.platform);
             if (files !== null || definitions.length + declared.byName.size > 0)
-              supervisor.follow({ views: planned.boundaries, hash: views.length === 0 ? files!.codeHash : null });
+              supervisor.follow({
+                views: planned.boundaries,
+                topics: declared.byName,
+                hash: views.length === 0 ? files!.codeHash : null,
+              });
             beats?.problemSources.add(() => supervisor.problems);
             stop.at('logs', () => supervisor.close());
             return supervisor;

@@ -82,7 +82,7 @@ export class ViewService implements OnModuleInit {
         const topics = topicsOf(declarations);
         const planned = new PlannedViews(declarations.definitions);
         this.host.changeProjections(declarations.definitions, planned);
-        this.supervisor.follow({ views: planned.boundaries, hash: files.codeHash });
+        this.supervisor.follow({ views: planned.boundaries, topics, hash: files.codeHash });
         this.declared.byName = topics;
       },
       failed: ({ message }) => logger.error(`${message}; the views stay as they were`),

@@ -34,9 +34,9 @@ export interface Release {
 const watchdogUser = (warnings: Warnings): WatchdogUser => ({
   timeMaxMs: VIEW_TIME_MAX_MS,
   stopped: ({ boundary }, { message, place }, canBeStopped) => {
-    if (!canBeStopped) warnings.warn(`${boundary.title}: ${message}, at ${place}, and cannot be stopped: press Ctrl-C`);
+    if (!canBeStopped) warnings.warn(`${boundary.title}: ${message}, at ${place}`);
   },
-  failed: ({ message }) => warnings.warn(`functions are tried without a time limit: ${message}`),
+  warn: (message) => warnings.warn(message),
 });
 
 /** @throws (rejects) TidelineError `bad-option` */

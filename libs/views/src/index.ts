@@ -35,6 +35,7 @@ export { textOfMistake } from './boundary/mistakes.js';
 export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
 export { keepRecordDate } from './boundary/record-clock.js';
 export { Cell, STOPPABLE_FRAME, nextCallNumber, running, slowTicks, type Call } from './boundary/running-call.js';
+export { CALL_ID_NUMBERS, writeCallId } from './boundary/running-call.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
 export { Projection, isEventAt, isForViews } from './projection/projection.js';

@@ -22,6 +22,7 @@ export interface RowFilter {
   test(key: string, json: string): boolean | FilterProblem;
 }
 
+const tableFilters = new WeakMap<DeclaredTopic, TableFilter>();
 const filters = new WeakMap<DeclaredTopic, RowFilter>();
 
 const idsOf = (declared: ValueTopic, boundary: Boundary): Omit<RowFilter, 'test'> => {
@@ -40,12 +41,22 @@ const idsOf = (declared: ValueTopic, boundary: Boundary): Omit<RowFilter, 'test'
   }
 };
 
+const tableFilterOf = (declared: DeclaredTopic): TableFilter | null => {
+  if (declared.kind !== 'values' || declared.postgres?.where === undefined) return null;
+  if (!tableFilters.has(declared)) tableFilters.set(declared, new TableFilter(declared));
+  return tableFilters.get(declared)!;
+};
+
+/** Returns null for a topic without `where`. It runs none of the user's code. */
+export const filterBoundaryOf = (declared: DeclaredTopic): Boundary | null => tableFilterOf(declared)?.boundary ?? null;
+
 /** Returns null for a topic without `where`. The ids are made before the filter first runs, since it may fill a cache. Throws nothing. */
 export const rowFilterOf = (declared: DeclaredTopic): RowFilter | null => {
-  if (declared.kind !== 'values' || declared.postgres?.where === undefined) return null;
+  const filter = tableFilterOf(declared);
+  if (filter === null) return null;
   if (!filters.has(declared)) {
-    const filter = new TableFilter(declared);
-    filters.set(declared, { ...idsOf(declared, filter.boundary), test: (key, json) => filter.test(key, json) });
+    const ids = idsOf(declared as ValueTopic, filter.boundary);
+    filters.set(declared, { ...ids, test: (key, json) => filter.test(key, json) });
   }
   return filters.get(declared)!;
 };

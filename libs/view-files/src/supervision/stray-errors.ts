@@ -33,7 +33,9 @@ export const followStrays = (
   let isFollowingCallbacks = false;
   const before = (promise: object): void => {
     running.leftover = makers.get(promise) ?? null;
-    if (running.leftover !== null) running.cells[Cell.call] = -nextCallNumber();
+    if (running.leftover === null) return;
+    running.watcher?.begin(running.leftover);
+    running.cells[Cell.call] = -nextCallNumber();
   };
   const after = (): void => {
     if (running.leftover !== null) running.cells[Cell.call] = 0;

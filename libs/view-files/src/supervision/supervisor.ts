@@ -1,8 +1,9 @@
 import { join } from 'node:path';
-import { VERSION, viewNameOf, withheld, type Scheduler } from '#kernel';
+import { VERSION, viewNameOf, type Scheduler } from '#kernel';
 import { Boundary, MISTAKE_KINDS, textOfFailure, textOfMistake, type Call, type Overrun } from '#views';
-import type { Mistake, ViewBoundary } from '#views';
-import { STOPPED_CALLS_FILE, recallStoppedCalls, saveStoppedCalls } from './stopped-calls.js';
+import type { DeclaredTopic, Mistake, ViewBoundary } from '#views';
+import { filterBoundaryOf } from '../filters/row-filter.js';
+import { STOPPED_CALLS_FILE, recallStoppedCalls, saveStoppedCalls, type CallMemory } from './stopped-calls.js';
 import { followStrays } from './stray-errors.js';
 import { watchCalls } from './watchdog.js';
 
@@ -11,7 +12,7 @@ const LOG_EVERY_MS = 1_000;
 /** The part of a node's platform that a supervisor works with. */
 export interface SupervisedNode {
   readonly options: { readonly viewTimeMax: number; readonly dataDir: string };
-  readonly machine: { readonly scheduler: Scheduler; readonly hasThreads: boolean; fatal(error: Error): void };
+  readonly machine: { readonly scheduler: Scheduler; readonly hasThreads: boolean };
   readonly logger: { warn(message: string): void; error(message: string): void };
   /** Present if the process is the node's own. It keeps the process up for the uncaught errors for which a function returns true. */
   readonly errorClaims?: Set<(thrown: unknown, promise?: unknown) => boolean> | undefined;
@@ -19,6 +20,8 @@ export interface SupervisedNode {
 
 export interface SupervisedCode {
   readonly views: readonly ViewBoundary[];
+  /** The declared topics, whose `postgres.where` is remembered as a view is. */
+  readonly topics?: ReadonlyMap<string, DeclaredTopic>;
   /** A hash of the files of `--views`; null if the application has registered the code, whose changes cannot be told. */
   readonly hash: string | null;
 }
@@ -47,45 +50,48 @@ export class Supervisor {
     this.code = code;
     this.others.clear();
     this.ofFiles.mistakes.clear();
-    if (this.cancelLog === null) this.start();
-    if (code.hash !== null) recallStoppedCalls(this.file, this.codeId, code.views);
-  }
-
-  private start(): void {
     const { options, machine, logger, errorClaims } = this.node;
-    this.log();
-    errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call), this.ofFiles));
+    if (this.cancelLog === null) {
+      this.log();
+      errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call), this.ofFiles));
+    }
     if (!machine.hasThreads) return;
+    const { memory } = this;
+    // A correction of the application's own code cannot be told, so its calls are refused only until the next restart.
+    if (memory !== undefined) recallStoppedCalls(memory, { once: code.hash === null });
+    this.stopWatching?.();
     this.stopWatching = watchCalls({
       timeMaxMs: options.viewTimeMax,
+      memory,
       stopped: (call, overrun, canBeStopped) => this.stopped(call, overrun, canBeStopped),
-      failed: ({ message }) => logger.error(`--view-time-max is not enforced, since its thread has failed: ${message}`),
+      warn: (message) => logger.warn(message),
     });
   }
 
-  private get file(): string {
-    return join(this.node.options.dataDir, STOPPED_CALLS_FILE);
-  }
-
-  private get codeId(): string {
-    return [this.code.hash, this.node.options.viewTimeMax, VERSION].join();
+  private get memory(): CallMemory | undefined {
+    const { hash, topics } = this.code;
+    const filters = Array.from(topics?.values() ?? []).flatMap((declared) => {
+      const boundary = filterBoundaryOf(declared);
+      return boundary === null ? [] : { id: boundary.title, boundary };
+    });
+    const views = [...this.code.views, ...filters];
+    const { dataDir, viewTimeMax } = this.node.options;
+    if (views.length === 0) return undefined;
+    return { file: join(dataDir, STOPPED_CALLS_FILE), code: [hash, viewTimeMax, VERSION].join(), views };
   }
 
   private stopped({ boundary, subject }: Call, overrun: Overrun, canBeStopped: boolean): void {
-    const { logger, machine } = this.node;
+    const { logger } = this.node;
+    const { memory } = this;
     const failure = boundary.failureOf(overrun);
-    const text = `${boundary.title}: ${textOfFailure(boundary.sources, subject.key, failure)}`;
-    if (boundary.owner.kind === 'topic') this.note(boundary, 'stopped', { key: subject.key, ...failure });
-    else logger.error(text);
+    if (boundary.owner.kind === 'topic' && canBeStopped)
+      this.note(boundary, 'stopped', { key: subject.key, ...failure });
+    else logger.error(`${boundary.title}: ${textOfFailure(boundary.sources, subject.key, failure)}`);
     try {
-      if (this.code.hash !== null) saveStoppedCalls(this.file, this.codeId, this.code.views);
+      if (memory !== undefined && (this.code.hash !== null || !canBeStopped)) saveStoppedCalls(memory);
     } catch (error) {
       logger.warn(`a restart will run that call again: ${(error as Error).message}`);
     }
-    if (!canBeStopped)
-      machine.fatal(
-        new Error(withheld(`${text}. It is inside a generator or an async function, where it cannot be stopped`)),
-      );
   }
 
   private stray(thrown: unknown, call: Call | null): void {

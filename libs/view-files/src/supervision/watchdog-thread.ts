@@ -1,163 +1,183 @@
 /**
- * The thread that stops a user's function which does not return. It reads the cells of the running call (libs/views running-call.ts) at
+ * The thread that notices a user's function which does not return. It reads the cells of the running call (libs/views running-call.ts) at
  * every tick, so a call costs the node no more than some writes to memory. It counts its own ticks, so a stopped process or a sleeping
  * laptop is no endless loop.
  *
- * To stop a call, it uses the inspector of its own process, which opens no port:
+ *     the call exceeds its limit ─► have its thread begin a stop (call-stop.ts), and pause it until it has ended
+ *                                    └─► it still runs after STOP_MAX ─► save the call, name its view, and kill the process
  *
- *     pause ─► step ─► paused at a statement ──────────────► restart the boundary's frame, which then throws
- *                └───► still inside a regular expression ─► terminate, and restart that frame
- *
- * V8 restarts a frame only from a statement or during a termination, and ends the termination there. It refuses if a generator or an async
- * function is on the stack above that frame, and the callback of a promise that a call has left has no such frame. Then the process ends.
+ * The stop goes through the inspector of this process, which opens no port. The end of the process depends neither on the inspector nor on
+ * the call's thread, since V8 serves no request while it is inside some built-in functions, such as `JSON.parse`.
  */
-import { EventEmitter, once } from 'node:events';
-import type { Debugger, Runtime, Session } from 'node:inspector';
+import { EventEmitter } from 'node:events';
+import { write } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import type { Session } from 'node:inspector';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { workerData } from 'node:worker_threads';
-import type { WatchdogData } from './watchdog.js';
+import { promisify } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
+import { runInThisContext } from 'node:vm';
+import { parentPort, workerData } from 'node:worker_threads';
+import type { StoredCalls } from './stopped-calls.js';
+import type { WatchdogData, WatchdogFiles, WatchdogMessage } from './watchdog.js';
 
 const TICK_MS = 50;
-/** The time in which a step ends, unless it is within a regular expression. */
-const STEP_MS = 20;
-const INTERRUPTIONS = 3;
+/** The time for which a call runs between two pauses. It doubles, since a busy machine may not run the call at all in a short time. */
+const BETWEEN_PAUSES_MS = { first: 30, max: 120 };
+/** The time that a stop may take. It is measured in CPU time too, so that a busy machine does not turn a stop into the end of the process. */
+const STOP_MAX = { cpuMs: 5_000, ms: 20_000 };
+/** A call that has grown this many times `growthBytesMax` gets no further time, since a full heap would end the process without naming it. */
+const GROWTHS_BEFORE_END = 4;
 /** After a stop, the other calls of that view or topic get a part of the limit for a while, since many records may have the same fault. */
 const AFTER_STOP = { ms: 60_000, share: 1 / 10, limitMsMin: 250 };
-const TOLD_MS_MAX = 5_000;
+/** The time in which the node's own log lines reach their stream. */
 const LAST_LINES_MS = 500;
+/** A disk or a reader of the log that does not answer delays the end of the process by this much. */
+const WRITE_MS_MAX = 2_000;
 const UNUSED_MS = 2_000;
 
-const { cells, cell, limit, threadId, frameName, stopName, growthBytesMax } = workerData as WatchdogData;
+const { cells, cell, label, limit, givenUp, isSent, threadId, stopName, mayInspect, growthBytesMax } =
+  workerData as WatchdogData;
 
-interface Message {
-  readonly id?: number;
-  readonly method?: string;
-  readonly params?: object | undefined;
-  readonly result?: unknown;
-  readonly error?: { readonly message: string } | null;
+/** The inspector of the calls' thread. No answer is awaited, since it may never come. */
+interface Inspector {
+  post(method: string, params?: object): void;
+  on(notification: string, listener: () => void): unknown;
 }
-
-/** A session with the inspector of one thread. It emits the notifications by their methods. */
-class Inspector extends EventEmitter {
-  /** The method of the last command that was answered before the last pause. */
-  beforePause = '';
-  private lastAnswered = '';
-  private readonly methods: string[] = [];
-
-  constructor(private readonly send: (message: Message) => void) {
-    super();
-  }
-
-  receive(message: Message): void {
-    const { id, method, params } = message;
-    if (id !== undefined) this.lastAnswered = this.methods[id - 1];
-    if (method === 'Debugger.paused') this.beforePause = this.lastAnswered;
-    this.emit(method ?? String(id), params ?? message);
-  }
-
-  async post<Result = unknown>(method: string, params?: object): Promise<Result> {
-    const id = this.methods.push(method);
-    const answered = once(this, String(id));
-    this.send({ id, method, params });
-    const [{ error, result }] = (await answered) as [Message];
-    if (error) throw new Error(`${method}: ${error.message}`);
-    return result as Result;
-  }
-
-  async nextPause(): Promise<Debugger.CallFrame[]> {
-    const [{ callFrames }] = (await once(this, 'Debugger.paused')) as [Debugger.PausedEventDataType];
-    return callFrames;
-  }
-}
-
-const inspectorOfMain = (session: Session): Inspector => {
-  const main: Inspector = new Inspector(({ id, method, params }) =>
-    session.post(method!, params, (error, result) => main.receive({ id: id!, error, result })),
-  );
-  session.on('inspectorNotification', (message) => main.receive(message));
-  return main;
-};
 
 /** A thread can connect only to the main thread, which passes messages on to the others. */
-const inspectorOfThread = async (main: Inspector): Promise<Inspector> => {
-  const sessionId = await new Promise<string>((resolve, reject) => {
-    main.on('NodeWorker.attachedToWorker', (attached: { sessionId: string; workerInfo: { title: string } }) => {
-      if (attached.workerInfo.title.startsWith(`[worker ${threadId}]`)) resolve(attached.sessionId);
-    });
-    main.post('NodeWorker.enable', { waitForDebuggerOnStart: false }).catch(reject);
+const inspectorOfThread = (session: Session, sessionId: string): Inspector => {
+  const messages = new EventEmitter();
+  session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
+    const { method } = JSON.parse(params.message) as { method?: string };
+    if (params.sessionId === sessionId && method !== undefined) messages.emit(method);
   });
-  const thread: Inspector = new Inspector((message) => {
-    const passed = main.post('NodeWorker.sendMessageToWorker', { sessionId, message: JSON.stringify(message) });
-    passed.catch((error: Error) => thread.receive({ id: message.id!, error }));
-  });
-  main.on('NodeWorker.receivedMessageFromWorker', (received: { sessionId: string; message: string }) => {
-    if (received.sessionId === sessionId) thread.receive(JSON.parse(received.message) as Message);
-  });
-  return thread;
+  let lastId = 0;
+  return {
+    on: (notification, listener) => messages.on(notification, listener),
+    post: (method, params) => {
+      const id = ++lastId;
+      session.post('NodeWorker.sendMessageToWorker', { sessionId, message: JSON.stringify({ id, method, params }) });
+    },
+  };
 };
+
+let files: WatchdogFiles = [];
+/** Present during a stop. */
+let inspector: Inspector | null = null;
+let nextPause: NodeJS.Timeout | undefined;
+/** After a restart no pause is requested, since a termination that is on its way would end the request in place of the call. */
+let isRestarted = false;
+
+parentPort!.on('message', (message: WatchdogMessage) => {
+  if ('files' in message) return void (files = message.files);
+  clearTimeout(nextPause);
+  isRestarted ||= message.method === 'Debugger.restartFrame';
+  inspector?.post(message.method, message.params);
+  Atomics.store(isSent, 0, 1);
+  Atomics.notify(isSent, 0);
+});
+parentPort!.unref();
+
+/** Has the call's thread begin a stop, and then pauses it again and again, until the result is called. That thread says how each pause ends. */
+const interrupt = (call: number, why: string): (() => void) => {
+  const session = new (process.getBuiltinModule('node:inspector').Session)();
+  const expression = `globalThis[Symbol.for('${stopName}')](${call}, ${JSON.stringify(why)})`;
+  const begin = (own: Inspector): void => {
+    let pauses = 0;
+    const pause = (): void => {
+      pauses++;
+      own.post('Runtime.evaluate', { expression, silent: true, disableBreaks: true });
+      own.post('Debugger.pause');
+    };
+    // Each pause is requested only after the last one, so that the call has had time to reach a statement between them.
+    const pauseSoon = (): void => {
+      clearTimeout(nextPause);
+      const delayMs = Math.min(BETWEEN_PAUSES_MS.first * 2 ** (pauses - 1), BETWEEN_PAUSES_MS.max);
+      if (inspector === own && !isRestarted) nextPause = setTimeout(pause, delayMs);
+    };
+    inspector = own;
+    own.on('Debugger.resumed', pauseSoon);
+    own.post('Debugger.enable');
+    pause();
+    // The call may be paused already, at a `debugger` statement or by another client.
+    own.post('Debugger.resume');
+  };
+  session.connectToMainThread();
+  if (threadId === 0) begin(session);
+  else {
+    session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
+      if (workerInfo.title.startsWith(`[worker ${threadId}]`)) begin(inspectorOfThread(session, sessionId));
+    });
+    session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
+  }
+  return () => {
+    // A session with a worker outlives the one with the main thread, and would keep the worker in its next pause.
+    inspector?.post('Debugger.resume');
+    inspector?.post('Debugger.disable');
+    inspector = null;
+    clearTimeout(nextPause);
+    session.disconnect();
+  };
+};
+
+const isRunning = (call: number): boolean => Atomics.load(cells, cell.call) === call;
+
+const saveCall = async (call: StoredCalls['calls'][number]): Promise<void> => {
+  // The call comes first, so that an entry which the node has made of it, with its place, prevails.
+  for (const { file, stored } of files)
+    await writeFile(file, JSON.stringify({ ...stored, calls: [call, ...stored.calls] }), { flush: true });
+};
+
+const bounded = (writing: Promise<unknown>): Promise<unknown> =>
+  Promise.race([writing.catch(() => undefined), sleep(WRITE_MS_MAX)]);
 
 /**
- * Steps to the next statement, and interrupts a step that takes long. One interruption may only be the end of a slow built-in function,
- * where a termination would outlive the restart and end the node's own code. Several in a row are inside an expression or an empty loop.
+ * Ends the process as a crash would, which loses nothing that was acknowledged. Only the call's thread could end it in order. Returns if the
+ * call has ended after all.
  */
-const stepOn = async (inspector: Inspector): Promise<{ frames: Debugger.CallFrame[]; isAtStatement: boolean }> => {
-  for (let interruptions = 1; ; interruptions++) {
-    const paused = inspector.nextPause();
-    await inspector.post('Debugger.stepInto');
-    if ((await Promise.race([paused, sleep(STEP_MS)])) === undefined) await inspector.post('Debugger.pause');
-    const frames = await paused;
-    const isAtStatement = inspector.beforePause !== 'Debugger.pause';
-    if (isAtStatement || interruptions === INTERRUPTIONS) return { frames, isAtStatement };
-  }
-};
-
-/** The node exits when it is told. If it runs in a thread, that exit waits for the call, so the process is killed once it has said why. */
-const endProcess = async (told: Promise<unknown>): Promise<false> => {
-  await Promise.race([told.catch(() => undefined), sleep(TOLD_MS_MAX)]);
-  await sleep(LAST_LINES_MS);
+const endProcess = async (call: number, why: string, reason: string): Promise<void> => {
+  const [[owner], id] = [Buffer.from(label.owner).toString().split('\n'), label.id.join()];
+  if (!isRunning(call)) return;
+  const [title, view] = JSON.parse(owner) as [string, string | null];
+  if (view !== null && givenUp[0] !== call) await bounded(saveCall([view, id, `a function ${why}`, null]));
+  const outlook = view === null ? '' : '. Start it again: it will not repeat that call, and will serve everything else';
+  const line = `fatal: ${title}: a function ${why}. It cannot be stopped, because ${reason}, so the process ends${outlook}\n`;
+  await bounded(promisify(write)(2, line));
   process.kill(process.pid, 'SIGKILL');
-  return false;
+  // Process 1 of a container survives its own signals, and a thread has no `process.abort`.
+  await sleep(LAST_LINES_MS);
+  setFlagsFromString('--allow-natives-syntax');
+  runInThisContext("%AbortJS('the process has survived SIGKILL')");
 };
 
-/** Returns false if the call has ended by itself. */
-const restartCall = async (inspector: Inspector, call: number, why: string): Promise<boolean> => {
-  await inspector.post('Debugger.enable');
-  await Promise.all([inspector.nextPause(), inspector.post('Debugger.pause')]);
-  if (Atomics.load(cells, cell.call) !== call) return false;
-  const { frames, isAtStatement } = await stepOn(inspector);
-  const frame = call < 0 ? frames[0] : frames.findLast(({ functionName }) => functionName === frameName);
-  if (frame === undefined || Atomics.load(cells, cell.call) !== call) return false;
-  const { callFrameId, location, canBeRestarted } = frame as Debugger.CallFrame & { readonly canBeRestarted: boolean };
-  const canBeStopped = call > 0 && canBeRestarted;
-  const expression = `globalThis[Symbol.for('${stopName}')](${JSON.stringify(why)}, ${canBeStopped})`;
-  const told = inspector.post('Debugger.evaluateOnCallFrame', { callFrameId, expression });
-  if (!canBeStopped) return endProcess(told);
-  await told;
-  // A breakpoint discards all optimized code that contains the frame. V8 aborts if it restarts a frame in code that it has kept.
-  await inspector.post('Debugger.setBreakpoint', { location });
-  // The termination is answered only when the task has ended, which is after the session.
-  if (!isAtStatement) inspector.post('Runtime.terminateExecution').catch(() => undefined);
-  await Promise.all([
-    inspector.nextPause(),
-    inspector.post('Debugger.restartFrame', { callFrameId, mode: 'StepInto' }),
-  ]);
-  return true;
-};
-
-/** Stands down while Node accepts debuggers, since a breakpoint is no endless loop. */
-const stop = async (call: number, why: string): Promise<boolean> => {
-  const session = new (await import('node:inspector')).Session();
-  session.connectToMainThread();
+/** Returns true if the call was stopped, and false if it has ended by itself. Otherwise this ends the process. */
+const stop = async (call: number, why: string, residentBytesMax: number): Promise<boolean> => {
+  isRestarted = false;
+  let disconnect: (() => void) | null = null;
+  let reason = "Node's inspector is not available";
   try {
-    const main = inspectorOfMain(session);
-    const asked = { expression: "require('node:inspector').url()", includeCommandLineAPI: true };
-    const { result } = await main.post<Runtime.EvaluateReturnType>('Runtime.evaluate', asked);
-    if (result.type === 'string') return false;
-    const inspector = threadId === 0 ? main : await inspectorOfThread(main);
-    return await restartCall(inspector, call, why).finally(() => inspector.post('Debugger.disable'));
-  } finally {
-    session.disconnect();
+    if (mayInspect) {
+      disconnect = interrupt(call, why);
+      reason = 'V8 has not stopped it in time, as in a built-in function with a large input';
+    }
+  } catch (error) {
+    reason += ` (${(error as Error).message})`;
   }
+  const cpuAtStart = process.cpuUsage();
+  for (let waitedMs = 0; isRunning(call); waitedMs += TICK_MS) {
+    const { user, system } = process.cpuUsage(cpuAtStart);
+    // Other threads use CPU time too, so no more counts than the time that has passed.
+    const isLate = waitedMs >= STOP_MAX.ms || Math.min(waitedMs, (user + system) / 1000) >= STOP_MAX.cpuMs;
+    if (Atomics.load(givenUp, 0) === call) {
+      await sleep(LAST_LINES_MS);
+      await endProcess(call, why, 'it is inside a generator, an async function or a similar scope');
+    } else if (disconnect === null || isLate || process.memoryUsage.rss() > residentBytesMax)
+      await endProcess(call, why, reason);
+    await sleep(TICK_MS);
+  }
+  disconnect?.();
+  return isRestarted;
 };
 
 const watch = async (): Promise<void> => {
@@ -183,11 +203,9 @@ const watch = async (): Promise<void> => {
     const why = isTooLarge
       ? `took more than ${Math.round(growthBytesMax / 2 ** 20)} MiB without returning`
       : `did not return within ${allowedMs} ms${isAfterStop ? ', soon after another call was stopped' : ' (--view-time-max)'}`;
-    if (await stop(call, why)) stoppedAtMs.set(owner, nowMs);
+    if (await stop(call, why, seen.residentBytes + GROWTHS_BEFORE_END * growthBytesMax)) stoppedAtMs.set(owner, nowMs);
     seen = { call: 0, sinceMs: nowMs, residentBytes: 0 };
   }
 };
 
-// An awaited answer of the inspector keeps no thread alive.
-const keeper = setInterval(() => undefined, 2 ** 30);
-void watch().finally(() => clearInterval(keeper));
+void watch();

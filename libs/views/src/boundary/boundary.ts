@@ -9,11 +9,18 @@
  *
  * This guards against mistakes. It is no sandbox.
  */
-import { createHash } from 'node:crypto';
 import { TidelineError, confidential, murmur2, viewNameOf } from '#kernel';
 import { placeIn, textOfPlace, type Place } from './places.js';
 import { withRecordClock } from './record-clock.js';
-import { Cell, nextCallNumber, running, stoppable, type Subject } from './running-call.js';
+import {
+  CALL_ID_NUMBERS,
+  Cell,
+  nextCallNumber,
+  running,
+  stoppable,
+  writeCallId,
+  type Subject,
+} from './running-call.js';
 
 /** A call that was stopped. Hosts differ in speed, so another host may have finished it. */
 export class Overrun extends Error {
@@ -66,6 +73,12 @@ const KEY_CHARS_SHOWN = 100;
 const MESSAGE_CHARS_SHOWN = 400;
 const OVERRUNS_MAX = 100;
 
+const idNumbers = new Float64Array(CALL_ID_NUMBERS);
+const idOf = (subject: Subject): string => {
+  writeCallId(subject, idNumbers);
+  return idNumbers.join();
+};
+
 export const messageOf = (thrown: unknown): string => {
   try {
     return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : `thrown: ${String(thrown)}`;
@@ -117,7 +130,7 @@ export class Boundary {
   reportsLosses = false;
   /** The first mistake of each kind. */
   readonly mistakes = new Map<MistakeKind, Mistake>();
-  /** The calls that were stopped, by the hashes of their names. They are not run again. */
+  /** The calls that were stopped, by their ids. They are not run again. */
   readonly overruns = new Map<string, Overrun>();
   private readonly number: number;
 
@@ -152,6 +165,7 @@ export class Boundary {
   private runOutermost<Result>(work: () => Result): Result {
     const { cells } = running;
     const { kind } = this.owner;
+    running.watcher?.begin(running.call!);
     cells[Cell.owner] = this.number;
     cells[Cell.call] = nextCallNumber();
     try {
@@ -159,6 +173,7 @@ export class Boundary {
     } finally {
       cells[Cell.call] = 0;
       running.call = null;
+      running.watcher?.end();
     }
   }
 
@@ -167,20 +182,20 @@ export class Boundary {
     return [this.owner.name, logTime, partition, offset, step, key].join();
   }
 
-  private hashOf(subject: Subject): string {
-    return createHash('sha256').update(this.nameOf(subject)).digest('base64url');
-  }
-
   private assertNotStopped(subject: Subject): void {
-    const known = this.overruns.get(this.hashOf(subject));
+    const known = this.overruns.get(idOf(subject));
     if (known !== undefined) throw Object.assign(new Overrun(known.message, known.place), { isFresh: false });
   }
 
-  /** Remembers that the call was stopped. A write has no time that tells it from the next one of its key, so it is not remembered. */
+  /** Whether a stopped call is refused when it comes again. A write has no time that tells it from the next one of its key. */
+  get isRemembered(): boolean {
+    return this.owner.kind === 'view' || this.owner.kind === 'filter';
+  }
+
   remember(subject: Subject, overrun: Overrun): void {
     const { overruns } = this;
-    if (this.owner.kind !== 'view') return;
-    overruns.set(this.hashOf(subject), overrun);
+    if (!this.isRemembered) return;
+    overruns.set(idOf(subject), overrun);
     if (overruns.size > OVERRUNS_MAX) overruns.delete(overruns.keys().next().value!);
   }
 

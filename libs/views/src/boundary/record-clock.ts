@@ -24,7 +24,7 @@ const recordTime = (): number | null => {
 class RecordDate {
   private realNow = Date.now;
   /** This function is bound, so that the hash of a `postgres.where` which keeps it does not depend on our variables. */
-  private readonly now = ((): number => recordTime() ?? this.realNow.call(this.real)).bind(null);
+  private readonly now = this.time.bind(this);
   private readonly standIn: DateConstructor;
 
   constructor(readonly real: DateConstructor) {
@@ -42,6 +42,10 @@ class RecordDate {
 
   remove(): void {
     this.put(this.real, this.realNow);
+  }
+
+  private time(): number {
+    return recordTime() ?? this.realNow.call(this.real);
   }
 
   private put(date: DateConstructor, now: () => number): void {

@@ -31,6 +31,13 @@ export const Cell = {
   count: 3,
 } as const;
 
+/** A watchdog's part in each outermost call. */
+export interface CallWatcher {
+  begin(call: Call): void;
+  /** Called however the call has ended, after the boundary has put everything back. @throws Overrun if the call was being stopped */
+  end(): void;
+}
+
 interface Running {
   call: Call | null;
   /** The call that has left the promise or timer whose callback is running. */
@@ -40,10 +47,11 @@ interface Running {
   cells: Int32Array;
   /** Set by a watchdog before it restarts the frame of `stoppable`. */
   overrun: Overrun | null;
-  /** Whether the clocks give the time of the running call. This field and the next are missing if an older release has made the object. */
+  /** Whether the clocks give the time of the running call. This field and the next ones are missing if an older release has made the object. */
   hasRecordClock?: boolean;
   /** Whether `Date` has been replaced for the rest of the process. */
   keepsRecordDate?: boolean;
+  watcher?: CallWatcher;
 }
 
 const RUNNING = Symbol.for('tideline.running-call');
@@ -72,6 +80,20 @@ export const { tidelineBoundary: stoppable } = {
     running.overrun = null;
     throw overrun;
   },
+};
+
+/** The count of the numbers that `writeCallId` writes. */
+export const CALL_ID_NUMBERS = 5;
+
+/** Writes the numbers that tell a call from the other calls of its view, and that are the same after a restart. The key is hashed by FNV-1a. */
+export const writeCallId = ({ key, logTime, partition, offset, step }: Subject, id: Float64Array): void => {
+  let hash = 0x811c_9dc5 | 0;
+  for (let at = 0; at < (key?.length ?? 0); at++) hash = Math.imul(hash ^ key!.charCodeAt(at), 0x0100_0193);
+  id[0] = logTime ?? -1;
+  id[1] = partition ?? -1;
+  id[2] = offset ?? -1;
+  id[3] = step ?? -1;
+  id[4] = hash;
 };
 
 /** Returns a number that changes whenever a call has taken some tens of milliseconds. Work in steps then ends its turn early. */

@@ -56,7 +56,9 @@ export class TableFilter {
       const failure = boundary.failureOf(thrown);
       const text = textOfFailure(boundary.sources, key, failure);
       if (failure.overrun !== undefined) {
-        const problem = `in ${fits ? 'postgres.where' : 'the schema'}, ${text}. Deploy code that returns for every row, or raise --view-time-max`;
+        // A call that is remembered from before a restart was not run, so it may have been stopped in either.
+        const where = failure.overrun.isFresh ? 'the schema' : 'postgres.where or the schema';
+        const problem = `in ${fits ? 'postgres.where' : where}, ${text}. Deploy code that returns for every row, or raise --view-time-max`;
         this.fault = { problem, stopsTopic: true };
       }
       const cause = fits ? 'postgres.where has thrown' : 'a row does not fit the schema';
