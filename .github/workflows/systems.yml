@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, windows-latest, macos-latest]
-        node: [22, 24]
+        node: [22, 24, 26]
         include:
           - { os: ubuntu-latest, node: 20 }
     runs-on: ${{ matrix.os }}
