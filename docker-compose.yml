@@ -9,8 +9,8 @@
 x-tideline: &tideline # Only log-1 builds the image, because several builds of one tag collide.
   image: tideline
   pull_policy: never
-  # A node that was removed from the cluster ends with 0, and stays stopped.
-  restart: on-failure
+  # With on-failure, Docker would not start the nodes after a reboot. A node that was removed from the cluster ends again at each start, so remove its container.
+  restart: unless-stopped
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
 

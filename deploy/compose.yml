@@ -14,8 +14,8 @@ x-image: &image
 
 x-node: &node
   <<: *image
-  # A node that was removed from the cluster ends with 0, and stays stopped.
-  restart: on-failure
+  # With on-failure, Docker would not start the nodes after a reboot. A node that was removed from the cluster ends again at each start, so remove its container.
+  restart: unless-stopped
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
 
