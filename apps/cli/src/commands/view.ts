@@ -9,10 +9,10 @@ import { viewsOfOneNode } from '../views-of-node.js';
 
 const SKIP_NOTES = `
 A node remembers stopped calls in stopped-calls.json, until its --views change.
-It cannot stop a call inside a generator or an async function: it then exits,
-and has halted the view when it is started again. With Node's --inspect, there
-is no limit. A node inside your application remembers nothing across restarts,
-and leaves uncaught errors to you.`;
+If it cannot stop a call, as inside an async function, it ends its process, and
+halts the view when it is started again. A node inside your application
+remembers only such a call, and only for one start. With Node's --inspect,
+there is no limit.`;
 
 const LIST_LIMIT = '100';
 const LIST_LIMIT_MAX = 1_000_000;
