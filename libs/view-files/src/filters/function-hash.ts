@@ -64,7 +64,10 @@ class Description {
     if (numbers.has(value)) return void parts.push(`object ${numbers.get(value)}`);
     numbers.set(value, numbers.size);
     // In a node's own process, `Date` is a proxy of ours.
-    if ((types.isProxy(value) && value !== Date) || [process, process.env, globalThis].includes(value as never))
+    if (
+      (types.isProxy(value) && !Object.is(value, Date)) ||
+      [process, process.env, globalThis].includes(value as never)
+    )
       throw new Error(`${place} is used as a whole, and not by the name of a member`);
     if (types.isDate(value)) parts.push(`date ${value.getTime()}`);
     else if (types.isRegExp(value)) parts.push(`pattern ${String(value)}`);
