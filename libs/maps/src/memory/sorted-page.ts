@@ -68,6 +68,8 @@ class Probe {
 
 export const probe = new Probe();
 
+const frameMemory = Buffer.allocUnsafeSlow(FRAME_HEAD_BYTES + PAGE_BYTES);
+
 /** The bounds of the text that `locate` has found last. Returning both would allocate. */
 let textStart = 0;
 let textEnd = 0;
@@ -82,11 +84,12 @@ export class SortedPage {
   constructor(
     /** A text above all items of earlier pages, and not above any item of this one. */
     public low: string,
-    capacityBytes: number,
+    /** The capacity in bytes, or the memory itself. */
+    memory: number | Buffer,
     /** The bytes of an item's count: 0 or 4. */
     private readonly countBytes: number,
   ) {
-    this.buffer = Buffer.allocUnsafeSlow(capacityBytes);
+    this.buffer = typeof memory === 'number' ? Buffer.allocUnsafeSlow(memory) : memory;
   }
 
   /** Returns what a text of this length takes of a page. */
@@ -190,11 +193,16 @@ export class SortedPage {
 
   /**
    * Returns the items and their positions, for a cache file. It leaves out all that may be part of an erased value: the bytes of removed
-   * items, the free bytes, which were never cleared, and `low`.
+   * items, the free bytes, which were never cleared, and `low`. The next call reuses the result's memory.
    */
   toFrame(): Buffer {
     const { buffer, count, usedBytes, freeStart } = this;
-    const page = new SortedPage('', FRAME_HEAD_BYTES + usedBytes, this.countBytes);
+    const bytes = FRAME_HEAD_BYTES + usedBytes;
+    const page = new SortedPage(
+      '',
+      bytes > frameMemory.length ? bytes : frameMemory.subarray(0, bytes),
+      this.countBytes,
+    );
     if (freeStart + POSITION_BYTES * count > usedBytes) page.append(this, 0, count);
     else {
       buffer.copy(page.buffer, 0, 0, freeStart);

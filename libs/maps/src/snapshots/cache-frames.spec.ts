@@ -9,8 +9,10 @@ const fileOf = (frames: Iterable<Buffer>): Buffer =>
 
 const framesOf = (file: Buffer, pieceBytes: number): Buffer[] => {
   const [reader, frames] = [new FrameReader(), [] as Buffer[]];
-  for (let at = 0; at < file.length; at += pieceBytes)
-    frames.push(...reader.framesIn(file.subarray(at, at + pieceBytes)));
+  for (let at = 0; at < file.length; at += pieceBytes) {
+    reader.add(file.subarray(at, at + pieceBytes));
+    for (let frame = reader.next(); frame !== null; frame = reader.next()) frames.push(Buffer.from(frame));
+  }
   expect(reader.isEnded).toBe(true);
   return frames;
 };

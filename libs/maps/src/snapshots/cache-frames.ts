@@ -33,32 +33,36 @@ export function* blocksOfFrames(...lists: readonly Iterable<Buffer>[]): Generato
   yield out.u32(END).u32(checksum).finish();
 }
 
-/** Finds the frames in the bytes of a file. */
+/** Finds the frames in the bytes of a file. It reuses one buffer, since each new one outside the heap brings a full collection nearer. */
 export class FrameReader {
   isEnded = false;
   private checksum = FIRST_CHECKSUM;
-  /** The bytes after the last whole frame, and how many of them the next frame needs. */
-  private rest: Buffer[] = [];
-  private missingBytes = 0;
+  /** The bytes that have been added. Those before `start` have been given out as frames. */
+  private readonly bytes = new ByteWriter();
+  private start = 0;
 
-  /** Yields the frames that end in these bytes, which must not change afterwards. @throws TidelineError `storage-damaged` */
-  *framesIn(block: Buffer): Generator<Buffer, void, undefined> {
-    this.rest.push(block);
-    if ((this.missingBytes -= block.length) > 0) return;
-    const bytes = this.rest.length === 1 ? block : Buffer.concat(this.rest);
-    for (let at = 0; !this.isEnded;) {
-      const length = at + FRAME_HEAD_BYTES > bytes.length ? 0 : bytes.readUInt32LE(at);
-      const end = at + FRAME_HEAD_BYTES + (length === END ? 0 : length);
-      if (end > bytes.length) {
-        [this.rest, this.missingBytes] = [[bytes.subarray(at)], end - bytes.length];
-        return;
-      }
-      const frame = bytes.subarray(at + FRAME_HEAD_BYTES, end);
-      this.checksum = continuedCrc(frame, this.checksum);
-      if (this.checksum !== bytes.readUInt32LE(at + 4)) throw damaged('a checksum is wrong');
-      this.isEnded = length === END;
-      if (!this.isEnded) yield frame;
-      at = end;
-    }
+  /** Copies the next bytes of the file. The frames that were given out before are no longer valid then. */
+  add(block: Uint8Array): void {
+    const { bytes, start } = this;
+    if (start > 0) bytes.buffer.copyWithin(0, start, bytes.position);
+    bytes.position -= start;
+    this.start = 0;
+    bytes.bytes(block);
+  }
+
+  /** Returns the next frame, or null if it needs more bytes or the file has ended. @throws TidelineError `storage-damaged` */
+  next(): Buffer | null {
+    const { buffer, position } = this.bytes;
+    const { start } = this;
+    if (this.isEnded || start + FRAME_HEAD_BYTES > position) return null;
+    const length = buffer.readUInt32LE(start);
+    const end = start + FRAME_HEAD_BYTES + (length === END ? 0 : length);
+    if (end > position) return null;
+    const frame = buffer.subarray(start + FRAME_HEAD_BYTES, end);
+    this.checksum = continuedCrc(frame, this.checksum);
+    if (this.checksum !== buffer.readUInt32LE(start + 4)) throw damaged('a checksum is wrong');
+    this.isEnded = length === END;
+    this.start = end;
+    return this.isEnded ? null : frame;
   }
 }
