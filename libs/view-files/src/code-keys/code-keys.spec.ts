@@ -132,6 +132,15 @@ describe('a release changes the key of a package', () => {
   });
 });
 
+test.each([
+  ['a locale', 'p/de§', { 'node_modules/p/de1.js': '', 'node_modules/p/de2.js': '' }],
+  ['a plugin', 'q', { 'node_modules/q/package.json': '{}', 'node_modules/q/index.js': `require('p').rate = §;` }],
+])('%s of a package changes the key, although only another view names it', async (_, specifier, others) => {
+  const views = `import p from 'p'; import other from '${specifier}'; ${a('p.rate')} ${b('other')}`;
+  const own = { 'node_modules/p/package.json': '{}', 'node_modules/p/index.js': '' };
+  expect(await changesIn(views, { ...own, ...others })).toEqual(['the package p']);
+});
+
 describe('a changed variable of the environment changes the key', () => {
   // prettier-ignore
   test.each(rows([

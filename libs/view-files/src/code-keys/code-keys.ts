@@ -12,8 +12,8 @@ import {
 import { shown, type ViewCode } from '../view-code.js';
 import type { ViewModule } from '../view-modules.js';
 import { Influences, type Influence } from './influences.js';
-import { LinkedCode, type Piece } from './linked-code.js';
-import { packageContentsOf } from './package-contents.js';
+import { LinkedCode, isStatement, type Piece } from './linked-code.js';
+import { mayExtend, packageContentsOf } from './package-contents.js';
 import { hashOf } from './statements.js';
 
 export interface LoadedCode {
@@ -80,6 +80,16 @@ const keysIn = (loaded: LoadedCode, declarations: ReadonlySet<unknown>): ((decla
     }
   }
   const influences = new Influences(linked, [...roots.values()].flat());
+  const { packageFiles } = linked;
+  const extenders = new Map<string, string[]>();
+  const extendersOf = (file: string): string[] =>
+    extenders.get(file) ??
+    extenders
+      .set(
+        file,
+        packageFiles.filter((each) => mayExtend(each, file)),
+      )
+      .get(file)!;
   const { timeZone, locale } = new Intl.DateTimeFormat().resolvedOptions();
   const { version, versions, platform, arch } = process;
   const ofMachine = {
@@ -92,22 +102,35 @@ const keysIn = (loaded: LoadedCode, declarations: ReadonlySet<unknown>): ((decla
     try {
       const influence = influences.of(roots.get(declaration)!);
       if (influence.problem !== null) return { whyNone: influence.problem };
-      return { parts: { ...partsOf(influence, loaded.environment), ...ofMachine } };
+      return { parts: { ...partsOf(influence, loaded.environment, extendersOf), ...ofMachine } };
     } catch (error) {
       return noKey(error);
     }
   };
 };
 
-const partsOf = ({ pieces, hash }: Influence, before: NodeJS.ProcessEnv): Record<string, string> => {
+/** `extendersOf` returns a package's file, and the other imported files that may have changed that package when they were loaded. */
+const partsOf = (
+  { pieces, hash }: Influence,
+  before: NodeJS.ProcessEnv,
+  extendersOf: (file: string) => string[],
+): Record<string, string> => {
   const parts: Record<string, string> = { 'its code': hash };
   const variables = pieces.flatMap(({ kind, name }) => (kind === 'variable' ? name : []));
-  for (const { name: file } of pieces.filter(({ kind }) => kind === 'package')) {
+  const forValues = new Set(
+    pieces.flatMap((each) =>
+      isStatement(each) && each.form !== 'effect' ? each.links.flatMap(({ targets }) => targets) : [],
+    ),
+  );
+  for (const piece of pieces.filter(({ kind }) => kind === 'package')) {
+    const file = piece.name;
     const contents = packageContentsOf(file);
     const part = `the package ${contents.name}`;
-    parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash}`);
+    const extensions = extendersOf(file).map((each) => packageContentsOf(each).hash);
+    parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash} ${extensions.join()}`);
     variables.push(...contents.variables);
-    if (contents.readsAnyVariable)
+    // A bare call of dotenv only sets variables, and those count by their names where they are read.
+    if (contents.readsAnyVariable && (contents.name !== 'dotenv' || forValues.has(piece)))
       parts[`the environment, all of which ${contents.name} can read,`] = hashOf(
         JSON.stringify(Object.entries(process.env).sort()),
       );

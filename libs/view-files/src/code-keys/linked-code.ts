@@ -64,6 +64,14 @@ export class LinkedCode {
         each.form === 'import' ? [] : each.uses.map((use) => ({ ...use, targets: this.targetsOf(each.name, use) }));
   }
 
+  /** The files of packages that any statement imports, in the order in which they are loaded. */
+  get packageFiles(): string[] {
+    const pieces = this.statements.flatMap(({ form, name, origin, links }) =>
+      form === 'import' ? this.resolve(name, origin) : links.flatMap(({ targets }) => targets),
+    );
+    return [...new Set(pieces.flatMap(({ kind, name }) => (kind === 'package' ? name : [])))];
+  }
+
   /** Returns the pieces that a name stands for in a file. */
   resolve(file: string, path: NamePath): Piece[] {
     const [name, ...members] = path;

@@ -13,8 +13,8 @@ const UNREAD = /\.(d\.[cm]?ts|map|md|tsbuildinfo)$/;
 const VARIABLE = /\bprocess\.env(?:\??\.|\[['"])(\w+)/g;
 /** A use of the environment that names no variable, as in Nest's `ConfigService`. */
 const ANY_VARIABLE = /\bprocess\.env\s*(?:[,);}]|\[[^'"])/;
-/** These packages set variables, or read them only for their own settings. */
-const GIVES_NO_VARIABLE = /^(dotenv|typeorm|tideline|@nestjs\/(?!config$).+)$/;
+/** These packages read variables only for their own settings. */
+const GIVES_NO_VARIABLE = /^(typeorm|tideline|@nestjs\/(?!config$).+)$/;
 
 export interface PackageContents {
   readonly name: string;
@@ -56,6 +56,17 @@ export const packageContentsOf = (file: string): PackageContents => {
   const readsAnyVariable = byFolder.get(home)!.readsAnyVariable && !GIVES_NO_VARIABLE.test(name);
   byFile.set(file, { name, hash: hashOf(JSON.stringify(parts)), variables: [...variables], readsAnyVariable });
   return byFile.get(file)!;
+};
+
+/** Whether loading the one file may change the package of the other, as a locale or a plugin does. */
+export const mayExtend = (file: string, extended: string): boolean => {
+  const [own, home] = [packageOf(file) === undefined ? null : folderOf(file), folderOf(extended)];
+  if (own === null || own === home) return own === home;
+  const required = createRequire(file).cache[file]?.children ?? [];
+  return (
+    dependenciesOf(own).some(([, installed]) => installed === home) ||
+    required.some(({ filename }) => isPartOf(filename, home))
+  );
 };
 
 const isPartOf = (file: string, folder: string): boolean =>
