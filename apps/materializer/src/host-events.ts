@@ -81,7 +81,7 @@ export type HostEvent =
   /** A derived view, or a projection at a limit of memory, was stopped, and its memory freed. */
   | { readonly type: 'derived-halted' | 'memory-halted'; readonly view: string; readonly reason: string }
   /** A derived view, or the indexes of one partition, were read from the cache if `whyBuilt` is null, and are built otherwise. */
-  | (CacheEvent & { readonly type: 'started'; readonly whyBuilt: string | null })
+  | (CacheEvent & { readonly type: 'started'; readonly whyBuilt: string | null; readonly partition?: number })
   | (CacheEvent & { readonly type: 'cache-written'; readonly bytes: number })
   | (CacheEvent & { readonly type: 'cache-unwritten'; readonly why: string })
   | Defect

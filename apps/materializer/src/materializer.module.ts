@@ -140,6 +140,9 @@ const makeViewHost = (
     beats.views = host;
     beats.declared = declared;
     beats.outlets = host.outlets;
+    beats.problemSources.add(() =>
+      folder.problem === null ? [] : [{ code: 'cache-undeletable', view: '', detail: folder.problem }],
+    );
     beats.problemSources.add(() => host.outlets?.problems ?? []);
     beats.problemSources.add(() => host.intake?.problems ?? []);
     if (host.intake !== null) beats.intakes.add(host.intake);

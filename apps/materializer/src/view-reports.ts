@@ -33,10 +33,8 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
   const changed = new Set<string>();
   const handedOver = new Set<string>();
   const cache = new Logger('Cache');
-  /** The last line about each view's file or indexes. All partitions, and all rounds, tend to give the same one. */
-  const lastLines = new Map<string, string>();
-  const isNew = (subject: string, line: string): boolean =>
-    lastLines.get(subject) !== line && !!lastLines.set(subject, line);
+  /** Why each view, or its indexes, were last not stored. All partitions and all rounds tend to have the same reason. */
+  const unwritten = new Map<string, string>();
   return (event) => {
     const where =
       'partition' in event
@@ -44,17 +42,17 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
         : `view ${shownViewOf(event.view)}`;
     const stored = 'part' in event && event.part === 'indexes' ? `the indexes of ${where}` : where;
     switch (event.type) {
-      case 'started': {
-        const line = `${stored}: ${startText(event.whyBuilt)}`;
-        if (event.part === 'view' || isNew(stored, line)) cache.log(line);
+      case 'started':
+        cache.log(`${stored}: ${startText(event.whyBuilt)}`);
         break;
-      }
       case 'cache-written':
-        lastLines.delete(stored);
+        unwritten.delete(stored);
         cache.debug(`stored ${stored} in the cache: ${event.bytes} bytes`);
         break;
       case 'cache-unwritten':
-        if (isNew(stored, event.why)) cache.warn(`${stored} could not be stored in the cache, because ${event.why}`);
+        if (unwritten.get(stored) !== event.why)
+          cache.warn(`${stored} could not be stored in the cache, because ${event.why}`);
+        unwritten.set(stored, event.why);
         break;
       case 'version-served':
         if (shownViewOf(event.view) === event.view)

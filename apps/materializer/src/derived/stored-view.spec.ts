@@ -1,4 +1,4 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { NEVER } from 'rxjs';
 import { z } from 'zod';
 import { partitionKeyOf } from '#command-log';
@@ -60,6 +60,7 @@ class Node {
   level = THIS_PROGRAM.level;
   memoryBytes = Infinity;
   host!: ViewHost;
+  folder!: CacheFolder;
   definitions: DerivedDefinition[] = [];
   /** What the present host has said about the cache. */
   said: string[] = [];
@@ -73,7 +74,8 @@ class Node {
     const report = (line: string): void => void this.said.push(line);
     const parts = { fileSystem, clock: time, scheduler: time, report };
     const store = new SnapshotStore({ ...parts, catalog, directory: '/snapshots', host: 'here', kept: 2 });
-    const cache = { folder: new CacheFolder({ ...parts, directory: '/cache', store }), release: '' };
+    this.folder = new CacheFolder({ ...parts, directory: '/cache', store });
+    const cache = { folder: this.folder, release: '' };
     [this.said, calls] = [[], 0];
     const host = (this.host = new ViewHost({
       ...parts,
@@ -213,6 +215,13 @@ describe('a derived view', () => {
     expect(node.said).toEqual([`total: ${RESUMED}`]);
   });
 
+  test('is built if its own index comes out otherwise under the same key', async () => {
+    const indexed = (rate: number) =>
+      keyed(table<Order>('orders').view({ name: 'total', version: 1, indexes: { rate: () => rate } }));
+    const node = await (await (await filled([indexed(17)], 10)).stop()).start([indexed(16)]);
+    expect(node.said).toEqual(['total: built, because its code gives a row another result than its file has']);
+  });
+
   test('is built, and stays storable, if a later change meets a row that the probe has missed', async () => {
     const changed = () => totalBy(({ name }) => (name === 'name 7' ? 8 : 1));
     const node = await (await (await filled([totalBy()], 5000)).stop()).start([changed()]);
@@ -241,7 +250,7 @@ describe('a derived view', () => {
   });
 
   test.each([
-    ['other records at the same offsets', 1000, 'the source has other entries than when its file was written'],
+    ['other records at the same offsets', 1000, 'the topic has other entries than when the cache file was written'],
     ['fewer records', 900, 'the log of a source ends before the offset of its file'],
   ])('is built if the log now has %s', async (_what, rows, why) => {
     const [first, second] = [new Node(), new Node()];
@@ -379,6 +388,18 @@ describe('the cache', () => {
     node.disk.rmdirSync('/cache');
     await (await node.stop()).start([totalBy()]);
     expect(node.said).toEqual([`total: ${RESUMED}`]);
+  });
+
+  test('reports a file that it cannot delete, until that has worked', async () => {
+    const node = await (await filled()).stop();
+    const unlink = jest
+      .spyOn(node.disk, 'unlink')
+      .mockImplementation((_path, done) => done(new Error('it is read-only')));
+    await node.start([]);
+    expect(node.folder.problem).toContain('.view cannot be deleted: it is read-only. The file may hold erased values');
+    unlink.mockRestore();
+    await node.time.advance(5000);
+    expect([node.folder.problem, node.files]).toEqual([null, []]);
   });
 
   test('gives way on a nearly full disk', async () => {

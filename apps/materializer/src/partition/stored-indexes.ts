@@ -56,7 +56,8 @@ export const restoreIndexes = async (
   if (content.allIndexes.length === 0 || content.map.entries === 0) return;
   const whyBuilt = start.isOwnSnapshot ? await read(partition, start, host) : 'this node has no snapshot to begin with';
   if (whyBuilt !== null) for (const indexes of content.allIndexes) indexes.halt(null);
-  if (start.goesOn()) host.events.next({ type: 'started', view: source.view, part: 'indexes', whyBuilt });
+  if (start.goesOn())
+    host.events.next({ type: 'started', view: source.view, partition: source.partition, part: 'indexes', whyBuilt });
   content.whyIndexesBuilt = whyBuilt;
 };
 

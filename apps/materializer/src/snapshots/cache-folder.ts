@@ -5,7 +5,7 @@ import { TidelineError, toTidelineError, type Offset } from '#kernel';
 import { CACHE_BLOCK_BYTES, FrameReader, blocksOfFrames, type Loading } from '#maps';
 import { LargeFileReader, LargeFileWriter, namesIfFolder, type FileSystem } from '#storage';
 import type { SnapshotPace } from './snapshot-pace.js';
-import { diskCall, readExactly, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
+import { diskCall, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
 
 const OWN_FILE = /\.(view|indexes)(\.tmp)?$/;
 const HEAD_READ_BYTES = 4096;
@@ -69,6 +69,8 @@ export class CacheFolder {
   private readonly losses = new Map<string, string>();
   /** The files that are to be deleted. A failed deletion is tried again at the next sweep. */
   private readonly unwanted = new Set<string>();
+  /** Why each of those could not be deleted at the last attempt. */
+  private readonly undeletable = new Map<string, string>();
   private deleting: Promise<void> = Promise.resolve();
 
   constructor(private readonly options: CacheFolderOptions) {
@@ -83,6 +85,14 @@ export class CacheFolder {
 
   get names(): string[] {
     return [...this.heads.keys()];
+  }
+
+  /** Describes a file that should be gone, for the cluster's status; null if there is none. */
+  get problem(): string | null {
+    const [line] = this.undeletable.values();
+    return line === undefined
+      ? null
+      : `${line}. The file may hold erased values, so delete it, or let the node write to that folder`;
   }
 
   headOf(name: string): CacheHead | null {
@@ -103,8 +113,9 @@ export class CacheFolder {
         for (let at = 0; !this.heads.has(name); at += HEAD_READ_BYTES) {
           const bytes = file.readSync(HEAD_READ_BYTES, at);
           if (bytes.length === 0) throw endsEarly();
-          const [frame] = reader.framesIn(bytes);
-          if (frame !== undefined) this.heads.set(name, JSON.parse(frame.toString()) as CacheHead);
+          reader.add(bytes);
+          const frame = reader.next();
+          if (frame !== null) this.heads.set(name, JSON.parse(frame.toString()) as CacheHead);
         }
       } finally {
         file.closeSync();
@@ -124,9 +135,9 @@ export class CacheFolder {
       let step: IteratorResult<void> | null = null;
       for (let at = 0; !reader.isEnded; at += CACHE_BLOCK_BYTES) {
         if (at >= file.bytes) throw endsEarly();
-        const block = await readExactly(file, at, Math.min(CACHE_BLOCK_BYTES, file.bytes - at));
+        await diskCall((callback) => file!.read(at, CACHE_BLOCK_BYTES, (block) => reader.add(block), callback));
         if (!request.goesOn()) return 'its file was not read to the end';
-        for (const frame of reader.framesIn(block)) {
+        for (let frame = reader.next(); frame !== null; frame = reader.next()) {
           // Somebody may have put another file in its place since the start.
           if (step === null ? frame.toString() !== JSON.stringify(this.heads.get(name)) : step.done)
             throw new TidelineError('storage-damaged', 'it has other contents than expected');
@@ -151,6 +162,7 @@ export class CacheFolder {
     await this.deleting;
     if (!fileSystem.existsSync(directory)) fileSystem.mkdirSync(directory);
     if (this.isDiskShort(head.bytes)) throw new TidelineError('not-ready', 'the disk is nearly full');
+    let isRenamed = false;
     try {
       const file = LargeFileWriter.createSync(fileSystem, this.pathOf(temporary));
       try {
@@ -168,11 +180,13 @@ export class CacheFolder {
       await this.deleting;
       if (!goesOn()) return null;
       fileSystem.renameSync(this.pathOf(temporary), this.pathOf(name));
+      isRenamed = true;
       this.heads.set(name, head);
       this.unwanted.delete(name);
+      this.undeletable.delete(name);
       return file.bytes;
     } finally {
-      if (fileSystem.existsSync(this.pathOf(temporary))) this.delete(temporary);
+      if (!isRenamed) this.delete(temporary);
     }
   }
 
@@ -220,17 +234,20 @@ export class CacheFolder {
 
   private delete(name: string): void {
     const { fileSystem, report } = this.options;
-    const isRetry = this.unwanted.has(name);
     this.unwanted.add(name);
     this.deleting = this.deleting.then(async () => {
       if (!this.unwanted.has(name)) return;
       try {
         await diskCall((callback) => fileSystem.unlink(this.pathOf(name), callback));
-        this.unwanted.delete(name);
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.unwanted.delete(name);
-        else if (!isRetry) report(`${this.pathOf(name)} cannot be deleted: ${toTidelineError(error).message}`);
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
+          const line = `${this.pathOf(name)} cannot be deleted: ${toTidelineError(error).message}`;
+          if (!this.undeletable.has(name)) report(line);
+          return void this.undeletable.set(name, line);
+        }
       }
+      this.unwanted.delete(name);
+      this.undeletable.delete(name);
     });
   }
 

@@ -477,13 +477,13 @@ const readPiece = (file: DiskFile, position: number, length: number): Promise<Bu
     file.read(length, position, (error, bytes) => (error === null ? resolve(bytes) : reject(error)));
   });
 
-export const readExactly = async (file: LargeFileReader, position: number, length: number): Promise<Buffer> => {
+const readExactly = async (file: LargeFileReader, position: number, length: number): Promise<Buffer> => {
   let bytes = Buffer.alloc(0);
   const copy = (lent: Buffer): void => {
     bytes = Buffer.from(lent);
   };
   await diskCall((callback) => file.read(position, length, copy, callback));
   if (bytes.length !== length)
-    throw new TidelineError('storage-damaged', `the file ends before byte ${position + length}`);
+    throw new TidelineError('storage-damaged', `the snapshot ends before byte ${position + length}`);
   return bytes;
 };
