@@ -69,6 +69,7 @@ export const AREAS = {
       'sim/nodes/slow-builds',
       'sim/nodes/live',
       'sim/nodes/erasing',
+      'sim/nodes/restarts/',
     ],
   },
   'transactions and groups': {

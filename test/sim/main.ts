@@ -13,6 +13,7 @@
  *     npm run sim -- --follow --seeds 50                       whole nodes that follow a Kafka in memory
  *     npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
  *     npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
+ *     npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -25,6 +26,7 @@ import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
 import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
+import { RESTART_MUTANTS } from './nodes/restarts/mutants.js';
 import { TIME_MUTANTS } from './nodes/time/mutants.js';
 import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
@@ -54,6 +56,7 @@ const { values: options } = parseArgs({
     follow: { type: 'boolean', default: false },
     publish: { type: 'boolean', default: false },
     time: { type: 'boolean', default: false },
+    restarts: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -76,7 +79,7 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
 const kind =
-  (['intake', 'outlet', 'follow', 'publish', 'time'] as const).find((name) => options[name]) ??
+  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts'] as const).find((name) => options[name]) ??
   (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
 const mutants: Readonly<Record<string, readonly Replacement[]>> =
@@ -89,13 +92,14 @@ const mutants: Readonly<Record<string, readonly Replacement[]>> =
         follow: FOLLOW_MUTANTS,
         publish: PUBLISH_MUTANTS,
         time: TIME_MUTANTS,
+        restarts: RESTART_MUTANTS,
       }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish or --time');
+  reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time or --restarts');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -141,6 +145,9 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     join(program, 'nodes', 'publish', 'run.js')
   )) as typeof import('./nodes/publish/run.js');
   const time = (await import(join(program, 'nodes', 'time', 'run.js'))) as typeof import('./nodes/time/run.js');
+  const restarts = (await import(
+    join(program, 'nodes', 'restarts', 'run.js')
+  )) as typeof import('./nodes/restarts/run.js');
   const names = {
     nodes: CHORE_NAMES,
     intake: FAULT_NAMES,
@@ -148,6 +155,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     follow: follow.FAULT_NAMES,
     publish: publish.FAULT_NAMES,
     time: time.FAULT_NAMES,
+    restarts: restarts.FAULT_NAMES,
   }[kind!];
   const runOne = {
     nodes: runLife,
@@ -156,6 +164,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     follow: follow.runFollow,
     publish: publish.runPublish,
     time: time.runTime,
+    restarts: restarts.runRestarts,
   }[kind!];
   const { only, verbose } = options;
   if (only !== undefined && !names.includes(only))

@@ -6,6 +6,7 @@ import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
 import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
+import { RESTART_MUTANTS } from './nodes/restarts/mutants.js';
 import { TIME_MUTANTS } from './nodes/time/mutants.js';
 
 const DIST = join(import.meta.dirname, '..', '..', 'dist');
@@ -20,6 +21,7 @@ test.each(
     ...FOLLOW_MUTANTS,
     ...PUBLISH_MUTANTS,
     ...TIME_MUTANTS,
+    ...RESTART_MUTANTS,
   }),
 )('the mutant %s applies to the compiled program', (_name, replacements) => {
   expect(() => replaceTexts(replacements, DIST)).not.toThrow();

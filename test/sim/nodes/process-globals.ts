@@ -3,6 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import timers from 'node:timers/promises';
 import { format } from 'node:util';
+import v8 from 'node:v8';
 import { pause, randomBelow, systemRng, systemScheduler, type Scheduler } from '#kernel';
 import { tcpTransport, type Transport } from '#net';
 import type { Simulation } from './simulation.js';
@@ -78,6 +79,19 @@ const randomnessOf = (simulation: Simulation): Replacement[] => {
   ];
 };
 
+/** V8 takes up to this for one character of a value's JSON: a digit and a comma may become an index and a double. */
+const SERIALIZED_BYTES_PER_CHAR = 8;
+const { serialize } = v8;
+
+/**
+ * V8 writes a number or a list in the form that its optimizer has chosen, so equal values differ in length between two runs. The length of
+ * a cache file decides how the disk tears it, so each value is padded to a length that depends only on its contents.
+ */
+const serializeEvenly = (value: unknown): Buffer => {
+  const text = JSON.stringify([value], (_key, part: unknown) => (typeof part === 'bigint' ? String(part) : part));
+  return Buffer.concat([serialize(value)], SERIALIZED_BYTES_PER_CHAR * text.length);
+};
+
 const surroundingsOf = (simulation: Simulation): Replacement[] => {
   const writer = (stream: 'stdout' | 'stderr') => (text: unknown) => simulation.current.print(stream, String(text));
   const printer =
@@ -91,6 +105,7 @@ const surroundingsOf = (simulation: Simulation): Replacement[] => {
   return [
     [tcpTransport, transport],
     [globalThis, { fetch: simulation.http.fetch }],
+    [v8, { serialize: serializeEvenly }],
     [os, { hostname: () => 'simulated' }],
     [process.stdout, { write: writer('stdout'), isTTY: false }],
     [process.stderr, { write: writer('stderr'), isTTY: false }],

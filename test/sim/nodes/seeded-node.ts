@@ -30,7 +30,7 @@ import type { Launch } from '../../chaos/life/site.js';
 import type { SimulatedProcess } from './simulated-process.js';
 import { TeamSource } from './follow/team-kafka.js';
 import type { Simulation } from './simulation.js';
-import { exportsOf } from './views-text.js';
+import { exportsOf, viewFilesOf } from './views-text.js';
 
 const GIB = 1024 ** 3;
 /** The default follows the real machine. This is less than any has, and so it bounds `--memory` too. */
@@ -139,10 +139,8 @@ export class SeededNode {
     const openKafka = (): TeamSource => new TeamSource(this.simulation.teamKafka, process.io, this.simulation);
     const kafkaSinks: TopicSinks = (names) =>
       this.simulation.kafkaTarget.sink(names, { server: this.simulation.test.io, client: process.io });
-    const app = await createApp(
-      platform,
-      StandaloneModule.forRoot(platform, { views: exportsOf(views), openKafka, kafkaSinks }),
-    );
+    const code = this.simulation.hasCodeKeys ? { viewFiles: viewFilesOf(views) } : { views: exportsOf(views) };
+    const app = await createApp(platform, StandaloneModule.forRoot(platform, { ...code, openKafka, kafkaSinks }));
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,
       process: port,

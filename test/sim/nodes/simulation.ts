@@ -43,6 +43,8 @@ export class Simulation {
   readonly kafkaTarget = new MemoryKafka();
   /** Gets the host of views of each node's process, before that starts. */
   onViewHost: (process: string, host: ViewHost) => void = () => undefined;
+  /** Whether the nodes' views have keys of their code, without which no node stores them in its cache. */
+  hasCodeKeys = false;
   private postgres: MemoryDatabase | null = null;
 
   constructor(

@@ -1,6 +1,9 @@
+import { createHash } from 'node:crypto';
 import { compileFunction } from 'node:vm';
 import { transformSync } from '@swc/core';
 import * as zod from 'zod';
+import type { ViewFiles } from '#view-files';
+import { DerivedDefinition, declarationsAmong, noteCodeKey, topicsOf } from '#views';
 import * as views from '#views/package';
 
 /** Runs the text of a file for `--views`, and returns its exports. It may import only `tideline/views` and `zod`. */
@@ -13,4 +16,13 @@ export const exportsOf = (text: string): unknown[] => {
   const exports = {};
   compileFunction(code, ['exports', 'require'])(exports, (name: string) => (name === 'zod' ? zod : views));
   return Object.values(exports);
+};
+
+/** Returns the text as a node gets it from `--views`, so that its views can be stored. The key of each declaration covers the whole text. */
+export const viewFilesOf = (text: string): ViewFiles => {
+  const declarations = declarationsAmong(exportsOf(text));
+  const codeHash = createHash('sha256').update(text).digest('hex');
+  for (const each of [...declarations.definitions, ...topicsOf(declarations).values()])
+    noteCodeKey(each instanceof DerivedDefinition ? each.step : each, { parts: { 'its code': codeHash } });
+  return { ...declarations, codeHash } as ViewFiles;
 };
