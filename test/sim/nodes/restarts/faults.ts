@@ -143,6 +143,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     await pause(site.cluster.simulation.upTo(FILE_AWAITED_MS));
     await site.restart([node]);
   },
+  // The command may lose its node, so the topic has two or four partitions afterwards.
+  split: async (site, nodes) => {
+    const { cluster } = site;
+    const splitting = cluster.tideline(cluster.processes[0], 'topic', 'alter', 'orders', '--partitions', '4', '--yes');
+    await pause(cluster.simulation.upTo(FILE_AWAITED_MS));
+    await site.restart(nodes);
+    await splitting;
+  },
   // Hosts compare their rows, so all of them get the release at once.
   release: (site) => {
     site.release++;
