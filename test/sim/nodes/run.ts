@@ -22,6 +22,7 @@ import { slowTransaction } from './chores/slow-transaction.js';
 import { founding, lostSnapshots } from './chores/starts.js';
 import { idleTopicMoved, lateTargets } from './chores/views.js';
 import { Delays } from './delays.js';
+import { CacheChecker } from './restarts/cache-checker.js';
 import { SeededCluster } from './seeded-cluster.js';
 import { SeededSite } from './seeded-site.js';
 import { Simulation } from './simulation.js';
@@ -102,8 +103,8 @@ const partsOf = (chores: readonly string[], simulation: Simulation): Part[] => {
   return [...parts];
 };
 
-const live = async (simulation: Simulation, journal: Journal, chores: readonly string[]): Promise<void> => {
-  const cluster = new SeededCluster(simulation);
+const live = async (cluster: SeededCluster, journal: Journal, chores: readonly string[]): Promise<void> => {
+  const { simulation } = cluster;
   const operator = new Operator(new SeededSite(cluster, partsOf(chores, simulation)), journal, simulation.rng.fork());
   const life = new Life(operator, {
     report: (what, findings) =>
@@ -135,8 +136,10 @@ export const runLife = async (seed: number, { only, onNote }: LifeOptions = {}):
     (problem) => simulation.fail(problem),
   );
   const chores = only === undefined ? choresOf(seed, simulation) : [only];
+  const cluster = new SeededCluster(simulation);
+  const { counts } = new CacheChecker(cluster);
   const failure = await simulation
-    .run(() => live(simulation, journal, chores))
+    .run(() => live(cluster, journal, chores))
     .then(
       () => null,
       (error: Error) => ({
@@ -153,7 +156,7 @@ export const runLife = async (seed: number, { only, onNote }: LifeOptions = {}):
     simulatedMs: queue.now,
     operations: [...journal.calls.values()].reduce((sum, count) => sum + count, 0),
     faults: Object.fromEntries(journal.chores),
-    coverage: { [kind]: 1, ...Object.fromEntries([...journal.calls, ...journal.errors]) },
+    coverage: { [kind]: 1, ...counts, ...Object.fromEntries([...journal.calls, ...journal.errors]) },
     failure,
   };
 };
