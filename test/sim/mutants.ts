@@ -100,7 +100,11 @@ export const MUTANTS = {
     { file: 'libs/views/src/derived/in-place-partition.js', find: 'view.onLeaving(this.noteLeaving),', replace: '' },
   ],
   'expired-row-subtracted-twice': [
-    { file: 'libs/views/src/derived/in-place-partition.js', find: '}\n        this.retractedTime = time;', replace: '}' },
+    {
+      file: 'libs/views/src/derived/in-place-partition.js',
+      find: '}\n        this.retractedTime = time;',
+      replace: '}',
+    },
   ],
   'plain-float-sum': [{ file: 'libs/views/src/derived/exact-sum.js', find: 'lost !== 0', replace: 'false' }],
   'lazy-expiry': [
