@@ -54,10 +54,10 @@ export class Orders {
   }
 
   /** Gives further orders another customer, shop and amount. The views answer after each batch, so that none falls behind. */
-  async change(client: TidelineClient, count: number): Promise<void> {
+  async change(client: TidelineClient, count: number, batchRecords = BATCH_RECORDS): Promise<void> {
     for (const end = this.changed + count; this.changed < end;) {
       const from = this.changed;
-      this.changed = Math.min(end, from + BATCH_RECORDS);
+      this.changed = Math.min(end, from + batchRecords);
       await this.write(client, 'orders', from, this.changed);
       await this.ask(client);
     }

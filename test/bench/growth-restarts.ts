@@ -10,6 +10,8 @@ import { residentBytes } from './processes.js';
 const MIB = 2 ** 20;
 /** The share of the orders that change before a stop or a kill. */
 const CHANGED_SHARE = 0.01;
+/** A node applies a batch, and its changes of the indexes, in one turn. So the longest turn grows with this number. */
+const CHANGED_BATCH_RECORDS = 1000;
 /** A busy node changes this share of the orders in each step. */
 const BUSY_STEP_SHARE = 0.02;
 const BUSY_STEPS = 15;
@@ -156,7 +158,7 @@ export class RestartRun {
 
   private async change(share: number): Promise<number> {
     const count = Math.ceil(this.load.rows * share);
-    await this.orders.change(this.node.client, count);
+    await this.orders.change(this.node.client, count, CHANGED_BATCH_RECORDS);
     return count;
   }
 
