@@ -11,6 +11,8 @@ import type { SourceReader } from './source-reader.js';
 
 /** After a round of snapshots, a view is written again if its sources have had one record for this many rows. */
 const ROWS_PER_DUE_RECORD = 64;
+/** Such writes keep to this rate, which takes about a fiftieth of a core however short the interval of snapshots is. */
+const REWRITTEN_BYTES_PER_MS = 2048;
 
 /** A view is written when it has become live, after a round of snapshots, and at a stop. */
 export type Occasion = 'start' | 'round' | 'stop';
@@ -69,6 +71,7 @@ export class StoredView {
   /** Null if the view is never stored. */
   private readonly storing: { readonly cache: ViewCache; readonly key: CacheHead['key'] } | null = null;
   private isWanted = false;
+  private frozenAtMs = -Infinity;
   /** The state that is being frozen or written. */
   private frozen: FrozenState | null = null;
 
@@ -94,15 +97,18 @@ export class StoredView {
 
   /* ---- resuming ---- */
 
+  /** Never rejects. */
   private async read(head: CacheHead, cache: ViewCache): Promise<void> {
     const { view, host } = this;
     const resuming = (this.resuming = { head, isRead: false as boolean });
-    for (const [i, reader] of this.readers.entries()) reader.resumeAt(head.positions[i], head.rows, cache);
+    // Loading a source makes V8 collect its whole heap several times, which costs less while the heap lacks the view's groups.
+    await Promise.all(this.readers.map((reader, i) => reader.resumeAt(head.positions[i], head.rows, cache)));
     const goesOn = (): boolean => {
       view.progressMs = host.clock.monotonicMs();
       host.memory.check();
       return !view.isClosed;
     };
+    if (!goesOn()) return;
     const loading = view.dataflow.restore({ isSameRelease: head.release === cache.release });
     const failure = await cache.folder.read(this.name, loading, { goesOn });
     this.failure ??= failure;
@@ -150,7 +156,8 @@ export class StoredView {
       if (hosted!.backlog.recordsOffset > offset) records += hosted!.view.offset - offset;
     }
     if (records === 0 || occasion === 'start') return false;
-    return occasion === 'stop' || records * ROWS_PER_DUE_RECORD >= head.rows;
+    const hasRested = (this.host.clock.monotonicMs() - this.frozenAtMs) * REWRITTEN_BYTES_PER_MS >= head.bytes;
+    return occasion === 'stop' || (hasRested && records * ROWS_PER_DUE_RECORD >= head.rows);
   }
 
   private isPassed(position: SourcePosition): boolean {
@@ -183,6 +190,7 @@ export class StoredView {
     const subject = { view: dataflow.plan.definition.name, part: 'view' } as const;
     const state = (this.frozen = new FrozenState());
     this.want(false);
+    this.frozenAtMs = this.host.clock.monotonicMs();
     cache.isWritingView = true;
     try {
       yield* dataflow.freeze(state);

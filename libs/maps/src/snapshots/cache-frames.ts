@@ -11,7 +11,7 @@ import { ByteWriter, TidelineError } from '#kernel';
 import { continuedCrc } from '#wire';
 
 /** The bytes that are made or parsed in one turn of the event loop. */
-export const CACHE_BLOCK_BYTES = 256 * 1024;
+export const CACHE_BLOCK_BYTES = 512 * 1024;
 const FRAME_HEAD_BYTES = 8;
 const END = 0xffff_ffff;
 const FIRST_CHECKSUM = 1;
