@@ -11,8 +11,9 @@ export const cacheFilesOf = (node: SeededNode, suffix = ''): string[] =>
 /** Returns null if the file's first frame cannot be read. */
 const headOf = ({ disk }: SeededNode, path: string): CacheHead | null => {
   try {
-    const [frame] = new FrameReader().framesIn(disk.contents(path));
-    return JSON.parse(frame.toString()) as CacheHead;
+    const reader = new FrameReader();
+    reader.add(disk.contents(path));
+    return JSON.parse(reader.next()!.toString()) as CacheHead;
   } catch {
     return null;
   }
