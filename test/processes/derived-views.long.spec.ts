@@ -141,6 +141,33 @@ test('in a split cluster, the materializers feed each other and publish, althoug
   await shop.expectEachPublishedOnce();
 });
 
+test('materializers resume the views of a file after a stop, and build only the one whose constant has changed', async () => {
+  const textOf = (rate: number): string => `import { count, sum, table } from 'tideline/views';
+const RATE = ${rate};
+export const taxes = table('orders').aggregate({ cents: sum(({ cents }) => RATE * cents) }).view({ name: 'taxes', version: 1 });
+export const counted = table('orders').aggregate({ rows: count() }).view({ name: 'counted', version: 1 });`;
+  const { launcher, shop, views } = await start({
+    split: true,
+    text: textOf(17),
+    given: { 'shutdown-timeout-ms': '60s' },
+  });
+  const [gateway] = launcher.gateways;
+  const rows = () => Promise.all(['taxes', 'counted'].map((view) => read(gateway, `${view}/entries/all`)));
+  await shop.order();
+  expect(await rows()).toEqual([{ cents: 17 }, { rows: 1 }]);
+  const hosts = launcher.processes.filter(({ app }) => app === 'materializer');
+  await Promise.all(hosts.map((host) => host.stop()));
+  writeFileSync(views, textOf(16));
+  for (const host of hosts) host.start();
+  await launcher.ready(120_000);
+  await shop.order();
+  expect(await rows()).toEqual([{ cents: 32 }, { rows: 2 }]);
+  expect([await read(gateway, 'taxes'), await read(gateway, 'counted')]).toMatchObject([
+    { derived: { start: 'built, because its code has changed' } },
+    { derived: { start: 'resumed from the cache' } },
+  ]);
+});
+
 test('a far region checks and reads its writes, and goes on with stale reads when the home region is gone', async () => {
   const { views } = writeViews(`${viewsOf()}
 import { topic } from 'tideline/views';
