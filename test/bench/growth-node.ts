@@ -13,7 +13,7 @@ import type { LastReading, Reading } from './gauge.js';
 import { cpuSeconds, profileProcesses, toggleProfile } from './processes.js';
 import { serversIn } from './release.js';
 
-const WAIT_MS = 1_800_000;
+const WAIT_MS = 3_600_000;
 
 export interface Start {
   /** The text of the file for `--views`, which lies in the node's `directory`. */
