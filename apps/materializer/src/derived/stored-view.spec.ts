@@ -355,6 +355,13 @@ describe('the indexes of a topic', () => {
     expect((await node.host.reader.stats())[0].indexesStart).toBe(RESUMED);
   });
 
+  test('are stored soon after a release has added them, although the topic is idle', async () => {
+    const node = await (await (await filled([], 2200)).stop()).start([], ordersWith('none'));
+    await node.time.advance(10_000);
+    await node.kill().start([], ordersWith('none'));
+    expect(node.said).toEqual([`orders: ${RESUMED}`, `orders: ${RESUMED}`]);
+  });
+
   test.each([
     ['its code has changed', ordersWith('new')],
     ['its code gives a row other values than its file has', ordersWith('new', 'old')],

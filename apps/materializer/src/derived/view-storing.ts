@@ -2,10 +2,11 @@
 import { pause } from '#kernel';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { PartitionHost } from '../partition/hosted-partition.js';
-import { SLOW_BUILD_ROWS } from '../partition/view-cache.js';
 import type { RunningView } from './running-view.js';
 import type { Occasion } from './stored-view.js';
 
+/** Building a view of this many rows takes long enough to be worth snapshots of its sources. */
+const SLOW_BUILD_ROWS = 20_000;
 const POLL_MS = 5;
 /** A stop waits this long for a view to reach a whole cut. The rest of a transaction may never come, since the writers have stopped. */
 const WHOLE_CUT_WAIT_MS = 500;

@@ -40,7 +40,9 @@ const canWait = (hosted: HostedPartition, { store, clock, retentionOf }: Snapsho
   // Moves, splits, compaction and repairs wait for the first snapshot of a view that was built from anything else.
   if (newest?.offset !== hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete)
     return false;
-  if ((backlog.appliedBytes - hosted.snapshotLogBytes) * VIEW_BYTES_PER_LOG_BYTE >= view.bytes) return false;
+  // Indexes make each replayed record dearer, so their size is no reason to wait longer.
+  const entryBytes = view.bytes - view.indexMemory.bytes;
+  if ((backlog.appliedBytes - hosted.snapshotLogBytes) * VIEW_BYTES_PER_LOG_BYTE >= entryBytes) return false;
   const delayMsMax = delayMsMaxOf(store.kept, logKeptMsOf(hosted, retentionOf(source.topicId)));
   // The wall clock counts across restarts. If it is set back, the snapshot is taken too.
   return Math.abs(clock.wallMs() - newest.createdAt) < delayMsMax;

@@ -8,7 +8,10 @@ import { fileOfIndexes, type CacheHead, type SourcePosition } from '../snapshots
 import type { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
-import { CACHE_IS_OFF, SLOW_BUILD_ROWS, type ViewCache } from './view-cache.js';
+import { CACHE_IS_OFF, type ViewCache } from './view-cache.js';
+
+/** A partition with fewer rows gets no snapshot for the sake of its indexes. */
+const QUICKLY_INDEXED_ROWS = 1000;
 
 type IndexHost = Pick<PartitionHost, 'cache' | 'declared' | 'events' | 'memory'>;
 
@@ -94,11 +97,13 @@ const storableKeyOf = (hosted: HostedPartition, host: IndexHost): CacheHead['key
   return typeof key === 'string' ? null : key;
 };
 
-/** Whether a kill would cost a long build of the partition's indexes, which a new snapshot would prevent. */
-export const lacksStoredIndexes = (hosted: HostedPartition, host: IndexHost): boolean =>
-  hosted.view.entries >= SLOW_BUILD_ROWS &&
-  host.cache?.folder.headOf(fileOfIndexes(hosted.source, host.cache.folder.newestSnapshotOf(hosted.source))) === null &&
-  storableKeyOf(hosted, host) !== null;
+/** Whether the partition's newest snapshot lacks a file of its indexes, so that a kill would cost their build. */
+export const lacksStoredIndexes = (hosted: HostedPartition, host: IndexHost): boolean => {
+  if (host.cache === null || hosted.view.entries < QUICKLY_INDEXED_ROWS) return false;
+  const offset = host.cache.folder.newestSnapshotOf(hosted.source);
+  const lacksFile = offset > 0 && host.cache.folder.headOf(fileOfIndexes(hosted.source, offset)) === null;
+  return lacksFile && storableKeyOf(hosted, host) !== null;
+};
 
 export interface FrozenIndexes {
   /** Writes the file, once the snapshot is there. Never rejects. */

@@ -13,8 +13,6 @@ const STATE_FORMAT = 1;
 const BUILT_ROWS_PER_CHANGE = 4;
 const FEW_CHANGES = 1000;
 
-/** Building a view or indexes of this many rows takes long enough to be worth a snapshot of its own. */
-export const SLOW_BUILD_ROWS = 20_000;
 export const CACHE_IS_OFF = 'the option view-cache is off';
 
 /** Whether a state that lacks this many records is brought up to date sooner than a new one is built. */
