@@ -134,6 +134,7 @@ export {
 export * from './queries/query.js';
 export type * from './queries/selection.js';
 export type * from './queries/query-types.js';
+export { Indexes } from './queries/indexes.js';
 export { QueryMatcher } from './queries/query-matcher.js';
 export { shareOfPartition } from './queries/partition-search.js';
 export { joinDigests, rangeConditionOf, type RangeCondition } from './ranges/range-condition.js';

@@ -1,8 +1,7 @@
 import { asLogTime } from '#kernel';
 import type { SortedBytes } from '#maps';
-import { Dataflow, type InPlacePartition, type IndexedTable, type Work } from '#views';
+import { Dataflow, Indexes, type InPlacePartition, type IndexedTable, type Work } from '#views';
 import type { RunningView } from '../../../../apps/materializer/src/derived/running-view.js';
-import { Indexes } from '../../../../libs/views/src/queries/indexes.js';
 
 const ROWS_MAX = 1e6;
 const SHOWN_CHARS = 200;
