@@ -18,7 +18,7 @@ export interface MissingView {
    * or none can build it.
    */
   readonly stuck: 'not-run' | 'halted' | 'replaced' | 'unbuildable' | null;
-  /** What keeps a remaining host from having a derived view, if that host has said so. */
+  /** A remaining host may report why its derived view does not answer yet, and this is that reason. */
   readonly obstacle?: string;
 }
 

@@ -62,7 +62,7 @@ class Node {
   host!: ViewHost;
   folder!: CacheFolder;
   definitions: DerivedDefinition[] = [];
-  /** What the present host has said about the cache. */
+  /** These lines are the reports of the present host about its cache. */
   said: string[] = [];
 
   constructor() {

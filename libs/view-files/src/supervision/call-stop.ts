@@ -29,7 +29,7 @@ export interface Resumption {
 }
 const RESUME: Resumption = { method: 'Debugger.resume' };
 
-/** What a stop tells the watchdog. Each function runs on top of the stack of the call. */
+/** A stop reports its progress to the watchdog through this. Each function runs on top of the stack of the call. */
 export interface StopListener {
   /** The call will not return. Returns the error that it is to throw. */
   condemned(canBeStopped: boolean): Overrun;
