@@ -51,6 +51,7 @@ export class FoldedStates<
   ) {
     const definition = definitions.get(folded) ?? definitionOf(folded);
     definitions.set(folded, definition);
+    definition.boundary.isBeforeWrite = true;
     super(client, definition.name);
     this.definition = definition;
   }

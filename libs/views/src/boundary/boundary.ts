@@ -128,6 +128,8 @@ export class Boundary {
   isLenient = false;
   /** Set where nobody sees the skipped events, as in the trial of a release. */
   reportsLosses = false;
+  /** Set where a client applies events before it writes them. Reading such an event's offset ends the round, so only users' code does. */
+  isBeforeWrite = false;
   /** The first mistake of each kind. */
   readonly mistakes = new Map<MistakeKind, Mistake>();
   /** The calls that were stopped, by their ids. They are not run again. */
@@ -189,7 +191,7 @@ export class Boundary {
 
   /** Whether a stopped call is refused when it comes again. A write has no time that tells it from the next one of its key. */
   get isRemembered(): boolean {
-    return this.owner.kind === 'view' || this.owner.kind === 'filter';
+    return !this.isBeforeWrite && (this.owner.kind === 'view' || this.owner.kind === 'filter');
   }
 
   remember(subject: Subject, overrun: Overrun): void {
