@@ -86,6 +86,8 @@ import { Leftovers } from './snapshots/leftovers.js';
  * most this long plus one step.
  */
 const TURN_BUDGET_MS = 4;
+/** The derived views that are being built share a second budget. It grows up to this while other work makes the turns as long. */
+const BUILD_BUDGET_MS_MAX = 50;
 
 export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions {
   readonly log: CommandLog;
@@ -249,8 +251,9 @@ export class ViewHost implements VersionHost, ViewCopies {
     if (this.outlets !== null) memory.holders.add(this.outlets);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
     this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
+    const buildShare = new TurnBudget(options, TURN_BUDGET_MS, BUILD_BUDGET_MS_MAX);
     this.derived = new DerivedViews(
-      { ...options, ...parts, hosts, upstream, digestIntervalMs, rounds },
+      { ...options, ...parts, hosts, upstream, digestIntervalMs, rounds, buildShare },
       views,
       this.leftovers,
     );

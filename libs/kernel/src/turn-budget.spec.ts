@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { TurnBudget, repeatWithin } from './turn-budget.js';
 
 /** A fake event loop: turns run one at a time, and time passes only when a step uses it. */
-const loopOf = (ms: number) => {
+const loopOf = (ms: number, msMax?: number) => {
   let now = 0;
   let deferred: (() => void)[] = [];
   const seen: string[] = [];
@@ -12,6 +12,7 @@ const loopOf = (ms: number) => {
       scheduler: { defer: (task) => deferred.push(task), after: () => () => undefined },
     },
     ms,
+    msMax,
   );
   /** A step that takes `durationMs` ms. */
   const step = (name: string, durationMs: number) => (): void => {
@@ -39,6 +40,23 @@ test("steps share a turn's budget, and those left over run first in the next tur
   expect(turn()).toEqual(['c', 'd']);
   expect(turn()).toEqual(['e']);
   expect(turn()).toEqual([]);
+});
+
+test('a budget with a maximum is as long as its steps have waited, without the time that they took themselves', () => {
+  const { share, turn, pass } = loopOf(4, 50);
+  const given: number[] = [];
+  const again = (left: () => number): void => {
+    given.push(left());
+    share.run(again);
+    pass(left());
+  };
+  pass(1_000);
+  share.run(again);
+  for (const otherWorkMs of [0, 30, 300, 1]) {
+    pass(otherWorkMs);
+    turn();
+  }
+  expect(given).toEqual([4, 30, 50, 4]);
 });
 
 test('a step that takes longer than the whole budget still runs', () => {

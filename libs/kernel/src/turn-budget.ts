@@ -7,14 +7,20 @@ export type MsLeft = () => number;
  * A time budget per event-loop turn, shared by all work that is done in steps, so that many callers make a turn no longer than one does.
  * Steps run in FIFO order, each at most once a turn. Steps that the budget did not reach run first in the next turn. A step is started
  * while any time is left, and must keep to that time itself.
+ *
+ * With `msMax`, the budget of a turn is as long as the steps have waited for it, between `ms` and `msMax`. They thus get up to half of the
+ * time while other work makes the turns long.
  */
 export class TurnBudget {
   private waiting: ((left: MsLeft) => void)[] = [];
   private scheduled = false;
+  /** Since when the steps have waited, by the monotonic clock. It is only kept with `msMax`. */
+  private sinceMs = 0;
 
   constructor(
     private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
     private readonly ms: number,
+    private readonly msMax: number | null = null,
   ) {}
 
   /** Runs the step once, in the turn in which a deferred task would run or in a later one. */
@@ -29,16 +35,26 @@ export class TurnBudget {
   }
 
   /** Starts a full budget now, for work that must not wait in the queue. */
-  begin(): MsLeft {
+  begin(ms = this.ms): MsLeft {
     const { clock } = this.time;
-    const until = clock.monotonicMs() + this.ms;
+    const until = clock.monotonicMs() + ms;
     return () => until - clock.monotonicMs();
   }
 
   private schedule(): void {
     if (this.scheduled) return;
     this.scheduled = true;
+    this.beginWait();
     this.time.scheduler.defer(this.turn);
+  }
+
+  private beginWait(): void {
+    if (this.msMax !== null) this.sinceMs = this.time.clock.monotonicMs();
+  }
+
+  private get turnMs(): number {
+    const { ms, msMax } = this;
+    return msMax === null ? ms : Math.min(msMax, Math.max(ms, this.time.clock.monotonicMs() - this.sinceMs));
   }
 
   private readonly turn = (): void => {
@@ -46,12 +62,13 @@ export class TurnBudget {
     const steps = this.waiting;
     // Steps that are queued during this turn run in a later one.
     this.waiting = [];
-    const left = this.begin();
+    const left = this.begin(this.turnMs);
     let done = 0;
     try {
       do steps[done++](left);
       while (done < steps.length && left() > 0);
     } finally {
+      this.beginWait();
       // If a step throws, the remaining steps run in the next turn.
       if (done < steps.length) {
         this.waiting = [...steps.slice(done), ...this.waiting];

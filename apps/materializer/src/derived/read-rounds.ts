@@ -72,6 +72,11 @@ export class ReadRounds implements StallCause {
     return new TidelineError('timeout', message, { outcome: 'unknown' });
   }
 
+  /** Whether the published view covers a round, and thus has every write from before its start. */
+  get coversAny(): boolean {
+    return this.coveredAskedMs > -Infinity;
+  }
+
   /** Whether the inputs have once had all that their sources could give at a round's barriers. */
   get hasReachedBarriers(): boolean {
     return (this.hasReachedAny ||= this.rounds.some((round) => this.hasReached(round, stableOffsetOf)));
@@ -109,7 +114,10 @@ export class ReadRounds implements StallCause {
           // No committed transaction has a record behind the open one.
           if (barriers[i].held?.viewOffset === stable) this.cut.prove(feed, stable);
         }
-        this.rounds = this.rounds.filter(({ deadlineMs }) => deadlineMs > askedMs).slice(0, ROUNDS_MAX - 1);
+        // The first round outlasts its timeout, since a view that lags by more than that would reach none of the later ones in time.
+        const isKept = ({ deadlineMs }: Round, i: number): boolean =>
+          deadlineMs > askedMs || (i === 0 && !this.coversAny);
+        this.rounds = this.rounds.filter(isKept).slice(0, ROUNDS_MAX - 1);
         this.rounds.push({ number, askedMs, deadlineMs: askedMs + timeoutMs, barriers });
         this.answered.next();
       },
