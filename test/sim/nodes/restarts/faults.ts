@@ -71,6 +71,8 @@ export class Site {
     disk.restart();
     for (const path of cacheFilesOf(node).filter(isByChance)) disk.openSync(path, {}).syncSync();
     if (isByChance()) disk.syncDirectorySync(cacheOf(node));
+    // The failure may bring back the files of a deleted folder. A real disk then has the folder again too.
+    if (!disk.existsSync(cacheOf(node))) disk.mkdirSync(cacheOf(node));
     disk.crash();
   }
 
