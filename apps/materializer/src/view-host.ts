@@ -86,7 +86,7 @@ import { Leftovers } from './snapshots/leftovers.js';
  * most this long plus one step.
  */
 const TURN_BUDGET_MS = 4;
-/** The derived views that are being built share a second budget. It grows up to this while other work makes the turns as long. */
+/** The derived views that are being built share a second budget. It grows up to this while other work makes the turns long. */
 const BUILD_BUDGET_MS_MAX = 50;
 
 export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions {

@@ -42,7 +42,7 @@ test("steps share a turn's budget, and those left over run first in the next tur
   expect(turn()).toEqual([]);
 });
 
-test('a budget with a maximum is as long as its steps have waited, without the time that they took themselves', () => {
+test('a budget with a maximum is half as long as its steps have waited, without the time that they took', () => {
   const { share, turn, pass } = loopOf(4, 50);
   const given: number[] = [];
   const again = (left: () => number): void => {
@@ -56,7 +56,7 @@ test('a budget with a maximum is as long as its steps have waited, without the t
     pass(otherWorkMs);
     turn();
   }
-  expect(given).toEqual([4, 30, 50, 4]);
+  expect(given).toEqual([4, 15, 50, 4]);
 });
 
 test('a step that takes longer than the whole budget still runs', () => {

@@ -8,8 +8,8 @@ export type MsLeft = () => number;
  * Steps run in FIFO order, each at most once a turn. Steps that the budget did not reach run first in the next turn. A step is started
  * while any time is left, and must keep to that time itself.
  *
- * With `msMax`, the budget of a turn is as long as the steps have waited for it, between `ms` and `msMax`. They thus get up to half of the
- * time while other work makes the turns long.
+ * With `msMax`, the budget of a turn is half as long as the steps have waited for it, between `ms` and `msMax`. They thus get up to a third
+ * of the time while other work makes the turns long. With the whole wait, two processes on one core would keep each other at `msMax`.
  */
 export class TurnBudget {
   private waiting: ((left: MsLeft) => void)[] = [];
@@ -54,7 +54,7 @@ export class TurnBudget {
 
   private get turnMs(): number {
     const { ms, msMax } = this;
-    return msMax === null ? ms : Math.min(msMax, Math.max(ms, this.time.clock.monotonicMs() - this.sinceMs));
+    return msMax === null ? ms : Math.min(msMax, Math.max(ms, (this.time.clock.monotonicMs() - this.sinceMs) / 2));
   }
 
   private readonly turn = (): void => {
