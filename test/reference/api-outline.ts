@@ -68,7 +68,9 @@ export const VIEWS_PAGE: PageOutline = {
     },
     {
       title: 'Derived views',
-      first: names('table Table Rows Groups count sum avg min max countDistinct top DerivedView DerivedViewOptions'),
+      first: names(
+        'table Table Rows Groups count sum avg min max median percentile countDistinct top collect asc desc DerivedView DerivedViewOptions',
+      ),
     },
     { title: 'Streams', first: names('events Events Stream StreamOptions') },
     { title: 'Tests without a node', first: names('testViews TestViews foldView') },

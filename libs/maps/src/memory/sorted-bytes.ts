@@ -165,6 +165,17 @@ export class SortedBytes {
     return pages[number].textAt(index);
   }
 
+  /** Returns the same as `textAfter`, where each text is there as often as its count says. It costs an addition for each page on the way. */
+  countedTextAfter(from: string, skipped: number): string {
+    const { pages } = this;
+    let number = this.pageOf(from);
+    for (let index = lowerBound(pages[number]), left = skipped; ; number++, index = 0) {
+      const page = pages[number];
+      if (index === 0 && left >= page.sumOfCounts) left -= page.sumOfCounts;
+      else for (; index < page.count; index++) if ((left -= page.countAt(index)) < 0) return page.textAt(index);
+    }
+  }
+
   freeze(state: FrozenState): void {
     this.shared = state.share(
       this.pages,
@@ -185,6 +196,7 @@ export class SortedBytes {
 
   private pageToChange(number: number): SortedPage {
     const page = this.pages[number];
+    page.forgetSum();
     return this.shared?.giveUp(page) === true ? (this.pages[number] = page.clone()) : page;
   }
 

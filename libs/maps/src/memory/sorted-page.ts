@@ -80,6 +80,8 @@ export class SortedPage {
   usedBytes = 0;
   readonly buffer: Buffer;
   private freeStart = 0;
+  /** The result of `sumOfCounts`; 0 if it is not known. */
+  private knownSum = 0;
 
   constructor(
     /** A text above all items of earlier pages, and not above any item of this one. */
@@ -99,6 +101,16 @@ export class SortedPage {
 
   get freeBytes(): number {
     return this.positionAt(this.count - 1) - this.freeStart;
+  }
+
+  /** The sum of the items' counts. Whoever changes the page must call `forgetSum`. */
+  get sumOfCounts(): number {
+    if (this.knownSum === 0) for (let index = 0; index < this.count; index++) this.knownSum += this.countAt(index);
+    return this.knownSum;
+  }
+
+  forgetSum(): void {
+    this.knownSum = 0;
   }
 
   /** Returns the probe's index. If it is absent, returns the complement (`~`) of the index that it would get. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { asLogTime, asOffset, revealed, withheld } from '#kernel';
 import { events, table } from '../derived/sources.js';
 import type { ChainStep, DerivedViewOptions, WindowOptions } from '../derived/steps.js';
-import { count, max, sum, top } from '../derived/table.js';
+import { collect, count, max, sum, top } from '../derived/aggregate-calls.js';
 import { testViews, type TestViews } from '../derived/test-views.js';
 import { definitionOf, expiring, type ViewOptions } from '../projection/definition.js';
 import { foldView } from '../projection/fold-view.js';
@@ -65,6 +65,13 @@ const left = () => table<any>('left');
 const sold = () => events<any>('sales', 'sold');
 const other = () => events<any>('sales', 'other');
 const lookedUp = (on: any, combine: any, rows = table<any>('right')) => streamed(sold().lookup(rows, on, combine));
+/** Joins on values, where one of the three functions acts. */
+const onValues =
+  (call: 'joinMany' | 'leftJoinMany' | 'whereExists' | 'whereNotExists', acting: number): Place =>
+  (act) => {
+    const functions = ['k', 'k', { n: 1 }].map((result, i) => () => (i === acting ? act(result) : result));
+    return derived((left() as any)[call](table('right'), ...functions));
+  };
 const checked = (act: Act) => n.transform((value) => act(value));
 
 /** The fields of these types that hold a user's function. A new one does not compile until it has a place below. */
@@ -75,7 +82,7 @@ type StepFunctions<Step = ChainStep> = Step extends { kind: string }
   ? `${Step['kind']}.${Functions<Step> & string}`
   : never;
 type Needed =
-  | Exclude<StepFunctions, 'fold.delaysAfter' | 'fold.openTable'>
+  | Exclude<StepFunctions, 'fold.delaysAfter' | 'fold.openTable' | `where${string}.combine`>
   | Functions<ViewOptions | DerivedViewOptions | WindowOptions>;
 
 const PLACES = {
@@ -132,6 +139,18 @@ const PLACES = {
         () => act({ n: 1 }),
       ),
     ),
+  'joinMany.on': onValues('joinMany', 0),
+  'joinMany.otherOn': onValues('joinMany', 1),
+  'joinMany.combine': onValues('joinMany', 2),
+  'leftJoinMany.on': onValues('leftJoinMany', 0),
+  'leftJoinMany.otherOn': onValues('leftJoinMany', 1),
+  'leftJoinMany.combine': onValues('leftJoinMany', 2),
+  'whereExists.on': onValues('whereExists', 0),
+  'whereExists.otherOn': onValues('whereExists', 1),
+  'whereNotExists.on': onValues('whereNotExists', 0),
+  'whereNotExists.otherOn': onValues('whereNotExists', 1),
+  'a collected value': (act) => derived(left().aggregate({ all: collect(() => act({ n: 1 })) })),
+  'a field of an order': (act) => derived(left().aggregate({ best: top(1, [() => act(1)]) })),
   'aggregate.fields': (act) =>
     derived(
       left()
@@ -281,6 +300,8 @@ const STORING: Name[] = [
   'flatMap.apply',
   'join.combine',
   'leftJoin.combine',
+  'joinMany.combine',
+  'a collected value',
   "a table's schema",
   "an event's row in top",
   "a stream's map",

@@ -9,8 +9,11 @@ import {
   textOfSortedBytes,
 } from '#maps';
 import { shown } from '../boundary/shown-value.js';
+import { STATE_BYTES_MAX } from '../projection/definition.js';
+import { DecimalSum, ONE_SKIPPED, condenseDecimals, decimalInputOf } from './decimal-sum.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import type { Work } from './operator.js';
+import { placeOfRow, placeOfValue } from './order-text.js';
 import { isLongWholeNumber, isScalar, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
 
@@ -24,7 +27,7 @@ export interface Accumulator {
   add(input: Input): void;
   /** Takes back an input that was added. */
   remove(input: Input): void;
-  /** `rows` is the size of the group, at least 1. It includes the rows that gave no input. */
+  /** `rows` is the size of the group, at least 1. It includes the rows that gave no input. @throws RangeError if `mayOverflow` */
   result(rows: number): unknown;
   /** Pushes its state for a cache file, as values that never change. */
   save(values: unknown[]): void;
@@ -35,7 +38,13 @@ export interface Accumulator {
 /** The implementation of one kind of aggregate. */
 export interface Aggregator {
   /** Turns the result of the user's function into an input. @throws TypeError or RangeError */
-  inputOf(value: unknown, row: unknown): Input;
+  inputOf(value: unknown, row: unknown, context: unknown, call: AggregateCall): Input;
+  /** Whether null is a value like any other. */
+  readonly takesNull?: boolean;
+  /** Whether a result can exceed a limit. */
+  readonly mayOverflow?: boolean;
+  /** Whether the result needs every input, with its repetitions, so that `condense` only appends. */
+  readonly keepsEach?: boolean;
   /** The input for null and undefined. Without it they give none. */
   readonly skipped?: Input;
   /** The groups of one aggregate share `inputs`. */
@@ -177,17 +186,62 @@ class Distinct implements Accumulator {
   }
 }
 
+/** Ends the place of a value in an order, and begins its JSON text. No place has this character. */
+const PLACE_END = ' ';
+
+/** The values of `top` or `collect`. An input is the value's place, followed by its JSON text. */
 class Ranked extends Distinct {
   override result(): unknown {
-    const { limit = 0 } = this.call;
-    const rows: unknown[] = [];
+    const { kind, limit = Infinity } = this.call;
+    const values: unknown[] = [];
+    let bytesLeft = kind === 'collect' ? STATE_BYTES_MAX - '['.length : Infinity;
     this.items.walk(this.prefix, (item, count) => {
       if (!item.startsWith(this.prefix)) return false;
-      const text = this.inputOf(item).slice(SORTABLE_NUMBER_CHARS);
-      for (let left = count; left > 0 && rows.length < limit; left--) rows.push(JSON.parse(text));
-      return rows.length < limit;
+      const input = this.inputOf(item);
+      const text = input.slice(kind === 'top' ? SORTABLE_NUMBER_CHARS : input.indexOf(PLACE_END) + 1);
+      bytesLeft -= count * (Buffer.byteLength(text) + ','.length);
+      if (bytesLeft < 0)
+        throw new RangeError(
+          `collect has more than ${STATE_BYTES_MAX} bytes of JSON. Collect smaller values, or group by a further field`,
+        );
+      for (let left = count; left > 0 && values.length < limit; left--) values.push(JSON.parse(text));
+      return values.length < limit;
     });
-    return rows;
+    return values;
+  }
+}
+
+class Percentile extends Distinct {
+  private numbers = 0;
+
+  override add(input: Input): void {
+    super.add(sortableNumber(input as number));
+    this.numbers++;
+  }
+
+  override remove(input: Input): void {
+    super.remove(sortableNumber(input as number));
+    this.numbers--;
+  }
+
+  /** Interpolates in the same steps as PostgreSQL, so that both round alike. */
+  override result(): unknown {
+    if (this.numbers === 0) return null;
+    const rank = this.call.fraction! * (this.numbers - 1);
+    const [lower, upper] = [Math.floor(rank), Math.ceil(rank)].map((skipped) =>
+      numberOfSortable(this.inputOf(this.items.countedTextAfter(this.prefix, skipped))),
+    );
+    return lower + (rank - Math.floor(rank)) * (upper - lower);
+  }
+
+  override save(values: unknown[]): void {
+    super.save(values);
+    values.push(this.numbers);
+  }
+
+  override restore(next: <Value>() => Value): void {
+    super.restore(next);
+    this.numbers = next();
   }
 }
 
@@ -257,6 +311,21 @@ const extreme = (kind: 'min' | 'max'): Aggregator => ({
   },
 });
 
+const ranked = (call: AggregateCall, inputs?: GroupInputs): Accumulator => new Ranked(call, inputs);
+
+const placedValue: Aggregator['inputOf'] = (value, row, context, { order }) => {
+  // The text comes first, since a function of the order may change the row.
+  const text = value === null ? 'null' : textOfRow(value);
+  return (order === undefined ? placeOfValue(value) : placeOfRow(order, row, context)) + PLACE_END + text;
+};
+
+const keepFirst: Aggregator['condense'] = (inputs, input, { limit = 0 }) => {
+  inputs.splice(inputs.findLastIndex((other) => other <= input) + 1, 0, input);
+  if (inputs.length > limit) inputs.pop();
+};
+
+const append: Aggregator['condense'] = (inputs, input) => void inputs.push(input);
+
 const nothing = (): void => undefined;
 const COUNT: Accumulator = { add: nothing, remove: nothing, result: (rows) => rows, save: nothing, restore: nothing };
 
@@ -292,10 +361,35 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
   },
   top: {
     inputOf: (value, row) => sortableNumber(-finite(value, 'top')) + textOfRow(row),
-    accumulator: (call, inputs) => new Ranked(call, inputs),
-    condense: (inputs, input, { limit = 0 }) => {
-      inputs.splice(inputs.findLastIndex((other) => other <= input) + 1, 0, input);
-      if (inputs.length > limit) inputs.pop();
-    },
+    accumulator: ranked,
+    condense: keepFirst,
+  },
+  orderedTop: { inputOf: placedValue, takesNull: true, accumulator: ranked, condense: keepFirst },
+  collect: {
+    inputOf: placedValue,
+    takesNull: true,
+    mayOverflow: true,
+    keepsEach: true,
+    accumulator: ranked,
+    condense: append,
+  },
+  percentile: {
+    // Adding 0 turns −0 into 0, as JSON does.
+    inputOf: (value) => summand(value, 'percentile or median') + 0,
+    keepsEach: true,
+    accumulator: (call, inputs) => new Percentile(call, inputs),
+    condense: append,
+  },
+  decimalSum: {
+    inputOf: (value, _row, _context, { scale }) => decimalInputOf(value, scale!, 'sum'),
+    mayOverflow: true,
+    accumulator: ({ scale }) => new DecimalSum(scale!, false),
+    condense: condenseDecimals,
+  },
+  decimalAvg: {
+    inputOf: (value, _row, _context, { scale }) => decimalInputOf(value, scale!, 'avg'),
+    skipped: ONE_SKIPPED,
+    accumulator: ({ scale }) => new DecimalSum(scale!, true),
+    condense: condenseDecimals,
   },
 };

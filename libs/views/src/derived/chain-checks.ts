@@ -1,7 +1,19 @@
 import { TOPIC_NAME_PATTERN, TidelineError, isReservedName } from '#kernel';
+import { shown } from '../boundary/shown-value.js';
 import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { AGGREGATORS, TOP_ROWS_MAX } from './aggregates.js';
-import { eventsOf, inputsOf, rowStepsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { SCALE_MAX } from './decimal-sum.js';
+import { eventsOf, functionsOf, inputsOf, rowStepsOf } from './steps.js';
+import type {
+  AggregateCall,
+  AggregateKind,
+  AggregateStep,
+  ChainStep,
+  JoinStep,
+  UnionStep,
+  ValueJoinStep,
+  ViewStep,
+} from './steps.js';
 import { windowProblem } from './windows.js';
 
 const NO_MIGRATION =
@@ -50,6 +62,16 @@ export const functionProblem = (call: string, ...functions: unknown[]): string |
 export const isEvents = (step: ChainStep): boolean =>
   ['events', 'keyBy', 'fold', 'lookup', 'either'].includes(rowStepsOf(step).first.kind);
 
+const otherProblem = ({ kind, other }: JoinStep | ValueJoinStep | UnionStep): string | null =>
+  other?.kind === undefined || isEvents(other) ? `${kind} takes a table; aggregate events first` : null;
+
+const joinProblem = ({ kind, on, otherOn }: ValueJoinStep, ...combine: unknown[]): string | null => {
+  const last = combine.length > 0 ? ', and one that combines two rows' : '';
+  if ([on, otherOn, ...combine].includes(undefined))
+    return `${kind} takes a table, a function for the value of a row, one for the value of a row of that table${last}`;
+  return functionProblem(kind, on, otherOn, ...combine);
+};
+
 /** Returns what is wrong with one step of a derived view, or null. */
 export const problemOf = (step: ChainStep): string | null => {
   switch (step.kind) {
@@ -62,9 +84,15 @@ export const problemOf = (step: ChainStep): string | null => {
         : 'the type of events is a text';
     case 'join':
     case 'leftJoin':
-      if (step.other?.kind === undefined || isEvents(step.other))
-        return `${step.kind} takes a table; aggregate events first`;
-      return functionProblem(step.kind, step.on, step.combine);
+      return otherProblem(step) ?? functionProblem(step.kind, step.on, step.combine);
+    case 'joinMany':
+    case 'leftJoinMany':
+      return otherProblem(step) ?? joinProblem(step, step.combine);
+    case 'whereExists':
+    case 'whereNotExists':
+      return otherProblem(step) ?? joinProblem(step);
+    case 'union':
+      return otherProblem(step);
     case 'aggregate':
       return aggregateProblem(step);
     case 'view':
@@ -84,13 +112,28 @@ export const columnsProblem = (aggregates: AggregateStep['aggregates']): string 
   if (typeof aggregates !== 'object' || aggregates === null)
     return 'aggregate takes an object, such as { rows: count() }';
   for (const [name, call] of Object.entries(aggregates)) {
-    if (!Object.hasOwn(AGGREGATORS, call?.kind)) return `${name} is none of ${Object.keys(AGGREGATORS).join(', ')}`;
-    const { kind, limit = 0, of } = call;
-    if (kind === 'top' && !(Number.isInteger(limit) && limit >= 1 && limit <= TOP_ROWS_MAX))
-      return `top returns 1 to ${TOP_ROWS_MAX} rows, not ${String(limit)}`;
-    if (!isOrdinaryFunction(of)) return functionProblem(kind, of);
+    const problem = Object.hasOwn(AGGREGATORS, call?.kind) ? callProblem(call) : `${name} is none of ${PUBLIC_CALLS}`;
+    if (problem !== null) return problem;
   }
   return null;
+};
+
+const PUBLIC_CALLS = 'count, sum, avg, min, max, countDistinct, top, collect, median, percentile';
+/** The names by which users call the kinds of aggregates that are forms of another. */
+const CALL_NAMES: Partial<Record<AggregateKind, string>> = { decimalSum: 'sum', decimalAvg: 'avg', orderedTop: 'top' };
+
+const callProblem = (call: AggregateCall): string | null => {
+  const { kind, limit = 0, scale, fraction, order } = call;
+  const name = CALL_NAMES[kind] ?? kind;
+  if (name === 'top' && !(Number.isInteger(limit) && limit >= 1 && limit <= TOP_ROWS_MAX))
+    return `top returns 1 to ${TOP_ROWS_MAX} rows, not ${String(limit)}. collect returns all`;
+  if (kind.startsWith('decimal') && !(Number.isInteger(scale) && scale! >= 0 && scale! <= SCALE_MAX))
+    return `${name} takes options such as { scale: 2 }, with 0 to ${SCALE_MAX} decimal places, not ${shown(scale)}`;
+  if (kind === 'percentile' && !(typeof fraction === 'number' && fraction >= 0 && fraction <= 1))
+    return `percentile takes a fraction from 0 to 1 first, such as 0.9, not ${shown(fraction)}`;
+  if (order?.length === 0 || order?.some((field) => typeof field?.isDescending !== 'boolean'))
+    return `the order of ${name} is a list of functions, each plain or within asc() or desc()`;
+  return functionProblem(name, ...functionsOf(call));
 };
 
 const aggregateProblem = (step: AggregateStep): string | null => {

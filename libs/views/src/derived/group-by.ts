@@ -47,6 +47,8 @@ interface Variant {
 export interface GroupByOptions {
   readonly grouping: Grouping;
   readonly failures: StepFailures;
+  /** Lists the groups whose results exceed a limit; null if none of the aggregates has one. */
+  readonly overflows: StepFailures | null;
   /** Given if the rows are partial aggregates: the source, with the latest log time of its partitions. */
   readonly partials: { readonly time: number } | null;
   /** Selects the groups that this host keeps; null: all. */
@@ -279,9 +281,22 @@ export class GroupBy extends Operator implements Sink {
     const shown = group.isExpired ? [] : group.variants;
     const count = Math.max(shown.length, group.emitted);
     group.emitted = shown.length;
-    if (count <= 1) return this.emit(group.key, shown[0] && this.rowOf(shown[0]), null);
+    if (count <= 1) return this.emit(group.key, this.checkedRowOf(group.key, shown[0]), null);
     for (const [i, key] of keysOfNamesakes(group.key, count, this.options.partitions).entries())
-      this.emit(key, shown[i] && this.rowOf(shown[i]), null);
+      this.emit(key, this.checkedRowOf(key, shown[i]), null);
+  }
+
+  /** A group with a result beyond its limit is listed, and has no row. */
+  private checkedRowOf(key: string, variant: Variant | undefined): unknown {
+    const { overflows } = this.options;
+    if (overflows === null) return variant && this.rowOf(variant);
+    overflows.clear(key);
+    try {
+      return variant && this.rowOf(variant);
+    } catch (thrown) {
+      overflows.add(key, thrown, { row: variant!.fields });
+      return undefined;
+    }
   }
 
   private removeGroup(group: Group): void {

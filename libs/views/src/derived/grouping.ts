@@ -39,8 +39,11 @@ const EMPTY_TEXT_KEY = '""';
 const FURTHER_MARK = '%~';
 const FURTHER_KEY = /%~\d+$/;
 
-const escaped = (text: string): string =>
+export const escapedField = (text: string): string =>
   text.includes('/') || text.includes('%') ? text.replaceAll('%', '%25').replaceAll('/', '%2F') : text;
+
+export const unescapedField = (text: string): string =>
+  text.includes('%') ? text.replaceAll('%2F', '/').replaceAll('%25', '%') : text;
 
 /**
  * Returns the fields' texts joined with `/`, or null if there are no fields. Of several fields, `/` and `%` are written as in a URL, so
@@ -51,7 +54,7 @@ export const fieldsKeyOf = (fields: GroupFields): string | null => {
   if (names.length === 0) return null;
   const first = fields[names[0]];
   if (names.length === 1 && typeof first === 'number') return `${first}`;
-  const key = names.length === 1 ? String(first) : names.map((name) => escaped(String(fields[name]))).join('/');
+  const key = names.length === 1 ? String(first) : names.map((name) => escapedField(String(fields[name]))).join('/');
   return LONE_SURROGATE.test(key) ? textOfKey(bytesOfKey(key)) : key;
 };
 
@@ -122,7 +125,7 @@ export class Grouping {
       throw new RangeError(`the key of the group has more than ${FIELDS_BYTES_MAX} bytes`);
     this.checkKey(key, fields);
     const pane = window && paneOf(window.at ? window.at(row, context) : (context as ViewEvent).timestamp, window);
-    const inputs = calls.map(({ of }, i) => this.inputOf(this.aggregators[i], of(row, context), row));
+    const inputs = calls.map(({ of }, i) => this.inputOf(i, of(row, context), row, context));
     return { fields, fieldsKey, pane, rows: 1, inputs };
   }
 
@@ -131,7 +134,9 @@ export class Grouping {
       throw new RangeError(`the key of the group ends in ${FURTHER_MARK} and a number, which is reserved`);
   }
 
-  protected inputOf(aggregator: Aggregator, value: unknown, row: unknown): Input | readonly never[] {
-    return value === null || value === undefined ? (aggregator.skipped ?? NO_INPUTS) : aggregator.inputOf(value, row);
+  protected inputOf(column: number, value: unknown, row: unknown, context: unknown): Input | readonly never[] {
+    const aggregator = this.aggregators[column];
+    const isSkipped = value === undefined || (value === null && aggregator.takesNull !== true);
+    return isSkipped ? (aggregator.skipped ?? NO_INPUTS) : aggregator.inputOf(value, row, context, this.calls[column]);
   }
 }

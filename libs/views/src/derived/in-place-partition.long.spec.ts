@@ -7,7 +7,8 @@ import type { InPlacePartition } from './in-place-partition.js';
 import type { Work } from './operator.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { table } from './sources.js';
-import { count, countDistinct, max, min, sum, top, type Table } from './table.js';
+import { count, countDistinct, max, min, sum, top } from './aggregate-calls.js';
+import type { Table } from './table.js';
 
 interface Row {
   readonly n: number;

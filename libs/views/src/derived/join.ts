@@ -1,68 +1,23 @@
-import { LargeMap, SortedBytes, SortedLoad, TEXT_END, readList, sortedBytesOf, textOfSortedBytes } from '#maps';
+import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
 import type { FrozenState, Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import { shown } from '../boundary/shown-value.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
+import { JoinSide, bytesOfJoined, measured, timeOfPair, type Measured } from './join-side.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
-import { MAP_ENTRY_BYTES, assertStorable, heapBytesOf, textBytes } from './rows.js';
+import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
 
-/** The heap of a row's wrapper and its entry in a map. */
-const KEPT_BYTES = 64 + MAP_ENTRY_BYTES;
 /** A right row of this size is dear to parse for each partner. Such rows are kept, up to the second size for all of them. */
 const LARGE_ROW_BYTES = 4096;
 const LARGE_ROWS_BYTES_MAX = 32 * 1024 * 1024;
 /** The partners of a right row that are taken from the index at a time. */
 const PARTNERS_AT_ONCE = 256;
 
-interface Measured {
-  /** The key of a left row's partner; null if it has none. */
-  readonly foreignKey: string | null;
-  /** An estimate of the heap that the row takes. */
-  readonly bytes: number;
-  /** The fingerprint of the row and its foreign key; 0 on a side that keeps its rows. */
-  readonly print: number;
-}
-
-type KeptRow = TimedRow & Measured;
-
-/** The rows of one side, where the input cannot give them. */
-class KeptRows {
-  bytes = 0;
-  readonly rows = new LargeMap<KeptRow>();
-
-  /** Returns the key's former row. */
-  swap(key: string, row: KeptRow | undefined): KeptRow | undefined {
-    const former = this.rows.get(key);
-    if (row === undefined) this.rows.delete(key);
-    else this.rows.set(key, row);
-    this.bytes += bytesOf(key, row) - bytesOf(key, former);
-    return former;
-  }
-}
-
-const bytesOf = (key: string, row: KeptRow | undefined): number =>
-  row === undefined ? 0 : KEPT_BYTES + row.bytes + textBytes(key) + textBytes(row.foreignKey ?? '');
-
-/** The estimate comes first, since it refuses a row that contains itself. @throws RangeError */
-const measured = (key: string, row: unknown, foreignKey: string | null, isKept: boolean): Measured => ({
-  foreignKey,
-  bytes: heapBytesOf(row),
-  print: isKept ? 0 : fingerprintOf(key, [row, foreignKey]),
-});
-
-const keptRowOf = (given: TimedRow | undefined, measures: Measured | undefined): KeptRow | undefined => {
-  if (given === undefined || measures === undefined) return undefined;
-  const { foreignKey, bytes, print } = measures;
-  return { row: given.row, time: given.time, foreignKey, bytes, print };
-};
-
-type Side = 'left' | 'right';
-
-export interface JoinOptions {
-  readonly step: JoinStep;
-  readonly failures: Readonly<Record<Side | 'combine', StepFailures>>;
+export interface JoinOptions<Step = JoinStep> {
+  readonly step: Step;
+  readonly failures: Readonly<Record<'left' | 'right' | 'combine', StepFailures>>;
   /** Whether the functions may run on former rows. */
   readonly repeatsCalls: boolean;
   /** Gets work that must be done before the next change enters the chain. */
@@ -81,19 +36,19 @@ export class Join extends Operator {
   private readonly load: SortedLoad;
   /** For each changed right key that may have partners: the row that the output still reflects, or null. */
   private formerRights = new LargeMap<TimedRow | null>();
-  /** The rows of each side that it does not keep, and the keys of the left rows that have no output, if a later step wants former rows. */
-  private readonly prints = { left: new Fingerprints(this), right: new Fingerprints(), unjoined: new Fingerprints() };
-  private readonly keptLefts = new KeptRows();
-  private readonly keptRights = new KeptRows();
-  /** Whether each side keeps all its rows. */
-  private readonly keeps = { left: true, right: true };
+  /** The keys of the left rows that have no output, if a later step wants former rows. */
+  private readonly unjoined = new Fingerprints();
+  private readonly lefts: JoinSide;
+  private readonly rights: JoinSide;
 
   constructor(
-    private readonly lefts: Operator,
-    private readonly rights: Operator,
+    lefts: Operator,
+    rights: Operator,
     private readonly options: JoinOptions,
   ) {
     super([lefts, rights]);
+    this.lefts = new JoinSide(lefts, options.failures.left, this.measureLeft);
+    this.rights = new JoinSide(rights, options.failures.right, this.measureRight);
     this.load = new SortedLoad(this.index, options.merges);
     this.givesFormer = this.canGet = options.repeatsCalls;
   }
@@ -101,29 +56,27 @@ export class Join extends Operator {
   /** If both sides come from one source, `get` shows a change of that source before both have received it. */
   override connect(): void {
     const { lefts, rights } = this;
-    const leftSources = sourcesOf(lefts);
-    const sharesSource = sourcesOf(rights).some((source) => leftSources.includes(source));
-    this.keeps.left = !lefts.canGet;
-    this.keeps.right = !rights.canGet || sharesSource;
-    this.left.wantsFormer = !this.keeps.left;
-    this.right.wantsFormer = !this.keeps.right;
+    const leftSources = sourcesOf(lefts.input);
+    const sharesSource = sourcesOf(rights.input).some((source) => leftSources.includes(source));
+    lefts.keeps = !lefts.input.canGet;
+    rights.keeps = !rights.input.canGet || sharesSource;
+    this.left.wantsFormer = !lefts.keeps;
+    this.right.wantsFormer = !rights.keeps;
     // Both sides of one source are loaded together, and each right row then reads the index.
     this.load.isFinished = sharesSource;
   }
 
   override get rows(): number {
-    return Math.max(this.keptLefts.rows.size, this.keptRights.rows.size);
+    return Math.max(this.lefts.kept.size, this.rights.kept.size);
   }
 
   override get heapBytes(): number {
-    return this.bytes + this.index.heapBytes + this.keptLefts.bytes + this.keptRights.bytes;
+    return this.bytes + this.index.heapBytes + this.lefts.keptBytes + this.rights.keptBytes;
   }
 
   override get bufferBytes(): number {
-    return [...Object.values(this.prints), this.index, this.load].reduce(
-      (sum, { bufferBytes }) => sum + bufferBytes,
-      0,
-    );
+    const parts = [this.lefts.prints, this.rights.prints, this.unjoined, this.index, this.load];
+    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
   }
 
   override get isDirty(): boolean {
@@ -135,25 +88,25 @@ export class Join extends Operator {
   }
 
   override defers(input: Operator): boolean {
-    return input === this.rights;
+    return input === this.rights.input;
   }
 
   /** The row goes on to `combine`, so `on` gets a copy. */
-  private readonly measure = {
-    left: (row: unknown, key: string): Measured => {
-      const foreignKey = foreignKeyOf(this.options.step.on(ownCopy(row), key));
-      if (this.keeps.left || !this.lefts.isSource) return measured(key, row, foreignKey, this.keeps.left);
-      return { foreignKey, bytes: 0, print: fingerprintOf(key, foreignKey) };
-    },
-    right: (row: unknown, key: string): Measured => measured(key, row, null, this.keeps.right),
+  private readonly measureLeft = (row: unknown, key: string): Measured => {
+    const { keeps, input } = this.lefts;
+    const foreignKey = foreignKeyOf(this.options.step.on(ownCopy(row), key));
+    if (keeps || !input.isSource) return measured(key, row, foreignKey, keeps);
+    return { foreignKey, bytes: 0, print: fingerprintOf(key, foreignKey) };
   };
+
+  private readonly measureRight = (row: unknown, key: string): Measured => measured(key, row, null, this.rights.keeps);
 
   readonly left = {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
-      const repeated = this.retract('left', key, former);
-      const left = this.admit('left', key, row, time);
-      const before = this.keeps.left ? this.keptLefts.swap(key, left) : repeated;
+      const repeated = this.lefts.retract(key, former);
+      const left = this.lefts.admit(key, row, time);
+      const before = this.lefts.keeps ? this.lefts.swap(key, left) : repeated;
       const from = before?.foreignKey ?? null;
       const to = left?.foreignKey ?? null;
       if (from !== to && from !== null) this.load.change(prefixOf(from), sortedBytesOf(key), -1);
@@ -167,20 +120,20 @@ export class Join extends Operator {
   readonly right = {
     wantsFormer: false as boolean,
     put: (key: string, row: unknown, time: RowTime, former?: TimedRow): void => {
-      const { keptRights, formerRights } = this;
-      const repeated = this.retract('right', key, former);
-      const right = this.admit('right', key, row, time);
-      const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && keptRights.bytes < LARGE_ROWS_BYTES_MAX;
-      const before = keptRights.swap(key, this.keeps.right || isLarge ? right : undefined) ?? repeated;
+      const { rights, formerRights } = this;
+      const repeated = rights.retract(key, former);
+      const right = rights.admit(key, row, time);
+      const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && rights.keptBytes < LARGE_ROWS_BYTES_MAX;
+      const before = rights.swap(key, rights.keeps || isLarge ? right : undefined) ?? repeated;
       if ((before ?? right) === undefined || formerRights.has(key)) return;
       if (!this.load.isAhead && this.partnersOf(key, '', 1).length === 0) return;
       formerRights.set(key, before ?? null);
-      this.bytes += MAP_ENTRY_BYTES + textBytes(key) + bytesOf('', before);
+      this.bytes += MAP_ENTRY_BYTES + textBytes(key) + bytesOfJoined('', before);
     },
   } satisfies Sink;
 
   override get(key: string): TimedRow | undefined {
-    const left = this.leftOf(key);
+    const left = this.lefts.rowOf(key);
     return left && this.repeated(key, left, this.partnerOf(left.foreignKey));
   }
 
@@ -190,7 +143,7 @@ export class Join extends Operator {
       const right = this.rightOf(foreignKey);
       for (let keys = this.partnersOf(foreignKey, '', PARTNERS_AT_ONCE); keys.length > 0;) {
         for (const key of keys) {
-          const left = this.leftOf(key);
+          const left = this.lefts.rowOf(key);
           if (left === undefined) throw this.options.failures.left.driftOf(key);
           yield this.pass(key, left, right, this.formerOutput(key, left, former ?? undefined));
         }
@@ -201,55 +154,22 @@ export class Join extends Operator {
     this.bytes = 0;
   }
 
-  /** Whether one row of this source may have a part in all rows of the join. */
-  hasOnRight(source: Operator): boolean {
-    return sourcesOf(this.rights).includes(source);
-  }
-
   override *freeze(state: FrozenState): Work {
-    for (const part of [this.index, ...Object.values(this.prints)]) yield part.freeze(state);
-    for (const { rows } of [this.keptLefts, this.keptRights])
-      yield* state.list(rows, (entry, values) => values.push(...entry), assertStorable);
+    for (const part of [this.index, this.unjoined]) yield part.freeze(state);
+    for (const side of [this.lefts, this.rights]) yield* side.freeze(state);
   }
 
   override *restore(): Loading {
     this.load.isFinished = true;
-    for (const part of [this.index, ...Object.values(this.prints)]) yield* part.restore();
-    for (const kept of [this.keptLefts, this.keptRights]) yield* readList((next) => kept.swap(next(), next()));
-  }
-
-  /** Measures a side's former row, unless the side keeps its rows. @throws Drift */
-  private retract(side: Side, key: string, former: TimedRow | undefined): KeptRow | undefined {
-    const before = former === undefined || this.keeps[side] ? undefined : this.remeasured(side, key, former);
-    if (before !== undefined) this.prints[side].remove(before.print);
-    return before;
-  }
-
-  /** Measures a side's new row. */
-  private admit(side: Side, key: string, row: unknown, time: RowTime): KeptRow | undefined {
-    const after = keptRowOf(timed(row, time), this.options.failures[side].attempt(key, row, time, this.measure[side]));
-    if (after !== undefined && !this.keeps[side]) this.prints[side].add(after.print);
-    return after;
-  }
-
-  /** Measures a row that the input gives again. @throws Drift */
-  private remeasured(side: Side, key: string, given: TimedRow | undefined): KeptRow | undefined {
-    const failures = this.options.failures[side];
-    const row = given && keptRowOf(given, failures.repeat(key, given, this.measure[side]));
-    if (row !== undefined && !this.prints[side].has(row.print)) throw failures.driftOf(key);
-    return row;
-  }
-
-  private leftOf(key: string): KeptRow | undefined {
-    return this.keeps.left ? this.keptLefts.rows.get(key) : this.remeasured('left', key, this.lefts.get(key));
+    for (const part of [this.index, this.unjoined, this.lefts, this.rights]) yield* part.restore();
   }
 
   private rightOf(key: string): TimedRow | undefined {
-    const kept = this.keptRights.rows.get(key);
-    if (kept !== undefined || this.keeps.right) return kept;
-    const given = this.rights.get(key);
-    const { failures } = this.options;
-    return this.rights.isSource && !failures.right.has(key) ? given : this.remeasured('right', key, given);
+    const { rights } = this;
+    const kept = rights.kept.get(key);
+    if (kept !== undefined || rights.keeps) return kept;
+    const given = rights.input.get(key);
+    return rights.input.isSource && !rights.failures.has(key) ? given : rights.remeasured(key, given);
   }
 
   /** Returns the keys of the left rows that have this foreign key, from the key `from` on. */
@@ -273,21 +193,21 @@ export class Join extends Operator {
   private formerOutput(key: string, left: TimedRow | undefined, right: TimedRow | undefined): TimedRow | undefined {
     if (left === undefined || !this.passesFormer) return undefined;
     const output = this.repeated(key, left, right);
-    if (output === undefined && !this.prints.unjoined.remove(fingerprintOf(key)))
+    if (output === undefined && !this.unjoined.remove(fingerprintOf(key)))
       throw this.options.failures.combine.driftOf(key);
     return output;
   }
 
   private repeated(key: string, left: TimedRow, right: TimedRow | undefined): TimedRow | undefined {
-    const time = timeOf(left, right);
+    const time = timeOfPair(left, right);
     const pair = timed(this.matched(left, right), time);
     return pair && timed(this.options.failures.combine.repeat(key, pair, this.combinerOf(right)), time);
   }
 
   private pass(key: string, left: TimedRow | undefined, right: TimedRow | undefined, former?: TimedRow): void {
-    const time = left === undefined ? null : timeOf(left, right);
+    const time = left === undefined ? null : timeOfPair(left, right);
     const output = this.options.failures.combine.attempt(key, this.matched(left, right), time, this.combinerOf(right));
-    if (left !== undefined && output === undefined && this.passesFormer) this.prints.unjoined.add(fingerprintOf(key));
+    if (left !== undefined && output === undefined && this.passesFormer) this.unjoined.add(fingerprintOf(key));
     this.emit(key, output, time, former);
   }
 
@@ -305,10 +225,8 @@ export class Join extends Operator {
 
 const prefixOf = (foreignKey: string): string => sortedBytesOf(foreignKey) + TEXT_END;
 
-const timeOf = (left: TimedRow, right: TimedRow | undefined): RowTime =>
-  left.time === null || right?.time === null ? null : Math.max(left.time, right?.time ?? 0);
-
-const sourcesOf = (operator: Operator): Operator[] => {
+/** Returns the sources whose changes reach the operator. */
+export const sourcesOf = (operator: Operator): Operator[] => {
   const reached = new Set([operator]);
   for (const { inputs } of reached) for (const input of inputs) reached.add(input);
   return [...reached].filter(({ inputs }) => inputs.length === 0);

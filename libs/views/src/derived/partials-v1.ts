@@ -28,8 +28,8 @@ export class FirstGrouping extends Grouping {
       throw new RangeError('the key of the group is not valid Unicode');
   }
 
-  protected override inputOf(aggregator: Aggregator, value: unknown, row: unknown): Input {
-    return aggregator.inputOf(value, row);
+  protected override inputOf(column: number, value: unknown, row: unknown, context: unknown): Input {
+    return this.aggregators[column].inputOf(value, row, context, this.calls[column]);
   }
 
   /** Returns the step that adds an event to its entry. @throws RangeError if that would be too large */

@@ -5,7 +5,7 @@ import { Projection } from '../projection/projection.js';
 import { BatchSource } from '../../../maps/src/testing/index.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { events } from './sources.js';
-import { count, countDistinct, max, sum } from './table.js';
+import { count, countDistinct, max, sum } from './aggregate-calls.js';
 
 const view = events<{ group: number | string; amount: number; text: string }>('events')
   .groupBy(({ group }) => ({ group }))

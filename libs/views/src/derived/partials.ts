@@ -13,7 +13,15 @@ import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type R
 import { asInTable } from './chain-event.js';
 import { resultsOf } from './operator.js';
 import { FIRST_GROUP_MARK, FirstGrouping } from './partials-v1.js';
-import { eventsOf, rowStepsOf, type AggregateStep, type ViewStep } from './steps.js';
+import {
+  eventsOf,
+  formOf,
+  functionsOf,
+  rowStepsOf,
+  type AggregateKind,
+  type AggregateStep,
+  type ViewStep,
+} from './steps.js';
 import type { GroupFields } from './table.js';
 import { expiryOf, windowsOf } from './windows.js';
 
@@ -27,11 +35,19 @@ import { expiryOf, windowsOf } from './windows.js';
  *     key    "d" · the letters · the number of a `countDistinct` · ":" · an input, or "#" and the SHA-256 of a long one · "\n" · the group's key
  *     value  a Contribution of no rows, with that input alone
  *
+ *     key    "e" · the letters · the number of a `collect` or `percentile` · ":" · the number of a chunk · "\n" · the group's key
+ *     value  a Contribution of no rows, with the inputs of CHUNK_EVENTS events in a row
+ *
  *     key    "late"
  *     value  the number of events that came after their last window had expired
  */
 const GROUP_MARK = 'p';
 const DISTINCT_MARK = 'd';
+const CHUNK_MARK = 'e';
+/** An event rewrites its chunk, so larger chunks cost time, and smaller ones cost memory. */
+const CHUNK_EVENTS = 32;
+/** The aggregates that the release with the first rule had. It also refused flatMap on events. */
+const FIRST_KINDS: readonly AggregateKind[] = ['count', 'sum', 'avg', 'min', 'max', 'countDistinct', 'top'];
 /** The end of a head. It occurs neither in letters nor in JSON. */
 const HEAD_END = '\n';
 const KEY_INPUT_CHARS_MAX = 64;
@@ -49,7 +65,7 @@ interface PartialAggregate extends Contribution {
 
 /** Partial aggregates of another shape could not be merged. So the shape is part of their identity, even if the version was not raised. */
 const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): string => {
-  const shape = [type, window?.sizeMs, window?.everyMs, calls.map(({ kind, limit }) => [kind, limit])];
+  const shape = [type, window?.sizeMs, window?.everyMs, calls.map((call) => [call.kind, call.limit, ...formOf(call)])];
   return (murmur2(Buffer.from(JSON.stringify(shape))) >>> 0).toString(16);
 };
 
@@ -88,13 +104,14 @@ export class PartialAggregates extends ProjectionDefinition {
     this.grouping = grouping;
     const { steps } = rowStepsOf(step.input);
     this.valuesOf = resultsOf(steps);
-    // The release that had the first rule refused flatMap on events.
-    this.firstStep = steps.some(({ kind }) => kind === 'flatMap') ? null : this.stepByFirstRule.bind(this);
+    const hasFirstRule =
+      steps.every(({ kind }) => kind !== 'flatMap') && grouping.calls.every(({ kind }) => FIRST_KINDS.includes(kind));
+    this.firstStep = hasFirstRule ? this.stepByFirstRule.bind(this) : null;
     this.firstGrouping = new FirstGrouping(step);
-    this.collectsInputs = grouping.calls.some(({ kind }) => kind === 'top');
+    this.collectsInputs = grouping.calls.some(({ kind }) => ['top', 'orderedTop', 'collect'].includes(kind));
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
-    const inputs = Object.values(aggregates).map((call) => call.of);
+    const inputs = Object.values(aggregates).flatMap(functionsOf);
     this.code = [
       ...steps.map(({ apply }) => apply),
       fields,
@@ -168,9 +185,15 @@ export class PartialAggregates extends ProjectionDefinition {
     const changed: [string, Contribution][] = [[key, partial]];
     partial.rows++;
     for (let i = 0; i < inputs.length; i++) {
-      const [input, { condense }] = [inputs[i], aggregators[i]];
+      const [input, { condense, keepsEach }] = [inputs[i], aggregators[i]];
       if (typeof input === 'object') continue;
-      if (condense !== null) condense(partial.inputs[i], input, calls[i]);
+      if (keepsEach === true) {
+        const own = `${CHUNK_MARK}${letters}${i}:${Math.floor(partial.rows / CHUNK_EVENTS)}${tail}`;
+        const chunk = (deferred.byKey.get(own)?.state ??
+          JSON.parse(read(bytesOfKey(own)) ?? 'null')) as PartialAggregate | null;
+        const longer = inputs.map((_, at) => (at === i ? [...(chunk?.inputs[i] ?? []), input] : NO_INPUTS));
+        changed.push([own, { fields: partial.fields, pane, rows: 0, inputs: longer }]);
+      } else if (condense !== null) condense(partial.inputs[i], input, calls[i]);
       else {
         const own = `${DISTINCT_MARK}${letters}${i}:${shortened(input as string)}${tail}`;
         if (deferred.byKey.has(own) || read(bytesOfKey(own)) !== null) continue;

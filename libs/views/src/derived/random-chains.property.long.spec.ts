@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
+import { SeededRng, asLogTime, asOffset, murmur2, partitionOf, randomBelow } from '#kernel';
 import { FrozenState, MapView } from '#maps';
 import type { FeedChange } from '#wire';
 import { DeferredStates } from '../projection/deferred-states.js';
@@ -11,7 +11,22 @@ import { isSelected } from './partials.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import type { FedPartition } from './source-partition.js';
 import { events, table } from './sources.js';
-import { avg, count, countDistinct, max, min, sum, top, type Groups, type Table } from './table.js';
+import { groupKey } from './grouping.js';
+import {
+  asc,
+  avg,
+  collect,
+  count,
+  countDistinct,
+  desc,
+  max,
+  median,
+  min,
+  percentile,
+  sum,
+  top,
+} from './aggregate-calls.js';
+import type { Groups, Table } from './table.js';
 
 interface Row {
   readonly g: string;
@@ -31,8 +46,9 @@ interface Chain {
   plain(sources: Sources): Rows;
 }
 
+const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
 const PARTITIONS = 3;
-const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k5', 'é6'];
+const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k/%5', 'é6'];
 const timeOf = ({ n }: Row): number => Math.abs(n) % 40;
 
 /** Folds every column into one row, so that a wrong one shows after further steps too. */
@@ -44,25 +60,73 @@ const summary = (
   last: string,
   kinds: number,
   best: Row[],
+  others: unknown[],
 ): Row => ({
   g: last,
-  n: (rows + 3 * total + Math.round(5 * mean) + 7 * least + 11 * kinds + 13 * best[0].n + 17 * best.at(-1)!.n) % 97,
+  n:
+    (rows +
+      3 * total +
+      Math.round(5 * mean) +
+      7 * least +
+      11 * kinds +
+      13 * best[0].n +
+      17 * best.at(-1)!.n +
+      murmur2(Buffer.from(JSON.stringify(others)))) %
+    97,
 });
 
-const aggregated = <Context>(groups: Groups<Row, Context, object>): Table<Row> =>
-  groups
-    .aggregate({
-      rows: count(),
-      total: sum((row) => row.n),
-      mean: avg((row) => row.n),
-      least: min((row) => row.n),
-      last: max((row) => row.g),
-      kinds: countDistinct((row) => row.n),
-      best: top(2, (row) => row.n),
-    })
-    .map((row) => summary(row.rows, row.total, row.mean, row.least, row.last, row.kinds, row.best));
+const orNull = ({ n }: Row): number | null => (n % 5 === 0 ? null : n);
+const FIRST_COLUMNS = {
+  rows: count(),
+  total: sum((row: Row) => row.n),
+  mean: avg((row: Row) => row.n),
+  least: min((row: Row) => row.n),
+  last: max((row: Row) => row.g),
+  kinds: countDistinct((row: Row) => row.n),
+  best: top(2, (row: Row) => row.n),
+};
+/** The first rule of partial aggregates has none of these. */
+const LATER_COLUMNS = {
+  all: collect(orNull),
+  ordered: collect((row: Row) => row.n, [desc((row: Row) => row.g), (row) => row.n]),
+  first: top(2, [(row: Row) => row.g, asc(orNull)]),
+  middle: median((row: Row) => row.n),
+  high: percentile(0.75, (row: Row) => row.n),
+  exact: sum((row: Row) => row.n * 0.1, { scale: 1 }),
+  text: sum((row: Row) => (row.n / 10).toFixed(1), { scale: 1 }),
+  exactMean: avg(orNull, { scale: 2 }),
+};
 
-const plainGroups = (rows: Iterable<Row>, keysOf: (row: Row) => string[]): Rows => {
+const compare = <Value>(x: Value, y: Value): number => Number(x > y) - Number(x < y);
+
+const plainLaterColumns = (members: Row[]): unknown[] => {
+  const numbers = members.map(({ n }) => n).sort(compare);
+  const total = numbers.reduce((x, y) => x + y);
+  const given = numbers.filter((n) => n % 5 !== 0);
+  const at = (rank: number): number =>
+    numbers[Math.floor(rank)] * (1 - (rank % 1)) + numbers[Math.ceil(rank)] * (rank % 1);
+  const byOrder = (x: Row, y: Row): number =>
+    compare(y.g, x.g) ||
+    compare(orNull(x) ?? Infinity, orNull(y) ?? Infinity) ||
+    compare(JSON.stringify(x), JSON.stringify(y));
+  return [
+    [...given, ...Array(numbers.length - given.length).fill(null)],
+    members.toSorted((x, y) => compare(y.g, x.g) || x.n - y.n).map(({ n }) => n),
+    members.toSorted(byOrder).slice(0, 2),
+    ...[0.5, 0.75].map((fraction) => at(fraction * (numbers.length - 1))),
+    total / 10,
+    (total / 10).toFixed(1),
+    given.length === 0 ? null : given.reduce((x, y) => x + y) / given.length,
+  ];
+};
+
+const aggregated = <Context>(groups: Groups<Row, Context, object>, hasLater = true): Table<Row> =>
+  groups.aggregate({ ...FIRST_COLUMNS, ...(hasLater && LATER_COLUMNS) } as typeof FIRST_COLUMNS).map((row) => {
+    const later = hasLater ? Object.keys(LATER_COLUMNS).map((name) => (row as any)[name]) : [];
+    return summary(row.rows, row.total, row.mean, row.least, row.last, row.kinds, row.best, later);
+  });
+
+const plainGroups = (rows: Iterable<Row>, keysOf: (row: Row) => string[], hasLater = true): Rows => {
   const groups = new Map<string, Row[]>();
   for (const row of rows) for (const key of keysOf(row)) groups.set(key, [...(groups.get(key) ?? []), row]);
   const summed = (members: Row[]): Row => {
@@ -81,6 +145,7 @@ const plainGroups = (rows: Iterable<Row>, keysOf: (row: Row) => string[]): Rows 
       last,
       new Set(numbers).size,
       best,
+      hasLater ? plainLaterColumns(members) : [],
     );
   };
   return new Map([...groups].map(([key, members]) => [key, summed(members)]));
@@ -92,19 +157,29 @@ const windowKeys = (row: Row, isKept: (start: number) => boolean): string[] =>
     .filter(isKept)
     .map((start) => `${row.g}/${new Date(start).toISOString()}`);
 
+/** The values on which rows are joined. Some are null, and some have two parts. */
+const VALUES: ((row: Row) => string | number | null | (string | number | null)[])[] = [
+  ({ g }) => g,
+  ({ n }) => (n % 7 === 0 ? null : Math.abs(n) % 4),
+  ({ g, n }) => [g.length, n % 7 === 0 ? null : Math.abs(n) % 3],
+];
+
 const randomChain = (below: (bound: number) => number, depth: number, names: string[]): Chain => {
   const hopping = { sizeMs: 20, everyMs: 10, at: timeOf };
   const byG = ({ g }: Row): { g: string } => ({ g });
   if (depth === 0) {
     const name = (['a', 'b', 'events'] as const)[below(3)];
     if (name !== 'events') return { rows: table(name), plain: (sources) => sources[name] };
+    const hasLater = below(2) === 0;
     return {
       rows: aggregated(
         events<Row>(name)
           .groupBy(byG)
           .window({ ...hopping, keepMs: 10 }),
+        hasLater,
       ),
-      plain: (sources) => plainGroups(sources.events, (row) => windowKeys(row, (start) => start + 30 > sources.now)),
+      plain: (sources) =>
+        plainGroups(sources.events, (row) => windowKeys(row, (start) => start + 30 > sources.now), hasLater),
     };
   }
   const { rows, plain } = randomChain(below, depth - 1, names);
@@ -112,7 +187,7 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
     new Map([...plain(sources)].flatMap(([key, row]) => change(key, row, sources)));
   const shifted = ({ g, n }: Row): Row => ({ g, n: n + 1 });
   const items = (row: Row): Row[] => [row, shifted(row)].slice(0, timeOf(row) % 3);
-  const kind = below(8);
+  const kind = below(13);
   if (kind === 0)
     return { rows: rows.filter(({ n }) => n % 3), plain: each((key, row) => (row.n % 3 ? [[key, row]] : [])) };
   if (kind === 1) return { rows: rows.map(shifted), plain: each((key, row) => [[key, shifted(row)]]) };
@@ -127,6 +202,42 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
   if (kind === 5) return { rows: rows.view({ name: `part${names.push('')}`, version: 1 }), plain };
   const other = randomChain(below, below(depth), names);
   const combine = (row: Row, partner: Row | null): Row => ({ g: partner?.g ?? row.g, n: row.n - (partner?.n ?? 50) });
+  if (kind === 8) {
+    const marked = (sources: Sources): Rows =>
+      new Map(
+        [plain, other.plain].flatMap((of, i) => [...of(sources)].map(([key, row]) => [`${i}/${key}`, row] as const)),
+      );
+    return { rows: rows.union(other.rows), plain: marked };
+  }
+  if (kind > 8) {
+    const valueOf = VALUES[below(VALUES.length)];
+    const textOf = (row: Row): string | null =>
+      [valueOf(row)].flat().includes(null) ? null : JSON.stringify(valueOf(row));
+    const pairOf = (key: string, row: Row, [otherKey, partner]: [string, Row | null]): [string, Row] => [
+      groupKey({ key, otherKey }),
+      combine(row, partner),
+    ];
+    const [call, resultsOf] = (
+      [
+        ['joinMany', (key, row, partners) => partners.map((partner) => pairOf(key, row, partner))],
+        [
+          'leftJoinMany',
+          (key, row, partners) =>
+            partners.length > 0 ? partners.map((partner) => pairOf(key, row, partner)) : [pairOf(key, row, ['', null])],
+        ],
+        ['whereExists', (key, row, partners) => (partners.length > 0 ? [[key, row]] : [])],
+        ['whereNotExists', (key, row, partners) => (partners.length > 0 ? [] : [[key, row]])],
+      ] as [string, (key: string, row: Row, partners: [string, Row][]) => [string, Row][]][]
+    )[kind - 9];
+    return {
+      rows: (rows as any)[call](other.rows, valueOf, valueOf, combine),
+      plain: (sources) => {
+        const others = [...other.plain(sources)].filter(([, row]) => textOf(row) !== null);
+        const partnersOf = (row: Row) => others.filter(([, partner]) => textOf(partner) === textOf(row));
+        return each((key, row) => resultsOf(key, row, partnersOf(row)))(sources);
+      },
+    };
+  }
   return {
     rows: kind === 6 ? rows.join(other.rows, ({ g }) => g, combine) : rows.leftJoin(other.rows, ({ g }) => g, combine),
     plain: each((key, row, sources) => {
@@ -206,7 +317,8 @@ const play = (seed: number): number => {
         };
         // Entries of both rules are merged.
         const [event, deferred] = [{ value: row, bytes: key, logTime } as ViewEvent, new DeferredStates()];
-        const own = round <= seed % 10 ? hidden.firstStep!(event, read) : hidden.step(event, read, deferred);
+        const own =
+          round <= seed % 10 && hidden.firstStep ? hidden.firstStep(event, read) : hidden.step(event, read, deferred);
         for (const [step] of [[own], ...deferred.take()])
           if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
       }
@@ -287,7 +399,7 @@ const play = (seed: number): number => {
 
 test('random chains equal a plain recomputation, with kept rows or without, through lag, expiry, bad rows and lost feeds', () => {
   let compared = 0;
-  for (let seed = 1; seed <= 50; seed++) compared += play(seed);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + 100; seed++) compared += play(seed);
   expect(compared).toBeGreaterThan(5000);
 });
 
@@ -402,6 +514,6 @@ const playRestarts = (seed: number): number => {
 
 test('random chains equal a plain recomputation after they were stored, while they changed, and resumed on replayed sources', () => {
   let resumes = 0;
-  for (let seed = 1; seed <= 60; seed++) resumes += playRestarts(seed);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + 100; seed++) resumes += playRestarts(seed);
   expect(resumes).toBeGreaterThan(100);
 });

@@ -1,3 +1,4 @@
+import { isDate } from 'node:util/types';
 import { JSON_DEPTH_MAX } from '#kernel';
 import { Unstorable, depthOfText } from '#maps';
 import { checkStored } from '../boundary/json-changes.js';
@@ -7,6 +8,9 @@ import { bytesOfState, textOfState, type JsonLimit } from '../projection/definit
 
 export const isScalar = (value: unknown): boolean =>
   typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value);
+
+/** A test may run in another realm than the schema that has made the date. */
+export const isValidDate = (value: unknown): value is Date => isDate(value) && !Number.isNaN(value.getTime());
 
 /** Every whole number with fewer digits is a double. */
 const LONG_DIGITS = 16;

@@ -9,7 +9,16 @@ import type { DeclaredTopic } from '../topics/topic.js';
  * A chain of calls as plain data: each step names the steps that it reads. Steps have no methods, because an application and the node that
  * hosts its views may each bundle this library.
  */
-export type ChainStep = TableStep | EventsStep | RowStep | JoinStep | AggregateStep | ViewStep | StreamOnlyStep;
+export type ChainStep =
+  | TableStep
+  | EventsStep
+  | RowStep
+  | JoinStep
+  | ValueJoinStep
+  | UnionStep
+  | AggregateStep
+  | ViewStep
+  | StreamOnlyStep;
 
 /** A user's function. `context` is the key of a table's row, or the event that has the value. */
 export type RowFunction<Result = unknown> = (row: unknown, context: unknown) => Result;
@@ -47,6 +56,22 @@ export interface JoinStep {
   readonly combine: (row: unknown, other: unknown, key: string) => unknown;
 }
 
+export interface ValueJoinStep {
+  readonly kind: 'joinMany' | 'leftJoinMany' | 'whereExists' | 'whereNotExists';
+  readonly input: ChainStep;
+  readonly other: ChainStep;
+  readonly on: RowFunction;
+  readonly otherOn: RowFunction;
+  /** Absent for `whereExists` and `whereNotExists`. */
+  readonly combine?: (row: unknown, other: unknown, key: string, otherKey: string | null) => unknown;
+}
+
+export interface UnionStep {
+  readonly kind: 'union';
+  readonly input: ChainStep;
+  readonly other: ChainStep;
+}
+
 export interface WindowOptions<Row = unknown, Context = unknown> {
   /** The length of a window. Windows start at multiples of `everyMs` since the epoch. */
   readonly sizeMs: number;
@@ -64,14 +89,44 @@ export interface WindowOptions<Row = unknown, Context = unknown> {
   readonly keepMs?: number;
 }
 
-export type AggregateKind = 'count' | 'sum' | 'avg' | 'min' | 'max' | 'countDistinct' | 'top';
+/** A call with a scale or an order has a kind of its own, so that a release without those refuses it, and does not ignore them. */
+export type AggregateKind =
+  | 'count'
+  | 'sum'
+  | 'avg'
+  | 'min'
+  | 'max'
+  | 'countDistinct'
+  | 'top'
+  | 'decimalSum'
+  | 'decimalAvg'
+  | 'orderedTop'
+  | 'collect'
+  | 'percentile';
+
+export interface OrderField {
+  readonly by: RowFunction;
+  readonly isDescending: boolean;
+}
 
 export interface AggregateCall {
   readonly kind: AggregateKind;
   readonly of: RowFunction;
   /** The number of rows that `top` returns. */
   readonly limit?: number;
+  readonly order?: readonly OrderField[];
+  /** The decimal places of an exact sum or mean. */
+  readonly scale?: number;
+  /** The fraction of a percentile. */
+  readonly fraction?: number;
 }
+
+/** Returns the user's functions that an aggregate calls. */
+export const functionsOf = ({ of, order = [] }: AggregateCall): RowFunction[] => [of, ...order.map(({ by }) => by)];
+
+/** Returns what decides the form of an aggregate's stored inputs, beside its kind and limit. It is empty for the aggregates of 0.5.0. */
+export const formOf = ({ scale, order = [] }: AggregateCall): (number | string)[] =>
+  scale === undefined ? order.map(({ isDescending }) => (isDescending ? 'desc' : 'asc')) : [scale];
 
 export interface AggregateStep {
   readonly kind: 'aggregate';

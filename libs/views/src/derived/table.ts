@@ -1,31 +1,23 @@
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
 import type { IndexNames } from '../projection/index-names.js';
 import type { Indexed } from '../queries/query-types.js';
+import type { Aggregate } from './aggregate-calls.js';
 import { checkView } from './chain-checks.js';
 import type {
   AggregateCall,
-  AggregateKind,
   AggregateStep,
   ChainStep,
   DerivedViewOptions,
   JoinStep,
   RowFunction,
   RowStep,
+  ValueJoinStep,
   ViewStep,
   WindowOptions,
 } from './steps.js';
 
 /** The values by which rows are grouped. */
 export type GroupFields = Readonly<Record<string, string | number | boolean | null>>;
-
-/** One column of `aggregate`. */
-export interface Aggregate<Row, Result, Context = unknown> {
-  readonly kind: AggregateKind;
-  readonly of: (row: Row, context: Context) => unknown;
-  readonly limit?: number;
-  /** Carries the type of the result, and is never set. */
-  readonly result?: Result;
-}
 
 export type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
 // These two are not exported, so that an application's declaration files spell them out and need no name for them.
@@ -66,9 +58,10 @@ export class Groups<Row, Context, Fields> {
   }
 
   /**
-   * One row for each group or window, with its fields and a column for each aggregate. Aggregates skip null and undefined. Without any
-   * input, `sum`, `avg`, `min` and `max` are null, `countDistinct` is 0 and `top` is empty. A number that is not finite leaves its row out.
-   * For events, a group's partial result has at most 1 MiB, without the values of `countDistinct`.
+   * One row for each group or window, with its fields and a column for each aggregate. Aggregates skip null and undefined, except that
+   * `collect` keeps null. Without any input, `countDistinct` is 0, `top` and `collect` are empty, and the others but `count` are null. A
+   * number that is not finite leaves its row out. For events, a group's partial result has at most 1 MiB, without the values of
+   * `countDistinct`, `collect` and `percentile`.
    */
   aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Fields & Results<Columns>>> {
     return new Table({ kind: 'aggregate', ...this.parts, aggregates: columns as Record<string, AggregateCall> });
@@ -111,6 +104,15 @@ export abstract class Rows<Row, Context> {
 }
 
 export type ForeignKey = string | number | null | undefined;
+
+type JoinField = string | number | bigint | boolean | Date | null | undefined;
+/**
+ * The value on which `joinMany` and `whereExists` match rows. An array stands for several columns, which must all be equal. Values are
+ * compared by their texts, so the number 7 matches the text `'7'` of a `bigint` column. Null and undefined match nothing, as in SQL.
+ */
+export type JoinValue = JoinField | readonly JoinField[];
+/** The value of the other side is an array only if that of the first side is one. */
+type ValueLike<Value> = Value extends readonly unknown[] ? readonly JoinField[] | null | undefined : JoinField;
 
 /**
  * Rows by key, which follow the changes of their sources. All functions must be pure. `Date` gives one the time of its entry, or the later
@@ -157,6 +159,61 @@ export class Table<Row> extends Rows<Row, string> {
   }
 
   /**
+   * Combines each row with every row of `other` that has the same value, as SQL's `JOIN … ON`. Both sides may have any number of rows with
+   * one value. Where the value is the key of `other`, `join` is cheaper.
+   *
+   * The key of a result is that of the row, `/`, and that of its partner, written as by `groupKey`. In a partitioned view, each host reads
+   * and indexes both tables whole.
+   */
+  joinMany<Other, Value extends JoinValue, Next>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => Value,
+    otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
+    combine: (row: Row, other: Other, key: string, otherKey: string) => Next,
+  ): Table<Next> {
+    return joinedOnValues('joinMany', this, other, { on, otherOn, combine });
+  }
+
+  /** Joins like `joinMany`, and combines a row that has no partner with null. The key of that result ends with the `/`. */
+  leftJoinMany<Other, Value extends JoinValue, Next>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => Value,
+    otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
+    combine: (row: Row, other: Other | null, key: string, otherKey: string | null) => Next,
+  ): Table<Next> {
+    return joinedOnValues('leftJoinMany', this, other, { on, otherOn, combine });
+  }
+
+  /**
+   * Keeps the rows whose value some row of `other` has, as SQL's `EXISTS`. They keep their keys. A write to `other` costs little unless it
+   * adds the first row with a value or removes the last.
+   */
+  whereExists<Other, Value extends JoinValue>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => Value,
+    otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
+  ): Table<Row> {
+    return joinedOnValues('whereExists', this, other, { on, otherOn });
+  }
+
+  /** Keeps the rows that `whereExists` drops, as SQL's `NOT EXISTS`. So it keeps a row whose value is null. */
+  whereNotExists<Other, Value extends JoinValue>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => Value,
+    otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
+  ): Table<Row> {
+    return joinedOnValues('whereNotExists', this, other, { on, otherOn });
+  }
+
+  /**
+   * The rows of both tables, with repeated ones, as SQL's `UNION ALL`. Both may have a row with one key, so the keys of this table get `0/`
+   * before them, and those of `other` get `1/`. In a partitioned view, each host reads both tables whole.
+   */
+  union<Other>(other: Table<Other>): Table<Row | Other> {
+    return new Table({ kind: 'union', input: this.step, other: other?.step });
+  }
+
+  /**
    * Makes the rows a view that clients can read. A row has at most 1 MiB. The view halts if one step keeps more than 10 million groups or
    * rows on the heap of one host. Rows of a table on the same host are not kept; each value of a `countDistinct` of events is a row in each
    * partition that has it. A view on a view computes and stores the inner one again.
@@ -174,6 +231,11 @@ export class Table<Row> extends Rows<Row, string> {
     return new DerivedView(step);
   }
 }
+
+type Chain = Pick<Rows<never, never>, 'step'>;
+
+const joinedOnValues = <Next>(kind: ValueJoinStep['kind'], rows: Chain, other: Chain, functions: object): Table<Next> =>
+  new Table({ kind, input: rows.step, other: other?.step, ...functions } as ValueJoinStep);
 
 const DERIVED = Symbol.for('tideline.derived-view');
 
@@ -196,51 +258,3 @@ export class DerivedView<Row, Lookups extends string = string, Sorted extends st
 /** Whether the value is a derived view, even if it comes from another bundle with its own copy of the class. */
 export const isDerivedView = (value: unknown): value is AnyDerivedView =>
   typeof value === 'object' && value !== null && DERIVED in value;
-
-/** The number of rows. */
-export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
-
-/** The values that aggregates skip, as in SQL. */
-type Absent = null | undefined;
-/** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
-type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? null : never;
-/** An aggregate whose function returns numbers. The first form is for functions that always do. */
-interface NumericAggregate {
-  <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context>;
-  <Row, Context>(of: (row: Row, context: Context) => number | Absent): Aggregate<Row, number | null, Context>;
-}
-
-/**
- * The sum of the numbers, which does not depend on the order of the rows. A summand is within ±1e290.
- *
- * A total of integers is exact up to 2^53. A number only approximates a decimal fraction, so 0.1 and 0.2 give 0.30000000000000004, where
- * SQL's `numeric` gives 0.3. Add up money in whole cents: `sum(({ price }) => Math.round(price * 100))`.
- */
-export const sum = ((of: RowFunction) => ({ kind: 'sum', of })) as NumericAggregate;
-
-/** The mean of the numbers, without null and undefined. */
-export const avg = ((of: RowFunction) => ({ kind: 'avg', of })) as NumericAggregate;
-
-/** The least number or text. Numbers come before texts. */
-export const min = <Row, Value extends number | string | Absent, Context>(
-  of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'min', of });
-
-/** The greatest number or text, in the order that `min` uses. */
-export const max = <Row, Value extends number | string | Absent, Context>(
-  of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'max', of });
-
-/** The exact number of different values, without null and undefined. */
-export const countDistinct = <Row, Context>(
-  of: (row: Row, context: Context) => string | number | boolean | Absent,
-): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
-
-/**
- * The `limit` rows with the highest scores, the highest first. Rows with equal scores are in the order of their JSON texts. `limit` is at
- * most 1,000.
- */
-export const top = <Row, Context>(
-  limit: number,
-  by: (row: Row, context: Context) => number | Absent,
-): Aggregate<Row, Row[], Context> => ({ kind: 'top', of: by, limit });

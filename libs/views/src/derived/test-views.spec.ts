@@ -3,7 +3,8 @@ import { Apply, View } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { viewDefinitionOf } from './plan.js';
 import { events, table } from './sources.js';
-import { avg, count, countDistinct, max, min, sum, top, type RowOf } from './table.js';
+import { avg, count, countDistinct, max, min, sum, top } from './aggregate-calls.js';
+import type { RowOf } from './table.js';
 import { testViews, triedViews } from './test-views.js';
 
 interface Order {

@@ -3,7 +3,8 @@ import { partitionOf } from '#kernel';
 import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import { groupKey, keysOfNamesakes } from './grouping.js';
 import { events, table } from './sources.js';
-import { avg, count, countDistinct, max, min, sum, top, type RowOf, type Table } from './table.js';
+import { avg, count, countDistinct, max, min, sum, top } from './aggregate-calls.js';
+import type { RowOf, Table } from './table.js';
 import { testViews } from './test-views.js';
 
 interface Row {

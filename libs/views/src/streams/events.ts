@@ -174,6 +174,11 @@ const folded = <Out>(input: ChainStep, folding: Folding): Events<Out> =>
 const NOT_FOR_EVENTS = {
   join: 'use lookup() for a table and joinWithin() for other events, or aggregate the events first',
   leftJoin: 'use lookup() for a table and joinWithin() for other events, or aggregate the events first',
+  joinMany: 'use joinWithin() for other events, or aggregate the events first',
+  leftJoinMany: 'use joinWithin() for other events, or aggregate the events first',
+  whereExists: 'use lookup() and filter(), or aggregate the events first',
+  whereNotExists: 'use lookup() and filter(), or aggregate the events first',
+  union: 'aggregate the events first, or send both to one topic with to()',
   view: 'aggregate the events first, send them to a topic with to(), or use table() for the latest value of each key',
 };
 for (const [call, advice] of Object.entries(NOT_FOR_EVENTS)) {

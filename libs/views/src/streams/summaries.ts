@@ -1,6 +1,6 @@
 import type { Input } from '../derived/aggregates.js';
 import { Grouping, type Contribution } from '../derived/grouping.js';
-import type { AggregateStep } from '../derived/steps.js';
+import { formOf, functionsOf, type AggregateStep } from '../derived/steps.js';
 import { codeHashOf } from '../projection/code-hash.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { Column } from './stream-columns.js';
@@ -30,10 +30,10 @@ export class Summaries {
 
   get columns(): Column[] {
     const { names, calls } = this.grouping;
-    return calls.map(({ kind, limit = '', of }, i) => ({
+    return calls.map((call, i) => ({
       name: names[i],
-      kind: kind + limit,
-      code: codeHashOf({ code: [of] }),
+      kind: [call.kind + (call.limit ?? ''), ...formOf(call)].join('-'),
+      code: codeHashOf({ code: functionsOf(call) }),
     }));
   }
 
@@ -48,7 +48,8 @@ export class Summaries {
   }
 
   get code(): unknown[] {
-    return [...this.grouping.names, ...this.grouping.calls.map((call) => call.of)];
+    const { names, calls } = this.grouping;
+    return [...names, ...calls.flatMap(functionsOf), ...calls.flatMap(({ fraction }) => fraction ?? [])];
   }
 
   empty(): Summary {

@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { z } from 'zod';
 import { declarationsAmong, topicsOf } from '../declarations.js';
 import { events, table } from '../derived/sources.js';
-import { count, sum } from '../derived/table.js';
+import { count, sum } from '../derived/aggregate-calls.js';
 import { testViews } from '../derived/test-views.js';
 import { constraintsOf } from './constraints.js';
 import { followedTopicOf } from './followed-topics.js';

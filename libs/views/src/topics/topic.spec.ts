@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { events, table } from '../derived/sources.js';
-import { count, sum } from '../derived/table.js';
+import { count, sum } from '../derived/aggregate-calls.js';
 import { testViews } from '../derived/test-views.js';
 import { Apply, View, definitionOf } from '../projection/definition.js';
 import { foldView } from '../projection/fold-view.js';

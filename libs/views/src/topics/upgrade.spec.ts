@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { topicsOf } from '../declarations.js';
 import { PlannedViews, viewDefinitionOf } from '../derived/plan.js';
 import { events, table } from '../derived/sources.js';
-import { sum } from '../derived/table.js';
+import { sum } from '../derived/aggregate-calls.js';
 import { testViews } from '../derived/test-views.js';
 import { foldView } from '../projection/fold-view.js';
 import { fold } from '../projection/fold.js';

@@ -1,0 +1,399 @@
+import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
+import type { FrozenState, Loading } from '#maps';
+import { ownCopy } from '../boundary/copies.js';
+import { shown } from '../boundary/shown-value.js';
+import type { StepFailures } from './dead-rows.js';
+import { fingerprintOf } from './fingerprints.js';
+import { escapedField, unescapedField } from './grouping.js';
+import { JoinSide, bytesOfJoined, measured, timeOfPair, type JoinedRow, type Measured } from './join-side.js';
+import type { JoinOptions } from './join.js';
+import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
+import { MAP_ENTRY_BYTES, isValidDate, textBytes } from './rows.js';
+import type { ValueJoinStep } from './steps.js';
+
+/** The items that are taken from an index at a time. */
+const ITEMS_AT_ONCE = 256;
+/** A flush remembers the rows that it has parsed, up to this size, since rows with one value have the same partners. */
+const PARSED_BYTES_MAX = 1024 * 1024;
+/** Stands for null among the values of left rows that the result needs nonetheless. No right row has this value. */
+const NO_VALUE = '';
+
+/** A row that has changed since the last flush. */
+interface Change {
+  /** The row that the output still reflects. */
+  readonly before: JoinedRow | undefined;
+  readonly now: JoinedRow | undefined;
+}
+
+const valueOf = (row: JoinedRow | undefined): string | null => row?.foreignKey ?? null;
+
+/**
+ * A side of a join, with an index of its rows by their values. Until the next flush, the index has a changed row under both its values.
+ *
+ *     item     the value, TEXT_END, and the key of the row
+ */
+class IndexedSide extends JoinSide {
+  readonly index = new SortedBytes();
+  readonly load: SortedLoad;
+  changes = new LargeMap<Change>();
+  private readonly parsed = new Map<string, JoinedRow>();
+  private parsedBytes = 0;
+
+  constructor(
+    input: Operator,
+    failures: StepFailures,
+    measure: (row: unknown, key: string) => Measured,
+    merges: Work[],
+  ) {
+    super(input, failures, measure);
+    this.load = new SortedLoad(this.index, merges);
+  }
+
+  changeIndex(value: string | null, key: string, sign: 1 | -1): void {
+    if (value !== null) this.load.change(sortedBytesOf(value) + TEXT_END, sortedBytesOf(key), sign);
+  }
+
+  has(value: string): boolean {
+    const prefix = sortedBytesOf(value) + TEXT_END;
+    let isFound = false;
+    this.index.walk(prefix, (item) => {
+      isFound = item.startsWith(prefix);
+      return false;
+    });
+    return isFound;
+  }
+
+  /** Returns the keys of the rows with this value, or of all rows. The index must not change meanwhile. */
+  *keysOf(value?: string): Generator<string, void, undefined> {
+    const prefix = value === undefined ? '' : sortedBytesOf(value) + TEXT_END;
+    for (let from: string | null = prefix; from !== null;) {
+      const items: string[] = [];
+      this.index.walk(from, (item) => item.startsWith(prefix) && items.push(item) < ITEMS_AT_ONCE);
+      for (const item of items) yield textOfSortedBytes(item.slice(item.indexOf(TEXT_END) + 1));
+      from = items.length < ITEMS_AT_ONCE ? null : `${items.at(-1)}\0`;
+    }
+  }
+
+  /** Returns a row that is in the index and has not changed. It is for use during a flush. @throws Drift */
+  indexedRow(key: string): JoinedRow {
+    const known = this.parsed.get(key);
+    if (known !== undefined) return known;
+    const row = this.rowOf(key);
+    if (row === undefined) throw this.failures.driftOf(key);
+    if (this.keeps) return row;
+    if (this.parsedBytes > PARSED_BYTES_MAX) this.forgetParsed();
+    this.parsed.set(key, row);
+    this.parsedBytes += bytesOfJoined(key, row);
+    return row;
+  }
+
+  /** Returns the row that the output reflects. @throws Drift */
+  shownRow(key: string): JoinedRow | undefined {
+    const change = this.changes.get(key);
+    return change === undefined ? this.rowOf(key) : change.before;
+  }
+
+  *dropFormerValues(): Work {
+    for (const [key, { before, now }] of this.changes)
+      if (valueOf(before) !== valueOf(now)) yield this.changeIndex(valueOf(before), key, -1);
+  }
+
+  endFlush(): void {
+    if (this.changes.size > 0) this.changes = new LargeMap();
+    this.forgetParsed();
+  }
+
+  private forgetParsed(): void {
+    this.parsed.clear();
+    this.parsedBytes = 0;
+  }
+}
+
+/**
+ * Joins two tables on equal values, with any number of partners on both sides. The result has two kinds of rows:
+ *
+ *     a pair        a left row with one of its partners                    joinMany, leftJoinMany
+ *     a lone row    a left row by itself, if it has a partner or has none  whereExists; whereNotExists, leftJoinMany
+ *
+ * The join keeps an index of each side, and nothing for a pair. One change can touch any number of pairs, so all changes wait for the
+ * flush, which can pause. The flush passes on each touched row once, and so never makes a pair of a new row and an old one.
+ */
+export class ValueJoin extends Operator {
+  private readonly lefts: IndexedSide;
+  private readonly rights: IndexedSide;
+  private readonly hasPairs: boolean;
+  /** The left rows that are lone rows: those that have a partner (true), those that have none (false), or none at all (null). */
+  private readonly loneIfMatched: boolean | null;
+  /** For each value that a right row has got or lost since the last flush: whether the output reflects a right row with that value. */
+  private wasMatched = new LargeMap<boolean>();
+  /** Until the first flush, the output is empty, and the join only fills its indexes. */
+  private isBuilt = false;
+
+  constructor(
+    lefts: Operator,
+    rights: Operator,
+    private readonly options: JoinOptions<ValueJoinStep>,
+  ) {
+    super([lefts, rights]);
+    const { step, failures, merges } = options;
+    this.hasPairs = step.kind === 'joinMany' || step.kind === 'leftJoinMany';
+    this.loneIfMatched = step.kind === 'joinMany' ? null : step.kind === 'whereExists';
+    this.lefts = new IndexedSide(lefts, failures.left, this.measureLeft, merges);
+    this.rights = new IndexedSide(rights, failures.right, this.measureRight, merges);
+    this.givesFormer = this.canGet = options.repeatsCalls;
+  }
+
+  /** Without pairs, only the value of a right row counts, and no right row is ever asked for. */
+  override connect(): void {
+    const { lefts, rights } = this;
+    lefts.keeps = !lefts.input.canGet;
+    rights.keeps = !(this.hasPairs ? rights.input.canGet : rights.input.givesFormer);
+    this.left.wantsFormer = !lefts.keeps;
+    this.right.wantsFormer = !rights.keeps;
+  }
+
+  private get sides(): IndexedSide[] {
+    return [this.lefts, this.rights];
+  }
+
+  override get rows(): number {
+    return Math.max(...this.sides.flatMap(({ kept, changes }) => [kept.size, changes.size]));
+  }
+
+  override get heapBytes(): number {
+    return this.sides.reduce((sum, { index, keptBytes }) => sum + index.heapBytes + keptBytes, this.bytes);
+  }
+
+  override get bufferBytes(): number {
+    const parts = this.sides.flatMap(({ index, load, prints }) => [index, load, prints]);
+    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
+  }
+
+  override get isDirty(): boolean {
+    return !this.isBuilt || this.lefts.changes.size > 0 || this.rights.changes.size > 0;
+  }
+
+  override get unflushedBytes(): number {
+    return this.bytes;
+  }
+
+  override defers(): boolean {
+    return true;
+  }
+
+  /** The row goes on to `combine` or to the next step, so `on` gets a copy. */
+  private readonly measureLeft = (row: unknown, key: string): Measured => {
+    const { step } = this.options;
+    const value = textOfValue(step.on(ownCopy(row), key), step.kind);
+    return measured(key, row, value ?? (this.loneIfMatched === false ? NO_VALUE : null), this.lefts.keeps);
+  };
+
+  private readonly measureRight = (row: unknown, key: string): Measured => {
+    const { step } = this.options;
+    const value = textOfValue(step.otherOn(this.hasPairs ? ownCopy(row) : row, key), step.kind);
+    if (this.hasPairs) return measured(key, row, value, this.rights.keeps);
+    return { foreignKey: value, bytes: 0, print: fingerprintOf(key, value) };
+  };
+
+  readonly left = {
+    wantsFormer: false as boolean,
+    put: (key, row, time, former): void => {
+      const { lefts } = this;
+      const repeated = lefts.retract(key, former);
+      const now = lefts.admit(key, row, time);
+      this.note(lefts, key, lefts.keeps ? lefts.swap(key, now) : repeated, now);
+    },
+  } satisfies Sink;
+
+  readonly right = {
+    wantsFormer: false as boolean,
+    put: (key, row, time, former): void => {
+      const { rights, hasPairs } = this;
+      const repeated = rights.retract(key, former);
+      const admitted = rights.admit(key, row, time);
+      const now = hasPairs ? admitted : withoutRow(admitted);
+      const last = rights.keeps ? rights.swap(key, now) : hasPairs ? repeated : withoutRow(repeated);
+      const [from, to] = [valueOf(last), valueOf(now)];
+      if (from === to && !hasPairs) return;
+      if (from !== to && this.isBuilt && this.loneIfMatched !== null)
+        for (const value of [from, to]) if (value !== null) this.noteMatched(value);
+      this.note(rights, key, last, now);
+    },
+  } satisfies Sink;
+
+  /** Notes that a key's row has changed from `last` to `now`. */
+  private note(side: IndexedSide, key: string, last: JoinedRow | undefined, now: JoinedRow | undefined): void {
+    const [from, to] = [valueOf(last), valueOf(now)];
+    if (from === null && to === null) return;
+    const earlier = side.changes.get(key);
+    const before = !this.isBuilt ? undefined : earlier === undefined ? last : earlier.before;
+    if (from !== to && from !== valueOf(before)) side.changeIndex(from, key, -1);
+    if (from !== to && to !== valueOf(before)) side.changeIndex(to, key, 1);
+    if (!this.isBuilt) return;
+    side.changes.set(key, { before, now });
+    this.bytes += bytesOfJoined(key, now);
+    this.bytes += earlier === undefined ? bytesOfJoined(key, before) : -bytesOfJoined(key, earlier.now);
+  }
+
+  private noteMatched(value: string): void {
+    if (this.wasMatched.has(value)) return;
+    this.wasMatched.set(value, this.rights.has(value));
+    this.bytes += MAP_ENTRY_BYTES + textBytes(value);
+  }
+
+  override get(key: string): TimedRow | undefined {
+    if (!this.isBuilt) return undefined;
+    const keys = this.hasPairs ? keysOfPair(key) : ([key, null] as const);
+    const left = keys === null ? undefined : this.lefts.shownRow(keys[0]);
+    if (keys === null || left === undefined) return undefined;
+    const right = keys[1] === null ? undefined : this.rights.shownRow(keys[1]);
+    const isShown = keys[1] === null ? this.wasLone(left) : arePartners(left, right);
+    return isShown ? this.repeated(key, keys, left, right) : undefined;
+  }
+
+  override *flush(): Work {
+    const { lefts, rights } = this;
+    for (const { load } of this.sides) if (!load.isFinished) yield* load.finish();
+    if (!this.isBuilt) yield* this.build();
+    if (this.hasPairs)
+      for (const side of this.sides) for (const [key, change] of side.changes) yield* this.passPairs(side, key, change);
+    for (const side of this.sides) yield* side.dropFormerValues();
+    if (this.loneIfMatched !== null) for (const [key, change] of lefts.changes) yield this.passLone(key, change);
+    for (const [value, wasMatched] of this.wasMatched) {
+      yield;
+      if (rights.has(value) === wasMatched) continue;
+      for (const key of lefts.keysOf(value)) {
+        const row = lefts.changes.has(key) ? undefined : lefts.indexedRow(key);
+        yield this.passLone(key, { before: row, now: row });
+      }
+    }
+    for (const side of this.sides) side.endFlush();
+    if (this.wasMatched.size > 0) this.wasMatched = new LargeMap();
+    this.bytes = 0;
+  }
+
+  private *build(): Work {
+    for (const key of this.lefts.keysOf()) {
+      const change = { before: undefined, now: this.lefts.indexedRow(key) };
+      if (this.hasPairs) yield* this.passPairs(this.lefts, key, change);
+      yield this.passLone(key, change);
+    }
+    this.isBuilt = true;
+  }
+
+  /** Passes on the pairs that a changed row was in or is in. A pair of two changed rows is passed on with its left row. */
+  private *passPairs(side: IndexedSide, key: string, own: Change): Work {
+    const isLeft = side === this.lefts;
+    const others = isLeft ? this.rights : this.lefts;
+    const [from, to] = [valueOf(own.before), valueOf(own.now)];
+    for (const value of from === to ? [to] : [from, to]) {
+      if (value === null) continue;
+      for (const otherKey of others.keysOf(value)) {
+        yield;
+        const change = others.changes.get(otherKey);
+        if (change !== undefined && !isLeft) continue;
+        const now = change === undefined ? others.indexedRow(otherKey) : change.now;
+        const other = change ?? { before: now, now };
+        const [wasPair, isPair] = [arePartners(own.before, other.before), arePartners(own.now, other.now)];
+        // Two rows that move to another value together meet under both values.
+        if (value !== (isPair ? to : wasPair ? from : null)) continue;
+        const [left, right] = isLeft ? [own, other] : [other, own];
+        this.pass(
+          isLeft ? [key, otherKey] : [otherKey, key],
+          { before: wasPair ? left.before : undefined, now: isPair ? left.now : undefined },
+          right,
+        );
+      }
+    }
+    yield;
+  }
+
+  /** The right index must have no former values. */
+  private passLone(key: string, { before, now }: Change): void {
+    if (this.loneIfMatched === null) return;
+    const value = valueOf(now);
+    const wasLone = before !== undefined && this.wasLone(before);
+    const isLone = value !== null && this.rights.has(value) === this.loneIfMatched;
+    if (wasLone || isLone)
+      this.pass([key, null], { before: wasLone ? before : undefined, now: isLone ? now : undefined });
+  }
+
+  /** Whether the output has this left row as a lone row. */
+  private wasLone({ foreignKey: value }: JoinedRow): boolean {
+    return value !== null && (this.wasMatched.get(value) ?? this.rights.has(value)) === this.loneIfMatched;
+  }
+
+  /** Passes on a row of the result, which existed if `left` has a former row, and exists if it has a present one. */
+  private pass(keys: PairKeys, left: Change, right?: Change): void {
+    const key = this.hasPairs ? keyOfPair(keys) : keys[0];
+    const { before, now } = left;
+    const former = before && this.passesFormer ? this.repeated(key, keys, before, right?.before) : undefined;
+    const time: RowTime = now === undefined ? null : timeOfPair(now, right?.now);
+    const row = this.hasPairs
+      ? this.options.failures.combine.attempt(key, now?.row, time, this.combinerOf(keys, right?.now))
+      : ownCopy(now?.row);
+    this.emit(key, row, time, former);
+  }
+
+  /** Computes a row of the result again. @throws Drift */
+  private repeated(key: string, keys: PairKeys, left: TimedRow, right: TimedRow | undefined): TimedRow | undefined {
+    if (!this.hasPairs) return timed(ownCopy(left.row), left.time);
+    const pair = { row: left.row, time: timeOfPair(left, right) };
+    return timed(this.options.failures.combine.repeat(key, pair, this.combinerOf(keys, right)), pair.time);
+  }
+
+  /** Both rows may be combined again, so the function gets copies. */
+  private combinerOf(keys: PairKeys, right: TimedRow | undefined): (row: unknown) => unknown {
+    const { kind, combine } = this.options.step;
+    return (row) => returned(combine!(ownCopy(row), ownCopy(right?.row ?? null), ...keys), kind);
+  }
+
+  override *freeze(state: FrozenState): Work {
+    for (const side of this.sides) {
+      yield side.index.freeze(state);
+      yield* side.freeze(state);
+    }
+  }
+
+  override *restore(): Loading {
+    this.isBuilt = true;
+    for (const side of this.sides) {
+      side.load.isFinished = true;
+      yield* side.index.restore();
+      yield* side.restore();
+    }
+  }
+}
+
+const withoutRow = (joined: JoinedRow | undefined): JoinedRow | undefined => joined && { ...joined, row: null };
+
+const arePartners = (one: JoinedRow | undefined, other: JoinedRow | undefined): boolean =>
+  valueOf(one) !== null && valueOf(one) === valueOf(other);
+
+/** The key of a left row, and that of its partner if it has one. */
+type PairKeys = readonly [key: string, otherKey: string | null];
+
+/** No key is empty, so the key of a left row without a partner differs from that of every pair. */
+const keyOfPair = ([key, otherKey]: PairKeys): string => `${escapedField(key)}/${escapedField(otherKey ?? '')}`;
+
+/** Returns null for a text that is not the key of any pair. */
+const keysOfPair = (text: string): PairKeys | null => {
+  const [key, otherKey = ''] = text.split('/', 2).map(unescapedField);
+  const keys = [key, otherKey === '' ? null : otherKey] as const;
+  return keyOfPair(keys) === text ? keys : null;
+};
+
+/** Returns a text that equal values share, or null for a value that matches nothing. @throws TypeError */
+const textOfValue = (value: unknown, call: string): string | null => {
+  const parts = Array.isArray(value) ? Array.from(value, (part) => textOfPart(part, call)) : [textOfPart(value, call)];
+  if (parts.includes(null)) return null;
+  return parts.length === 1 ? `=${parts[0]}` : JSON.stringify(parts);
+};
+
+const textOfPart = (part: unknown, call: string): string | null => {
+  if (part === null || part === undefined) return null;
+  if (typeof part === 'string' || typeof part === 'boolean' || typeof part === 'bigint') return String(part);
+  if (typeof part === 'number' && Number.isFinite(part)) return String(part);
+  if (isValidDate(part)) return part.toISOString();
+  throw new TypeError(`${call} compares texts, numbers, booleans and dates, or arrays of them, not ${shown(part)}`);
+};
