@@ -51,6 +51,23 @@ const CHAINS = {
   'joined-rows': vaults
     .leftJoin(wallets, (_, key) => key, acrossSides)
     .aggregate({ n: sum(({ n }) => n), gap: sum(({ gap }) => Math.abs(gap)) }),
+  'joined-values': vaults
+    .leftJoinMany(
+      wallets,
+      (_, key) => key,
+      (_, key) => key,
+      acrossSides,
+    )
+    .union(
+      vaults
+        .whereNotExists(
+          wallets,
+          ({ n }) => n,
+          ({ n }) => n,
+        )
+        .map(({ n }) => ({ n, gap: 1 })),
+    )
+    .aggregate({ n: sum(({ n }) => n), gap: sum(({ gap }) => Math.abs(gap)) }),
   [LABORIOUS]: wallets
     .flatMap((leg) => Array.from({ length: ITEMS_PER_ROW }, () => leg))
     .aggregate({ n: SUMS.n, gap: SUMS.own }),

@@ -9,6 +9,6 @@ test('the counted bytes of each kind of view are within 30 % of the real ones', 
   const { stdout } = await promisify(execFile)(process.execPath, [PROBE]);
   const sizes = Object.entries(JSON.parse(stdout) as Record<string, [number, number]>);
   const isClose = ([counted, real]: number[]): boolean => counted > 1024 * 1024 && Math.abs(counted / real - 1) < 0.3;
-  expect(sizes).toHaveLength(7);
+  expect(sizes).toHaveLength(8);
   expect(sizes.filter(([, bytes]) => !isClose(bytes))).toEqual([]);
 });

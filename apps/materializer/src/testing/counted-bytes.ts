@@ -5,6 +5,7 @@
 import { systemHeap } from '#platform';
 import {
   PlannedViews,
+  collect,
   count,
   countDistinct,
   events,
@@ -51,6 +52,16 @@ const VIEWS = {
       ({ n }) => keyOf(n >> 1),
       (one, other) => ({ ...one, other: other.n }),
     )
+    .view(options),
+  'a join on values': orders
+    .joinMany(
+      orders.flatMap((row) => [row]),
+      ({ note }) => note,
+      ({ note }) => note,
+      ({ shop }) => shop,
+    )
+    .groupBy((shop) => ({ shop }))
+    .aggregate({ shops: collect((shop) => shop) })
     .view(options),
   'a view whose rows fail': orders
     .filter(({ n }) => n % 3 === 0)

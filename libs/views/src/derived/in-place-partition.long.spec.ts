@@ -7,7 +7,7 @@ import type { InPlacePartition } from './in-place-partition.js';
 import type { Work } from './operator.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { table } from './sources.js';
-import { count, countDistinct, max, min, sum, top } from './aggregate-calls.js';
+import { count, countDistinct, max, median, min, sum, top } from './aggregate-calls.js';
 import type { Table } from './table.js';
 
 interface Row {
@@ -125,43 +125,49 @@ test('views keep sharing their scan while one of them sorts its inputs', () => {
   expect(sorted.rows()).toEqual({ all: { most: 11_999 } });
 });
 
-test('a join and sorted inputs that are loaded in batches follow the changes of both sides, in the build and after it', () => {
-  const { put, open } = shop();
-  const rng = new SeededRng(7);
-  const model = { a: new Map<string, Row>(), b: new Map<string, Row>() };
-  const write = (count: number): void => {
-    for (let i = 0; i < count; i++) {
-      const name = i % 20 === 0 ? 'b' : 'a';
-      const key = `key-${randomBelow(rng, name === 'a' ? 12_000 : 500)}`;
-      const row = { n: randomBelow(rng, 30_000), to: `key-${randomBelow(rng, 500)}` };
-      put(name, key, row.n < 3000 ? undefined : row);
-      if (row.n < 3000) model[name].delete(key);
-      else model[name].set(key, row);
+const added = (row: Row, other: Row): number => row.n + other.n;
+const toOf = (row: Row) => row.to;
+
+test.each([
+  ['join', a.join(b, toOf, added)],
+  ['joinMany', a.joinMany(b, toOf, (_, key) => key, added)],
+])(
+  '%s and sorted inputs that are loaded in batches follow the changes of both sides, in the build and after it',
+  (_, joined) => {
+    const { put, open } = shop();
+    const rng = new SeededRng(7);
+    const model = { a: new Map<string, Row>(), b: new Map<string, Row>() };
+    const write = (count: number): void => {
+      for (let i = 0; i < count; i++) {
+        const name = i % 20 === 0 ? 'b' : 'a';
+        const key = `key-${randomBelow(rng, name === 'a' ? 12_000 : 500)}`;
+        const row = { n: randomBelow(rng, 30_000), to: `key-${randomBelow(rng, 500)}` };
+        put(name, key, row.n < 3000 ? undefined : row);
+        if (row.n < 3000) model[name].delete(key);
+        else model[name].set(key, row);
+      }
+    };
+    write(15_000);
+    const { rows, dataflow, input, turn } = open(
+      joined.aggregate({ most: max((n) => n), kinds: countDistinct((n) => n), middle: median((n) => n) }),
+    );
+    const lefts = dataflow.inputs[0] as InPlacePartition;
+    while (input.hasWork) turn();
+    for (let offset = asOffset(1); lefts.hasWork; offset = asOffset(offset + 1)) {
+      Array.from(dataflow.apply(lefts.applyNext()));
+      write(1500);
+      input.cut({ view: '', offset, commitOffset: offset, logTime: asLogTime(1) });
+      turn();
     }
-  };
-  write(15_000);
-  const joined = a.join(
-    b,
-    (row) => row.to,
-    (row, other) => row.n + other.n,
-  );
-  const { rows, dataflow, input, turn } = open(
-    joined.aggregate({ most: max((n) => n), kinds: countDistinct((n) => n) }),
-  );
-  const lefts = dataflow.inputs[0] as InPlacePartition;
-  while (input.hasWork) turn();
-  for (let offset = asOffset(1); lefts.hasWork; offset = asOffset(offset + 1)) {
-    Array.from(dataflow.apply(lefts.applyNext()));
-    write(1500);
-    input.cut({ view: '', offset, commitOffset: offset, logTime: asLogTime(1) });
-    turn();
-  }
-  for (let round = 0; round < 2; round++) {
-    write(2000);
-    const sums = [...model.a.values()].flatMap(({ n, to }) => (model.b.has(to!) ? n + model.b.get(to!)!.n : []));
-    expect(rows()).toEqual({ all: { most: Math.max(...sums), kinds: new Set(sums).size } });
-  }
-});
+    for (let round = 0; round < 2; round++) {
+      write(2000);
+      const sums = [...model.a.values()].flatMap(({ n, to }) => (model.b.has(to!) ? n + model.b.get(to!)!.n : []));
+      sums.sort((x, y) => x - y);
+      const middle = (sums[(sums.length - 1) >> 1] + sums[sums.length >> 1]) / 2;
+      expect(rows()).toEqual({ all: { most: sums.at(-1), kinds: new Set(sums).size, middle } });
+    }
+  },
+);
 
 test('a view keeps nothing of a row on the heap, and a count at most eight bytes elsewhere', () => {
   const { put, open } = shop();
@@ -172,16 +178,31 @@ test('a view keeps nothing of a row on the heap, and a count at most eight bytes
     (row) => row.to,
     (row, other) => ({ n: row.n + other.n }),
   );
-  const [counted, ...others] = [totalOf(a), a.aggregate({ most: max(({ n }) => n) }), totalOf(joined)].map(open);
+  const many = a
+    .union(b)
+    .joinMany(
+      b,
+      toOf,
+      (_, key) => key,
+      (row) => row,
+    )
+    .whereNotExists(b, toOf, toOf)
+    .join(b, toOf, (row) => row);
+  const [counted, ...others] = [
+    totalOf(a),
+    a.aggregate({ most: max(({ n }) => n) }),
+    totalOf(joined),
+    totalOf(many),
+  ].map(open);
   for (const { rows, dataflow } of [counted, ...others]) {
     rows();
-    expect(dataflow.heapBytes / 10_000).toBeLessThan(3);
+    expect(dataflow.heapBytes / 10_000).toBeLessThan(dataflow === others.at(-1)!.dataflow ? 10 : 3);
   }
   expect(counted.dataflow.bufferBytes / 10_000).toBeLessThan(8);
   for (let n = 0; n < 10_000; n++) put('a', `key-${n}`, undefined);
   for (const { rows, dataflow } of [counted, ...others]) {
     expect(rows()).toEqual({});
-    expect(dataflow.bufferBytes).toBeLessThan(5000);
+    expect(dataflow.bufferBytes).toBeLessThan(dataflow === others.at(-1)!.dataflow ? 20_000 : 5000);
   }
 });
 
@@ -195,6 +216,35 @@ test.each<[string, Table<unknown>, string?, Row?]>([
   ['another field', a.groupBy(() => ({ [isChanged ? 'x' : 'y']: 1 })).aggregate({ rows: count() })],
   ['another maximum', a.aggregate({ most: max(() => Number(isChanged)) })],
   ['another window', a.window({ sizeMs: 1, at: () => Number(isChanged) }).aggregate({ rows: count() })],
+  [
+    'another value of a row',
+    a.joinMany(
+      b,
+      () => isChanged,
+      () => false,
+      (row) => row,
+    ),
+  ],
+  [
+    'another value of a partner',
+    a.whereExists(
+      b,
+      () => false,
+      () => isChanged,
+    ),
+    'b',
+  ],
+  [
+    'another pair',
+    totalOf(
+      a.joinMany(
+        b,
+        () => 1,
+        () => 1,
+        () => ({ n: Number(isChanged) }),
+      ),
+    ),
+  ],
   ['a filter that drops the row', totalOf(a.filter(() => !isChanged))],
   [
     'another left row',
@@ -283,7 +333,7 @@ test.each<[string, Table<unknown>, string?, Row?]>([
   isChanged = true;
   put(changed, 'k', last);
   expect(rows).toThrow(Drift);
-  expect(mistakes.get('impure')).toMatchObject({ key: 'k' });
+  expect(mistakes.get('impure')).toMatchObject({ key: expect.stringMatching(/^k(\/k)?$/) });
 });
 
 test('a former row gets its own time and random numbers, and functions may change their arguments', () => {
@@ -359,7 +409,18 @@ test('the many items of one row, and the many partners of one, are passed on in 
   let calls = 0;
   const counted = (rows: Table<Row>) => totalOf(rows.filter(() => ++calls));
   const items = a.flatMap(({ n }) => Array.from({ length: n }, () => ({ n: 1 })));
-  const views = [counted(items), counted(partnerOf(() => 'k'))].map(open);
+  const views = [
+    items,
+    partnerOf(() => 'k'),
+    a.joinMany(
+      b,
+      () => 1,
+      () => 1,
+      (_, other) => other,
+    ),
+  ]
+    .map(counted)
+    .map(open);
   for (let n = 0; n < 1000; n++) put('a', `k${n}`, { n: 0 });
   for (const { rows } of views) rows();
   put('a', 'k0', { n: 1000 });

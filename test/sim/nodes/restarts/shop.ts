@@ -16,7 +16,7 @@ export const BALANCE = 'balance';
  */
 export const viewsOf = (release: number): string => `
   import { z } from 'zod';
-  import { Apply, View, avg, count, countDistinct, max, sum, table, topic, top } from 'tideline/views';
+  import { Apply, View, asc, avg, collect, count, countDistinct, max, median, sum, table, topic, top } from 'tideline/views';
   const bonusOf = (cents) => (cents === 7 ? ${release} : 0);
   const order = z.object({ customer: z.string(), cents: z.number(), note: z.string(), tags: z.array(z.string()).default(['none']) });
   export const orders = topic('orders', { value: order, partitions: 2, by: [['customer', 'cents'], ['note'], ['tags']] });
@@ -40,10 +40,14 @@ export const viewsOf = (release: number): string => `
     .groupBy(({ tag }) => ({ tag })).aggregate({ best: top(2, cents) }).view({ name: 'tags', version: 1 });
   export const busy = table(Edits).groupBy(({ customer }) => ({ customer })).aggregate({ edits: sum((row) => row.edits) })
     .leftJoin(table(spending), (_, key) => key, (row, spent) => ({ ...row, most: spent?.most ?? null })).view({ name: 'busy', version: 1 });
+  const customer = (row) => row.customer;
+  export const peers = priced.whereExists(table(customers), customer, (_, key) => key).union(priced.whereNotExists(table(customers), customer, (_, key) => key))
+    .leftJoinMany(table(orders), cents, cents, (row, peer) => ({ customer: row.customer, cents: peer?.cents ?? null })).groupBy(({ customer }) => ({ customer }))
+    .aggregate({ all: collect(cents), middle: median(cents), exact: sum((row) => row.cents / 100, { scale: 2 }), least: top(1, [asc(cents)]) }).view({ name: 'peers', version: 1 });
   export const padded = table(orders).aggregate({ notes: countDistinct(({ note }) => note.padEnd(7000)) }).view({ name: 'padded', version: 1 });
   export const balance = table(legs).aggregate({ sum: sum((leg) => leg) }).view({ name: '${BALANCE}', version: 1 });`;
 
-export const VIEW_NAMES = ['spending', 'joined', 'cities', 'cheap', 'tags', 'busy', 'padded', BALANCE];
+export const VIEW_NAMES = ['spending', 'joined', 'cities', 'cheap', 'tags', 'busy', 'peers', 'padded', BALANCE];
 
 /** Writes orders, customers and transfers. The checks need no model of them, so a write may fail. */
 export class Shop {
