@@ -24,14 +24,21 @@ const hasRecords = async (client: TidelineClient, topic: string, partition: numb
   return false;
 };
 
-/** Returns null if no topic has the option `postgres`, or no database is named. @throws (rejects) TidelineError `bad-option` */
-export const databaseTrialOf = async (release: Release, given: DatabaseOptions): Promise<DatabaseTrial | null> => {
-  if (!release.topics.some(({ postgres }) => postgres !== undefined)) return null;
+/** Completes the given options with those that a node would have here. @throws (rejects) TidelineError `bad-option` */
+export const databaseOf = async (
+  given: DatabaseOptions,
+): Promise<{ readonly url: string | null; readonly slot: string }> => {
   const { loadOptions } = await import('#platform');
   const flags = Object.entries({ postgres: given.postgres, 'postgres-slot': given.postgresSlot });
   const argv = flags.flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
   const options = loadOptions({ app: 'standalone', argv, env: process.env, checksTogether: false });
-  const { postgres: url, postgresSlot: slot } = options;
+  return { url: options.postgres, slot: options.postgresSlot };
+};
+
+/** Returns null if no topic has the option `postgres`, or no database is named. @throws (rejects) TidelineError `bad-option` */
+export const databaseTrialOf = async (release: Release, given: DatabaseOptions): Promise<DatabaseTrial | null> => {
+  if (!release.topics.some(({ postgres }) => postgres !== undefined)) return null;
+  const { url, slot } = await databaseOf(given);
   if (url === null) {
     process.stderr.write('tideline: PostgreSQL is not checked without --postgres\n');
     return null;

@@ -6,6 +6,7 @@ import { registerArchiveCommand } from './commands/archive.js';
 import { registerBackupCommands } from './commands/backup.js';
 import { registerBundleCommand } from './commands/bundle.js';
 import { registerClusterCommands } from './commands/cluster.js';
+import { registerDeclareCommand } from './commands/declare.js';
 import { registerEntryCommands } from './commands/entries.js';
 import { registerEraseCommand } from './commands/erase.js';
 import { registerExportCommand } from './commands/export.js';
@@ -65,6 +66,7 @@ export const buildProgram = (): Command => {
   registerStartCommand(program);
   registerClusterCommands(program);
   registerTopicCommands(program);
+  registerDeclareCommand(program);
   registerApplyCommand(program);
   registerBundleCommand(program);
   registerRecordCommands(program);

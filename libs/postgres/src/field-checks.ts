@@ -43,7 +43,7 @@ const JSON_TYPES = new Set(['string', 'boolean', 'integer', 'number', 'object'])
 const UNSAFE_INTEGER = '9007199254740993';
 const INTEGERS = ['1', '0', '100', '10000'];
 
-const scalarOf = (type: BaseType): BaseType => (type.element === null ? type : scalarOf(type.element));
+export const scalarOf = (type: BaseType): BaseType => (type.element === null ? type : scalarOf(type.element));
 
 /** Returns texts that PostgreSQL prints for a type. They lie far apart, so that a field with bounds takes one of them. */
 const samplesOf = (scalar: string): string[] => {
@@ -130,14 +130,22 @@ export const warningsOfField = (tried: TriedField, type: ColumnType, field: Decl
       `has the type ${type.declared}, whose text changes when the object that it names is renamed. No row changes then, so the topic keeps the old name. Store the name in a column of the type text`,
   ].flatMap((warning) => (warning ? `column ${tried.column.name} ${warning}` : []));
 
+/** Returns the type of each column of a table, by the column's number. */
+export const declaredTypesOf = async (
+  connection: PostgresConnection,
+  table: number,
+): Promise<Map<number, ColumnType>> => {
+  const rows = await connection.rows(COLUMN_TYPES, [table]);
+  return new Map(rows.map(({ attnum, described }) => [Number(attnum), JSON.parse(described!) as ColumnType]));
+};
+
 export const fieldWarningsOf = async (
   connection: PostgresConnection,
   { topic, table, fields }: TableShape,
   fieldOf: FieldLookup,
 ): Promise<string[]> => {
   if (table === null) return [];
-  const rows = await connection.rows(COLUMN_TYPES, [table.oid]);
-  const types = new Map(rows.map(({ attnum, described }) => [Number(attnum), JSON.parse(described!) as ColumnType]));
+  const types = await declaredTypesOf(connection, table.oid);
   return fields.flatMap((tried) => {
     const type = types.get(tried.column.number);
     return type === undefined ? [] : warningsOfField(tried, type, fieldOf(topic.name, tried.name));

@@ -8,7 +8,7 @@ export type KeyForm = (text: string) => string;
 const asIs: KeyForm = (text) => text;
 
 /** JavaScript prints these numbers with an exponent. With 15 digits, no two of them are the same double. */
-const TINY = /^-?0\.0{6,290}\d{1,15}$/;
+export const TINY = /^-?0\.0{6,290}\d{1,15}$/;
 
 /** Gives `7.5` for `7.50` and `1e-7` for `0.0000001`, as JavaScript prints those numbers. */
 const asNumber: KeyForm = (text) => {
@@ -17,8 +17,11 @@ const asNumber: KeyForm = (text) => {
 };
 
 /** Only the letters that the database folds are folded, since two rows would otherwise share a key. See `CatalogTable.lowered`. */
+export const capitalsOf = (lowered: string): RegExp =>
+  lowered === 'ié' ? /\p{Lu}/gu : lowered.startsWith('i') ? /[A-Z]/g : /[A-HJ-Z]/g;
+
 const lowerCaseFormOf = (lowered: string): KeyForm => {
-  const capitals = lowered === 'ié' ? /\p{Lu}/gu : lowered.startsWith('i') ? /[A-Z]/g : /[A-HJ-Z]/g;
+  const capitals = capitalsOf(lowered);
   return (text) => text.replace(capitals, (capital) => capital.toLowerCase());
 };
 

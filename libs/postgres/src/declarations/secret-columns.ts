@@ -1,0 +1,33 @@
+/** Guesses from its name and its type whether a column has secrets. A wrong yes costs the user one edit, whereas a wrong no copies them. */
+import { snakeCaseOf } from '../table-shapes.js';
+import type { DescribedColumn } from './described-tables.js';
+
+/** These patterns are tried on a name in snake case. */
+const SECRET = new RegExp(
+  [
+    'pass_?(word|wd|phrase|code)|credential|(secret|token)s?(_|$|hash|key)',
+    '(api|access|private|signing|encryption|session|auth|license|master|ssh|reset|activation)_?keys?(_|$)',
+    '(recovery|backup|reset|verification|confirmation|auth|authorization|access|security)_?codes?(_|$)',
+    '(^|_)(pwd?|salt|[th]?otp|jwt|encrypted|cookies?|security_answer)(_|$)|(^|_)pass(_?hash)?$',
+  ].join('|'),
+);
+/** These secrets are also stored as numbers. */
+const SECRET_DIGITS =
+  /(^|_)(pin|t?otp|cv[vc]2?|ssn|passcode|password|secret|social_security|credit_?card|(card|cc)_?(number|num|no)|(verification|security|reset)_code)(_(code|number|hash|digest))?$/;
+/** Such a column says something about a secret, and does not have it. */
+const ABOUT = /_(id|type|kind|name|count|status|at|algorithm)$/;
+
+const NUMBER_TYPE = /^(int[248]|numeric)$/;
+const HARMLESS_TYPE = /^(bool|date|time(stamp)?(tz)?|interval|float[48]|money)$/;
+
+/** A column that refers to a secret has the same values, whatever its own name is. */
+export const looksSecret = ({ name, repeats, type, labels }: DescribedColumn): boolean =>
+  labels.length === 0 &&
+  !HARMLESS_TYPE.test(type) &&
+  [name, ...repeats]
+    .map((each) => snakeCaseOf(each).replace(/[^a-z\d]+/g, '_'))
+    .some(
+      (each) =>
+        SECRET_DIGITS.test(each) ||
+        (!NUMBER_TYPE.test(type) && SECRET.test(each.replace(/\d+$/, '')) && !ABOUT.test(each)),
+    );
