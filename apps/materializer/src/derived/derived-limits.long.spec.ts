@@ -29,11 +29,15 @@ afterEach(async () => {
 const open = (
   projections: readonly ViewDeclaration[],
   limit: Partial<ViewHostOptions> = { memoryBytes: MEMORY_BYTES },
+  msPerLook = 0,
 ) => {
   const time = new VirtualTime();
   const timing = { clock: time, scheduler: time };
   const log = new MemoryCommandLog({ topics: [{ name: 'numbers' }, { name: 'cache' }], ...timing });
-  const host = new ViewHost({ log, ...timing, projections, ...limit });
+  // A clock that moves at each look ends the host's turns, so that the host checks its memory within a long piece of work.
+  let spentMs = 0;
+  const clock = { wallMs: () => time.wallMs(), monotonicMs: () => time.monotonicMs() + (spentMs += msPerLook) };
+  const host = new ViewHost({ log, ...timing, clock, projections, ...limit });
   closing.push(
     () => host.close(),
     () => log.close(),
@@ -60,7 +64,7 @@ const open = (
       (error: unknown) => `${toTidelineError(error).code}: ${toTidelineError(error).message}`,
     );
   };
-  return { time, host, halts, put, fillCache, get };
+  return { time, log, host, halts, put, fillCache, get };
 };
 
 const ROW = '{"i":0,"rows":1}';
@@ -124,6 +128,22 @@ test.each([
   for (const key of ['d', 'c', 'b']) await put(key, null);
   await time.advance(10_000);
   expect([await get('large'), halts]).toEqual([ROW, ['large']]);
+});
+
+test('a join on values is built again, and does not halt, when more rows change at once than its heap holds', async () => {
+  const wide = table<number>('numbers').map((n) => ({ n, text: '.'.repeat(1000) }));
+  const nOf = ({ n }: { n: number }): number => n;
+  const pairs = wide.joinMany(wide, nOf, nOf, nOf).aggregate({ pairs: count() });
+  const { time, log, halts, put, get } = open(
+    [pairs.view({ name: 'pairs', version: 1 })],
+    { heapBytes: MEMORY_BYTES },
+    0.5,
+  );
+  await put('first', -1);
+  const records = Array.from({ length: 3000 }, (_, n) => ({ key: Buffer.from(`k${n}`), value: Buffer.from(`${n}`) }));
+  await time.until(log.append({ topic: 'numbers', partition: 0 }, encodeBatch(records, { createTime: 1 })));
+  await time.advance(2000);
+  expect([await get('pairs', 'all'), halts]).toEqual(['{"pairs":3001}', []]);
 });
 
 test('a view stays halted while room comes and goes, and returns once it lasts', async () => {

@@ -198,7 +198,7 @@ export class DerivedViews {
     const { name, version } = view.placement.plan.definition;
     const versions = this.byName.get(name);
     if (view.failure !== null) return this.drop(view, view.failure.message);
-    const why = view.whyOutdated ?? (this.holdsTooMuch(view) ? 'a transaction was too large to be held back' : null);
+    const why = view.whyOutdated ?? (this.holdsTooMuch(view) ? 'too many rows changed at once to be held back' : null);
     if (why !== null && versions?.running.includes(view) === true) return versions.renew(view, why);
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
