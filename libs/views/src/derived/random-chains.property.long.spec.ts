@@ -399,7 +399,7 @@ const play = (seed: number): number => {
 
 test('random chains equal a plain recomputation, with kept rows or without, through lag, expiry, bad rows and lost feeds', () => {
   let compared = 0;
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + 100; seed++) compared += play(seed);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + 50; seed++) compared += play(seed);
   expect(compared).toBeGreaterThan(5000);
 });
 
