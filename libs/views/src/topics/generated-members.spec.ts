@@ -65,3 +65,7 @@ test('a value is parsed once as soon as its defaults are known to be constant', 
   write(schema, { plan: 'pro' })();
   expect(parses).toBe(2);
 });
+
+test('a field that is read as NaN does not count as generated, although NaN differs from itself', () => {
+  expect(write(z.object({ x: z.string().transform(Number) }), { x: 'NaN' })).not.toThrow();
+});

@@ -56,7 +56,7 @@ const changedMember = (output: unknown, parse: Parse): Member | undefined => {
 
 /** Waits for the next millisecond, once for each name. */
 const followsClock = ({ clocks }: Learnt, { path, value }: Member, parse: Parse): boolean => {
-  if (typeof value !== 'number' || Math.abs(value - Date.now()) > NOW_MS) return false;
+  if (typeof value !== 'number' || Number.isNaN(value) || Math.abs(value - Date.now()) > NOW_MS) return false;
   const name = path.at(-1) ?? '';
   if (!clocks.has(name) && clocks.size < CONSTANTS_MAX) {
     const startMs = Date.now();
