@@ -3,9 +3,8 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import ts from 'typescript';
-import { checkDatabase } from '#postgres';
-import { releaseInFiles } from '#view-files';
-import { main } from '../../../apps/cli/src/main.js';
+import { isDeclaredTopic } from '#views';
+import { buildProgram, main } from '../../../apps/cli/src/main.js';
 import { projectFolder } from '../../processes/postgres/bank.js';
 import type { Ended } from '../../support/command-line.js';
 import { hasPostgres } from '../../support/postgres-server.js';
@@ -74,20 +73,24 @@ const exportsOf = async (folder: string, sources: { tables: string; views: strin
   return Object.values(await import(pathToFileURL(join(folder, 'views.mjs')).href));
 };
 
+const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
+  const printed = { stdout: '', stderr: '' };
+  jest.spyOn(console, 'log').mockImplementation((line: string) => (printed.stdout += `${line}\n`));
+  jest.spyOn(process.stderr, 'write').mockImplementation((text) => Boolean((printed.stderr += String(text))));
+  try {
+    await command();
+    return { code: Number(process.exitCode ?? 0), ...printed };
+  } finally {
+    process.exitCode = undefined;
+    jest.restoreAllMocks();
+  }
+};
+
 (hasPostgres('tideline declare') ? describe : describe.skip)('tideline declare', () => {
   const db = new FollowedDatabase({ isShared: true });
-  const declare = async (role: string, ...tables: string[]): Promise<Ended> => {
-    const printed = { stdout: '', stderr: '' };
-    jest.spyOn(console, 'log').mockImplementation((line: string) => (printed.stdout += `${line}\n`));
-    jest.spyOn(process.stderr, 'write').mockImplementation((text) => Boolean((printed.stderr += String(text))));
-    try {
-      const url = db.url.replace('postgres@', `${role}:${PASSWORD}@`);
-      await main(['node', 'tideline', 'declare', '--postgres', url, ...tables]);
-      return { code: Number(process.exitCode ?? 0), ...printed };
-    } finally {
-      process.exitCode = undefined;
-      jest.restoreAllMocks();
-    }
+  const declare = (role: string, ...tables: string[]): Promise<Ended> => {
+    const url = db.url.replace('postgres@', `${role}:${PASSWORD}@`);
+    return printedBy(() => main(['node', 'tideline', 'declare', '--postgres', url, ...tables]));
   };
 
   beforeAll(async () => {
@@ -111,35 +114,36 @@ const exportsOf = async (folder: string, sources: { tables: string; views: strin
     writeFileSync(views, VIEWS);
     expect(typeErrorsOf([join(folder, 'tables.ts'), views])).toEqual([]);
 
-    const release = await releaseInFiles(views, { warn: (message) => expect(message).toBe('') });
-    const topics = release.followedTopics();
-    const { findings } = await checkDatabase({
-      ...release,
-      url: db.url,
-      slot: db.slot,
-      topics,
-      outlets: [],
-      isFollowing: false,
-    });
-    // The dry run does not see the key functions, so it still warns of the foreign keys that need one.
-    expect(findings.filter(({ stops, detail }) => stops || !/refers to the key|IDENTITY FULL/.test(detail))).toEqual(
-      [],
-    );
-
-    await db.follow(await exportsOf(folder, { tables: stdout, views: VIEWS }));
-    for (const { name, origin } of topics) {
-      const [, schema = 'public', table] = /^(?:(\w+)\.)?(.*)$/s.exec(origin)!;
+    const exported = await exportsOf(folder, { tables: stdout, views: VIEWS });
+    const topics = exported.filter(isDeclaredTopic);
+    // Beside the parents and the links, the schema has nine tables whose topics are no comments.
+    expect(topics).toHaveLength(PARENTS.length + 10);
+    const { address } = await db.follow(exported);
+    for (const { name, postgres } of topics) {
+      const [, schema = 'public', table] = /^(?:(\w+)\.)?(.*)$/s.exec(postgres!.table!)!;
       const [{ count }] = await db.sql(`SELECT count(*)::int FROM ${schema}."${table.replaceAll('"', '""')}"`);
       const rows = Object.values(await db.rows(name));
-      const declared = release.topics.find((each) => each.name === name)!;
-      const misfits = rows.flatMap(
-        (row) =>
-          (declared.kind === 'values' && (declared.value['~standard'].validate(row) as { issues?: unknown }).issues) ||
-          [],
-      );
-      expect({ origin, count: rows.length, misfits }).toEqual({ origin, count, misfits: [] });
+      expect({ name, count: rows.length }).toEqual({ name, count });
       expect(JSON.stringify(rows)).not.toContain('hush');
     }
+
+    // With a node, the dry run also parses each stored row with its schema.
+    const args = [
+      '-a',
+      address,
+      'apply',
+      join(folder, 'tables.ts'),
+      '--dry-run',
+      '--postgres',
+      db.url,
+      '--postgres-slot',
+      db.slot,
+    ];
+    const dryRun = await printedBy(() => buildProgram().parseAsync(args, { from: 'user' }));
+    expect(dryRun).toEqual({ code: 0, stdout: expect.stringContaining('the stored data fit'), stderr: '' });
+    // It does not see the key functions, so it still warns of the foreign keys that need one.
+    expect(dryRun.stdout).not.toMatch(/warning: (?!topic links: column \w+ refers to the key|.*IDENTITY FULL)/);
+
     for (const [i, { by, rows }] of JOINS.entries()) {
       const keys = (await db.sql(rows)).map((row) => String(Object.values(row)[0]));
       expect({ by, keys: Object.keys(await db.rows(`join${i}`)).sort() }).toEqual({ by, keys: keys.sort() });

@@ -83,13 +83,15 @@ class DeclarationWriter {
   private readonly preamble = new Preamble();
   private readonly variables = new UniqueNames([...RESERVED]);
   private readonly tables = new Map<string, NamedTable>();
-  private readonly imports = new Set<string>();
+  private usesGroupKey = false;
 
   constructor(private readonly described: DescribedTables) {
     // Every cluster has the topic `default`, and refuses names that differ only by case.
     const topics = new UniqueNames(['default'], (name) => name.toLowerCase());
-    const isRenamed = ({ origin }: DescribedTable): number => Number(topicNameOf(origin) !== origin);
-    for (const table of described.tables.toSorted((one, other) => isRenamed(one) - isRenamed(other))) {
+    // Where two tables want one name, the table that has it in plain lower case keeps it.
+    const rankOf = ({ origin }: DescribedTable): number =>
+      topicNameOf(origin) !== origin ? 2 : /[A-Z]/.test(origin) ? 1 : 0;
+    for (const table of described.tables.toSorted((one, other) => rankOf(one) - rankOf(other))) {
       const wanted = topicNameOf(table.origin);
       const camel = camelCaseOf(wanted);
       const variable = this.variables.take(RESERVED.has(camel) ? `${camel}Table` : camel);
@@ -101,11 +103,14 @@ class DeclarationWriter {
     const { tables, refusals } = this.described;
     const left = refusals.map((refusal) => `not declared: ${refusal}`);
     const blocks = tables.map(({ origin }) => this.blockOf(this.tables.get(origin)!).join('\n'));
-    const imports = `import { ${[...this.imports].sort().join(', ')} } from 'tideline/views';\nimport { z } from 'zod';`;
     const definitions = this.preamble.definitions(tables[0]?.lowered ?? '');
+    const imports = [
+      `import { ${this.usesGroupKey ? 'groupKey, ' : ''}topic } from 'tideline/views';`,
+      `import { z } from 'zod';`,
+    ];
     const parts = [
       HEAD,
-      imports,
+      imports.join('\n'),
       ...definitions,
       ...blocks,
       refusals.map((each) => commentOf(`Not declared: ${each}`)).join('\n'),
@@ -116,10 +121,7 @@ class DeclarationWriter {
   private blockOf(table: NamedTable): string[] {
     const secret = secretKeyOf(table);
     const lines = [...this.topicOf(table), ...this.joinsOf(table)];
-    if (secret === undefined) {
-      this.imports.add('topic');
-      return lines;
-    }
+    if (secret === undefined) return lines;
     const reason = `its key has the column ${literalOf(secret)}, which looks like a secret, and a node stores every key`;
     this.notes.push(`table ${table.origin} is only a comment: ${reason}`);
     return [commentOf(`This topic is a comment, because ${reason}.`), ...lines.map((line) => `// ${line}`.trimEnd())];
@@ -202,7 +204,7 @@ class DeclarationWriter {
         isOnly ? parent : camelCaseOf(`${parent} by ${parts.map(({ own }) => own.name).join(' ')}`),
       );
       const [head, body] = keyFunctionOf(parts, this.preamble);
-      if (parts.length > 1 && secretKeyOf(table) === undefined) this.imports.add('groupKey');
+      if (parts.length > 1 && secretKeyOf(table) === undefined) this.usesGroupKey = true;
       if (!parts.every(isCertain))
         members.push(remark(`a join by ${subject} misses a row whose key is equal but has another text`));
       const line = `${name}: ${head} ${body},`;

@@ -7,7 +7,10 @@ import { TINY, capitalsOf } from '../key-forms.js';
  */
 const definitionsOf = (lowered: string) => ({
   pgNumber: `
-/** A number. NaN and the infinities arrive as texts, because JSON lacks them. */
+/**
+ * A number. NaN and the infinities arrive as texts, because JSON lacks them. For the same reason no view can store or sum
+ * them, so if your column has such values, test the field with Number.isFinite first.
+ */
 export const pgNumber = z.union([
   z.number(),
   z.custom<number | string>((value) => /^(NaN|-?Infinity)$/.test(String(value))).transform(Number),

@@ -15,7 +15,7 @@ const SECRET = new RegExp(
 const SECRET_DIGITS =
   /(^|_)(pin|t?otp|cv[vc]2?|ssn|passcode|password|secret|social_security|credit_?card|(card|cc)_?(number|num|no)|(verification|security|reset)_code)(_(code|number|hash|digest))?$/;
 /** Such a column says something about a secret, and does not have it. */
-const ABOUT = /_(id|type|kind|name|count|status|at|algorithm)$/;
+const ABOUT = /_(id|type|kind|name|count|status|at|algorithm|version|policy|symbol|address|endpoint)$/;
 
 const NUMBER_TYPE = /^(int[248]|numeric)$/;
 const HARMLESS_TYPE = /^(bool|date|time(stamp)?(tz)?|interval|float[48]|money)$/;

@@ -1,0 +1,187 @@
+import { expect, test } from '@jest/globals';
+import { declarationFileOf } from './declaration-file.js';
+import type { DescribedColumn, DescribedTable } from './described-tables.js';
+import { looksSecret } from './secret-columns.js';
+
+const column = (name: string, type = 'int4', more: Partial<DescribedColumn> = {}): DescribedColumn => ({
+  name,
+  type,
+  declared: type === 'int4' ? 'integer' : type,
+  sizes: [],
+  labels: [],
+  repeats: [],
+  isArray: false,
+  isNullable: false,
+  isLoose: false,
+  isReferenced: false,
+  obstacle: null,
+  comment: null,
+  ...more,
+});
+
+/** The first column is the key. */
+const table = (origin: string, columns = [column('id')], more: Partial<DescribedTable> = {}): DescribedTable => ({
+  origin,
+  columns,
+  keys: [columns[0].name],
+  references: [],
+  lowered: 'ié',
+  comment: null,
+  ...more,
+});
+
+const fileOf = (...tables: DescribedTable[]): ReturnType<typeof declarationFileOf> =>
+  declarationFileOf({ tables, refusals: [] });
+
+test('a table becomes a topic, and a foreign key a function that lists its parts in the order of the key', () => {
+  const orders = table('orders', [column('id'), column('at', 'timestamptz')], { keys: ['id', 'at'] });
+  const columns = [
+    column('id'),
+    column('at', 'timestamptz'),
+    column('order_id', 'int4', { isNullable: true }),
+    column('state', 'state', { labels: ['open', 'void'] }),
+  ];
+  const references = [
+    {
+      parent: 'orders',
+      pairs: [
+        ['at', 'at'],
+        ['order_id', 'id'],
+      ],
+    },
+  ] as const;
+  const { source, notes } = fileOf(table('order_items', columns, { references }), orders);
+  expect(notes).toEqual([]);
+  expect(source).toContain(`
+import { groupKey, topic } from 'tideline/views';
+import { z } from 'zod';
+
+// The key is id.
+export const orderItems = topic('order_items', {
+  value: z.object({
+    id: z.int(),
+    at: z.string(), // timestamptz
+    order_id: z.int().nullable(),
+    state: z.enum(['open', 'void']), // state
+  }),
+  postgres: { table: 'order_items' },
+});
+
+// The foreign keys, as in table(orderItems).join(table(orders), orderItemsTo.orders, …).
+export const orderItemsTo = {
+  orders: (row: { order_id: number | null; at: string }) =>
+    row.order_id === null ? null : groupKey({ order_id: row.order_id, at: row.at }),
+};
+`);
+  expect(source).toContain(`postgres: { table: 'orders', keys: 'fields' },`);
+});
+
+test.each<[number[], string]>([
+  [[15, 2], 'pgNumber'],
+  [[16, 2], 'z.string()'],
+  [[15, -1], 'z.string()'],
+  [[2, 400], 'z.string()'],
+  [[], 'z.string()'],
+])('a numeric with the sizes %j is %s', (sizes, schema) => {
+  expect(fileOf(table('t', [column('id'), column('n', 'numeric', { sizes })])).source).toContain(`n: ${schema},`);
+});
+
+test('each table gets a valid topic and variable of its own, and plain names stay', () => {
+  const origins = [
+    '2024',
+    'A b',
+    'Orders',
+    '__groups',
+    'a_b',
+    'class',
+    'default',
+    'orders',
+    'orders_to',
+    'topic',
+    'заказы',
+  ];
+  const { source } = fileOf(...origins.map((origin) => table(origin)));
+  expect(
+    [...source.matchAll(/const (\S+) = topic\('(.*)'/g)].map(([, variable, topic]) => `${variable} ${topic}`),
+  ).toEqual([
+    'table2024 2024',
+    'aB_2 A_b_2',
+    'orders_2 Orders_2',
+    'groups _groups',
+    'aB a_b',
+    'classTable class',
+    'defaultTable default_2',
+    'orders orders',
+    'ordersTo orders_to',
+    'topicTable topic',
+    expect.stringMatching(/^table\w{8} table_\w{8}$/),
+  ]);
+});
+
+test('no text of the database begins a line, not even within a topic that is a comment', () => {
+  const text = '\nevil\revil\u2028evil\u2029evil';
+  const columns = [column('token', 'text'), column(text, text, { labels: [text], comment: text })];
+  const references = [{ parent: text, pairs: [[text, text]] }] as const;
+  const tables = [
+    table(text, columns, { comment: text, references }),
+    table('t', columns.toReversed(), { references }),
+  ];
+  expect(declarationFileOf({ tables, refusals: [text] }).source).not.toMatch(/^evil/m);
+});
+
+test.each([
+  'password text',
+  'passwordHash bytea',
+  'encrypted_password varchar',
+  'API Key text',
+  'apikey text',
+  'refresh_token uuid',
+  'client_secret text',
+  'otp_backup_codes text',
+  'salt bytea',
+  'credentials jsonb',
+  'pin int4',
+  'card_number int8',
+  'ssn bpchar',
+])('the column %s looks like a secret', (text) => {
+  expect(looksSecret(column(text.replace(/ \w+$/, ''), text.split(' ').at(-1)))).toBe(true);
+});
+
+test.each([
+  'token_count int4',
+  'input_tokens int8',
+  'password_changed_at timestamptz',
+  'has_password bool',
+  'token_type text',
+  'token_id uuid',
+  'secretary text',
+  'passenger text',
+  'shipping text',
+  'o_orderkey int8',
+  'sort_key text',
+  'country_code text',
+  'content_hash text',
+])('the column %s does not look like a secret', (text) => {
+  expect(looksSecret(column(text.split(' ')[0], text.split(' ')[1]))).toBe(false);
+});
+
+test('a secret is a comment, also where a foreign key repeats it, and a secret key makes its whole topic one', () => {
+  const visits = table('visits', [column('id'), column('session', 'text', { repeats: ['token'] })]);
+  const { source, notes } = fileOf(table('sessions', [column('token', 'text')]), visits);
+  expect(source.replaceAll(/\/\/.*/g, '')).not.toMatch(/session|token/);
+  expect(notes).toEqual([
+    expect.stringContaining('table sessions is only a comment'),
+    expect.stringContaining('column session of table visits'),
+  ]);
+});
+
+test.each<[string, DescribedColumn, string]>([
+  ['it refers to other columns than the key', column('k'), 'other'],
+  ["the key has PostgreSQL's text of an array or of JSON", column('k', 'jsonb'), 'k'],
+  ['misses a row whose key is equal but has another text', column('k', 'interval'), 'k'],
+])('a foreign key that a join cannot always follow gets the note: %s', (note, key, other) => {
+  const child = table('child', [column('id'), key], { references: [{ parent: 'parent', pairs: [['k', other]] }] });
+  const { source, notes } = fileOf(child, table('parent', [key, column('other')]));
+  expect(notes).toEqual([expect.stringContaining(note)]);
+  expect(source).toContain(note);
+});
