@@ -13,3 +13,5 @@ export { startTestNode } from './testing.js';
 /** The driver is loaded only when it is used. */
 export const checkDatabase: typeof postgres.checkDatabase = async (check) =>
   (await import('#postgres')).checkDatabase(check);
+export const declareDatabase: typeof postgres.declareDatabase = async (choice) =>
+  (await import('#postgres')).declareDatabase(choice);

@@ -32,13 +32,8 @@ Example: \`tideline declare orders customers > src/tables.ts\``,
         throw new UsageError("the database's URL belongs after --postgres");
       const { url, slot } = await databaseOf(given);
       if (url === null) throw new UsageError('declare needs a database: give --postgres URL, or set TIDELINE_POSTGRES');
-      const { declarationFileOf, describeTables } = await import('#postgres');
-      const { tables, refusals } = await describeTables({ url, publication: slot, names });
-      if (tables.length === 0 || (names.length > 0 && refusals.length > 0)) {
-        const reasons = refusals.length > 0 ? refusals : ['the database has no table'];
-        throw new Error(['nothing is declared:', ...reasons.map((reason) => terminalText(reason))].join('\n  '));
-      }
-      const { source, notes } = declarationFileOf({ tables, refusals });
+      const { declareDatabase } = await import('#postgres');
+      const { source, notes } = await declareDatabase({ url, publication: slot, names });
       console.log(source);
       for (const note of notes) process.stderr.write(`tideline: ${terminalText(note)}\n`);
     });

@@ -4,7 +4,7 @@
 const HIDDEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 
-const visible = (text: string): string =>
+export const visible = (text: string): string =>
   text.replace(HIDDEN, (character) => (character === '\n' ? '\\n' : `\\u{${character.codePointAt(0)!.toString(16)}}`));
 
 export const literalOf = (text: string): string => `'${visible(text.replace(/['\\]/g, '\\$&'))}'`;
