@@ -52,6 +52,7 @@ export const AREAS = {
       'libs/view-files/',
       'libs/view-reads/',
       'libs/client/src/live/',
+      'examples/tpch/',
       'apps/materializer/src/derived/',
       'apps/materializer/src/projections/',
       'apps/materializer/src/reads/',
@@ -70,6 +71,7 @@ export const AREAS = {
       'sim/nodes/live',
       'sim/nodes/erasing',
       'sim/nodes/restarts/',
+      'tpch/',
     ],
   },
   'transactions and groups': {

@@ -21,6 +21,7 @@ const FIRST = [
   'test/sim/',
   'test/bench/',
   'test/nexmark/',
+  'test/tpch/',
   'test/recipes/',
   'test/e2e/',
   'test/',
