@@ -126,6 +126,15 @@ describe('a benchmark result', () => {
     expect(tableOf(result)).toContain('ratio ours / peer, median of 3 pairs: 2.00');
   });
 
+  test('has a line with the medians of each part of the work', () => {
+    const parted = [3, 1, 2].map((ms) => ({
+      ours: { value: 1, parts: { q1: { ms }, q2: { ms: 10 * ms } } },
+      peer: null,
+    }));
+    const lines = tableOf(resultOf(benchmark, '', { ...sides, peer: null }, parted)).split('\n');
+    expect(lines.slice(2)).toEqual(['    q1   ms 2.00', '    q2   ms 20.0']);
+  });
+
   test('is one JSON object, whatever the number of cases', () => {
     const [one, other] = ['a', 'b'].map((which) => resultOf(benchmark, which, sides, runs));
     const parsed = JSON.parse(jsonOf([one, other], { seconds: 1 })) as ResultJson & {

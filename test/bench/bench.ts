@@ -38,6 +38,8 @@ export interface Sample {
   readonly cpuUs?: Readonly<Record<string, number>>;
   /** Other figures of the run, by name and unit, e.g. `recovery s`. */
   readonly also?: Readonly<Record<string, number>>;
+  /** Figures like `also` for each part of the work, such as a query. Each part is printed on its own line. */
+  readonly parts?: Readonly<Record<string, Readonly<Record<string, number>>>>;
 }
 
 export interface BenchmarkSettings {

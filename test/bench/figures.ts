@@ -88,6 +88,7 @@ export const FIGURES: readonly Figure[] = [
   ['kafka-follow', 'sessions', { vs: 'kafka' }],
   ['growth', 'restarts and load', ONCE],
   ['postgres', 'memory of a repair', ONCE],
+  ['tpch', null, ONCE],
   ['kafka-load', null, ONCE],
   ['scale', null, ONCE],
 ];

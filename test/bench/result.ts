@@ -12,6 +12,7 @@ export interface Side {
   /** CPU µs per operation, by process. */
   readonly cpuUs: Readonly<Record<string, number>>;
   readonly also: Readonly<Record<string, number>>;
+  readonly parts: NonNullable<Sample['parts']>;
 }
 
 /** One case of one benchmark, in the form of the JSON output. */
@@ -38,9 +39,9 @@ const sideOf = (contender: Contender, samples: readonly Sample[]): Side => {
     const picked = samples.map(pick).filter((value): value is number => value !== undefined);
     return picked.length > 0 ? median(picked) : null;
   };
-  const each = (record: 'cpuUs' | 'also'): Record<string, number> =>
+  const each = (figuresOf: (sample: Sample) => Sample['also']): Record<string, number> =>
     Object.fromEntries(
-      Object.keys(samples[0]?.[record] ?? {}).map((name) => [name, of((sample) => sample[record]?.[name]) ?? 0]),
+      Object.keys(figuresOf(samples[0]) ?? {}).map((name) => [name, of((sample) => figuresOf(sample)?.[name]) ?? 0]),
     );
   return {
     description: contender.description,
@@ -49,8 +50,11 @@ const sideOf = (contender: Contender, samples: readonly Sample[]): Side => {
     max: Math.max(...values),
     p50Ms: of((sample) => sample.p50Ms),
     p99Ms: of((sample) => sample.p99Ms),
-    cpuUs: each('cpuUs'),
-    also: each('also'),
+    cpuUs: each(({ cpuUs }) => cpuUs),
+    also: each(({ also }) => also),
+    parts: Object.fromEntries(
+      Object.keys(samples[0].parts ?? {}).map((name) => [name, each(({ parts }) => parts?.[name])]),
+    ),
   };
 };
 
@@ -88,6 +92,11 @@ export const resultOf = (
 const figure = (value: number): string =>
   Math.abs(value) >= 1000 ? Math.round(value).toLocaleString('en-US') : value.toPrecision(3);
 
+const listOf = (figures: Side['also']): string =>
+  Object.entries(figures)
+    .map(([name, value]) => `${name} ${figure(value)}`)
+    .join(', ');
+
 const lineOf = (side: Side, unit: string): string => {
   const parts = [
     `  ${side.description.padEnd(40)} ${figure(side.median).padStart(12)} ${unit}  (${figure(side.min)} … ${figure(side.max)})`,
@@ -98,8 +107,7 @@ const lineOf = (side: Side, unit: string): string => {
     ([process, us]) => `${process} ${us < 10 ? us.toFixed(2) : us.toFixed(1)}`,
   );
   if (cpu.length > 0) parts.push(`CPU µs/op: ${cpu.join(', ')}`);
-  const also = Object.entries(side.also).map(([name, value]) => `${name} ${figure(value)}`);
-  if (also.length > 0) parts.push(also.join(', '));
+  if (Object.keys(side.also).length > 0) parts.push(listOf(side.also));
   return parts.join('  ');
 };
 
@@ -107,6 +115,7 @@ const lineOf = (side: Side, unit: string): string => {
 export const tableOf = (result: CaseResult): string => {
   const { ours, peer } = result.details;
   const lines = [`${result.name}${result.case ? ` ${result.case}` : ''}`, lineOf(ours, result.unit)];
+  for (const [name, figures] of Object.entries(ours.parts)) lines.push(`    ${name.padEnd(4)} ${listOf(figures)}`);
   if (peer) lines.push(lineOf(peer, result.unit));
   if (result.ratio !== null)
     lines.push(`  ratio ours / peer, median of ${result.runs.length} pairs: ${result.ratio.toFixed(2)}`);

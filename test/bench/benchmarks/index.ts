@@ -37,6 +37,7 @@ import { snapshot } from './snapshot.js';
 import { split } from './split.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
+import { tpch } from './tpch.js';
 import { transfers } from './transfers.js';
 import { validation } from './validation.js';
 import { viewMap } from './view-map.js';
@@ -63,6 +64,7 @@ export const benchmarks: readonly Benchmark[] = [
   transfers,
   queries,
   postgres,
+  tpch,
   derived,
   derivedReads,
   derivedRebuild,
