@@ -65,12 +65,10 @@ export const isEvents = (step: ChainStep): boolean =>
 const otherProblem = ({ kind, other }: JoinStep | ValueJoinStep | UnionStep): string | null =>
   other?.kind === undefined || isEvents(other) ? `${kind} takes a table; aggregate events first` : null;
 
-const joinProblem = ({ kind, on, otherOn }: ValueJoinStep, ...combine: unknown[]): string | null => {
-  const last = combine.length > 0 ? ', and one that combines two rows' : '';
-  if ([on, otherOn, ...combine].includes(undefined))
-    return `${kind} takes a table, a function for the value of a row, one for the value of a row of that table${last}`;
-  return functionProblem(kind, on, otherOn, ...combine);
-};
+const pairsProblem = ({ kind, on, otherOn, combine }: ValueJoinStep): string | null =>
+  combine === undefined
+    ? `${kind} takes a table and three functions: for the value of a row, for the value of a row of that table, and to combine the two`
+    : functionProblem(kind, on, otherOn, combine);
 
 /** Returns what is wrong with one step of a derived view, or null. */
 export const problemOf = (step: ChainStep): string | null => {
@@ -87,10 +85,10 @@ export const problemOf = (step: ChainStep): string | null => {
       return otherProblem(step) ?? functionProblem(step.kind, step.on, step.combine);
     case 'joinMany':
     case 'leftJoinMany':
-      return otherProblem(step) ?? joinProblem(step, step.combine);
+      return otherProblem(step) ?? pairsProblem(step);
     case 'whereExists':
     case 'whereNotExists':
-      return otherProblem(step) ?? joinProblem(step);
+      return otherProblem(step) ?? functionProblem(step.kind, step.on, step.otherOn ?? step.on);
     case 'union':
       return otherProblem(step);
     case 'aggregate':

@@ -61,7 +61,8 @@ export interface ValueJoinStep {
   readonly input: ChainStep;
   readonly other: ChainStep;
   readonly on: RowFunction;
-  readonly otherOn: RowFunction;
+  /** Without it, the value of a row of `other` is its key. */
+  readonly otherOn: RowFunction | undefined;
   /** Absent for `whereExists` and `whereNotExists`. */
   readonly combine?: (row: unknown, other: unknown, key: string, otherKey: string | null) => unknown;
 }

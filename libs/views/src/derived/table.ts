@@ -185,14 +185,16 @@ export class Table<Row> extends Rows<Row, string> {
   }
 
   /**
-   * Keeps the rows whose value some row of `other` has, as SQL's `EXISTS`. They keep their keys. A write to `other` costs little unless it
-   * adds the first row with a value or removes the last.
+   * Keeps the rows whose value some row of `other` has, as SQL's `EXISTS`. They keep their keys. Without `otherOn`, the value is the key
+   * of a row of `other`, as for `join`. A write to `other` costs little unless it adds the first row with a value or removes the last.
    */
   whereExists<Other, Value extends JoinValue>(
     other: Table<Other>,
     on: (row: Row, key: string) => Value,
     otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
-  ): Table<Row> {
+  ): Table<Row>;
+  whereExists<Other>(other: Table<Other>, on: (row: Row, key: string) => ForeignKey): Table<Row>;
+  whereExists(other: Chain, on: unknown, otherOn?: unknown): Table<Row> {
     return joinedOnValues('whereExists', this, other, { on, otherOn });
   }
 
@@ -201,7 +203,9 @@ export class Table<Row> extends Rows<Row, string> {
     other: Table<Other>,
     on: (row: Row, key: string) => Value,
     otherOn: (other: Other, key: string) => ValueLike<NonNullable<Value>>,
-  ): Table<Row> {
+  ): Table<Row>;
+  whereNotExists<Other>(other: Table<Other>, on: (row: Row, key: string) => ForeignKey): Table<Row>;
+  whereNotExists(other: Chain, on: unknown, otherOn?: unknown): Table<Row> {
     return joinedOnValues('whereNotExists', this, other, { on, otherOn });
   }
 

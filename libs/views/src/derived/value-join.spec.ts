@@ -45,6 +45,18 @@ test('a value of several columns matches only if all are equal and none is null'
   expect([kept, dropped]).toEqual([['same'], ['shifted', 'unset']]);
 });
 
+test('with one function, whereExists looks for a key of the other table', () => {
+  const view = loans.whereExists(links, filmOf).view(v1);
+  const views = viewsOf(view, {
+    loans: { a: { film: 7 }, b: { film: 8 }, c: { film: [7, 8] } },
+    links: { 7: { film: 8 } },
+  });
+  expect([Object.keys(views.rows(view)), views.deadLetters(view)]).toMatchObject([
+    ['a'],
+    [{ key: 'c', error: expect.stringContaining('Make the key with groupKey') }],
+  ]);
+});
+
 test('rows are matched by dates, and a value that cannot be compared is listed', () => {
   const dayOf = ({ film }: { film: any }) => new Date(film);
   const view = loans.whereExists(links, dayOf, dayOf).view(v1);
@@ -82,8 +94,8 @@ test('a union keeps the rows that have the same key in both tables', () => {
 });
 
 test.each<[string, () => any]>([
-  ['joinMany takes a table, a function for the value of a row', () => (loans as any).joinMany(links, filmOf, filmOf)],
-  ['whereExists takes a table, a function for the value of a row', () => (loans as any).whereExists(links, filmOf)],
+  ['joinMany takes a table and three functions', () => (loans as any).joinMany(links, filmOf, filmOf)],
+  ['whereExists takes ordinary functions', () => (loans as any).whereExists(links)],
   ['leftJoinMany takes ordinary functions', () => loans.leftJoinMany(links, filmOf, filmOf, async () => 1)],
   ['union takes a table; aggregate events first', () => loans.union(events('e') as any)],
   ['events have no joinMany()', () => (events('e') as any).joinMany(links)],

@@ -184,13 +184,21 @@ export class ValueJoin extends Operator {
   /** The row goes on to `combine` or to the next step, so `on` gets a copy. */
   private readonly measureLeft = (row: unknown, key: string): Measured => {
     const { step } = this.options;
-    const value = textOfValue(step.on(ownCopy(row), key), step.kind);
+    const given = step.on(ownCopy(row), key);
+    if (step.otherOn === undefined && Array.isArray(given))
+      throw new TypeError(
+        `${step.kind} with one function takes the other row's key, and not an array. Make the key with groupKey`,
+      );
+    const value = textOfValue(given, step.kind);
     return measured(key, row, value ?? (this.loneIfMatched === false ? NO_VALUE : null), this.lefts.keeps);
   };
 
   private readonly measureRight = (row: unknown, key: string): Measured => {
     const { step } = this.options;
-    const value = textOfValue(step.otherOn(this.hasPairs ? ownCopy(row) : row, key), step.kind);
+    const value = textOfValue(
+      step.otherOn === undefined ? key : step.otherOn(this.hasPairs ? ownCopy(row) : row, key),
+      step.kind,
+    );
     if (this.hasPairs) return measured(key, row, value, this.rights.keeps);
     return { foreignKey: value, bytes: 0, print: fingerprintOf(key, value) };
   };
