@@ -78,10 +78,10 @@ export const orderItemsTo = {
 
 test.each<[number[], string]>([
   [[15, 2], 'pgNumber'],
-  [[16, 2], 'z.string()'],
-  [[15, -1], 'z.string()'],
-  [[2, 400], 'z.string()'],
-  [[], 'z.string()'],
+  [[16, 2], 'pgDecimal'],
+  [[15, -1], 'pgDecimal'],
+  [[2, 400], 'pgDecimal'],
+  [[], 'pgDecimal'],
 ])('a numeric with the sizes %j is %s', (sizes, schema) => {
   expect(fileOf(table('t', [column('id'), column('n', 'numeric', { sizes })])).source).toContain(`n: ${schema},`);
 });

@@ -105,7 +105,7 @@ class DeclarationWriter {
     const blocks = tables.map(({ origin }) => this.blockOf(this.tables.get(origin)!).join('\n'));
     const definitions = this.preamble.definitions(tables[0]?.lowered ?? '');
     const imports = [
-      `import { ${this.usesGroupKey ? 'groupKey, ' : ''}topic } from 'tideline/views';`,
+      `import { ${this.usesGroupKey ? 'groupKey, ' : ''}topic${this.preamble.uses('pgDecimal') ? ', type DecimalText' : ''} } from 'tideline/views';`,
       `import { z } from 'zod';`,
     ];
     const parts = [

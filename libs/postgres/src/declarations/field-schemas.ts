@@ -36,6 +36,7 @@ const scalarSchemaOf = (column: DescribedColumn, isKey: boolean, preamble: Pream
   if (isKey && column.isReferenced && hasFreeScale(column)) return preamble.use('pgNumericKey');
   const kind = kindOf(column);
   if (kind === 'float') return preamble.use('pgNumber');
+  if (kind === 'text' && /^(int8|numeric)$/.test(column.type)) return preamble.use('pgDecimal');
   return { boolean: 'z.boolean()', integer: 'z.int()', json: 'z.unknown()', text: 'z.string()' }[kind];
 };
 

@@ -15,6 +15,9 @@ export const pgNumber = z.union([
   z.number(),
   z.custom<number | string>((value) => /^(NaN|-?Infinity)$/.test(String(value))).transform(Number),
 ]);`,
+  pgDecimal: `
+/** A bigint or a numeric as its text. The type reminds you to order it with { numeric: true }, since '9' sorts after '10'. */
+export const pgDecimal: z.ZodType<DecimalText, string> = z.string();`,
   pgNumericKey: `
 /**
  * The text of a numeric that foreign keys refer to. It is read as a number where it can be, so that 7.50 has the key 7.5.
@@ -69,6 +72,10 @@ export class Preamble {
   use(name: DefinedName): string {
     this.used.add(name);
     return name;
+  }
+
+  uses(name: DefinedName): boolean {
+    return this.used.has(name);
   }
 
   /** See `CatalogTable.lowered` for the argument. */

@@ -12,6 +12,22 @@ export interface Aggregate<Row, Result, Context = unknown> {
 /** The number of rows. */
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 
+/**
+ * The text of a decimal number, as an exact `sum` gives it, and as `tideline declare` types a `bigint` or a long `numeric`. Texts sort by
+ * their characters, so `'9'` would come after `'10'`. The compiler therefore refuses this type in `min`, `max` and an order, unless you
+ * give `{ numeric: true }`. At run time it is a plain string.
+ */
+export type DecimalText = string & {
+  readonly decimalText?: 'sorts by its characters, unless you give { numeric: true }';
+};
+/** Any text that is not known to be a decimal one. */
+type PlainText = string & { readonly decimalText?: never };
+
+export interface NumericOrder {
+  /** Orders decimal texts and numbers by their amounts, exactly. Any other value leaves its row out. */
+  readonly numeric: true;
+}
+
 /** The values that aggregates skip, as in SQL. */
 type Absent = null | undefined;
 /** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
@@ -20,7 +36,7 @@ type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? 
 type Decimal<Value> = 0 extends 1 & Value
   ? number | string
   : Value extends string
-    ? string
+    ? DecimalText
     : Value extends number
       ? number
       : null;
@@ -28,7 +44,8 @@ type Decimal<Value> = 0 extends 1 & Value
 export interface DecimalOptions {
   /**
    * The decimal places that the values have at most, from 0 to 100: 2 for cents, and 4 for the product of two such amounts. A value with
-   * more places leaves its row out, and is listed, so no digit is lost. The noise of arithmetic, as in 0.1 + 0.2, does not count as places.
+   * more places leaves its row out, and is listed. Arithmetic on numbers leaves noise, as in 0.1 + 0.2, so a number may be off by a
+   * ten-thousandth of the last place, or in its 16th digit. A text must fit exactly.
    */
   readonly scale: number;
 }
@@ -61,7 +78,7 @@ const summing = (plain: AggregateKind, decimal: AggregateKind): SummingAggregate
  * A total of integers is exact up to 2^53. A number only approximates a decimal fraction, so 0.1 and 0.2 give 0.30000000000000004, where
  * SQL's `numeric` gives 0.3. For money, give the decimal places: `sum(({ price }) => price, { scale: 2 })` is exact.
  *
- * With a scale, numbers give a number, and decimal texts such as `'19.99'` give a text with `scale` places. A number holds about 15 digits.
+ * With such `DecimalOptions`, numbers give a number, and decimal texts such as `'19.99'` give a `DecimalText` with `scale` places. A number holds about 15 digits.
  * If a total of numbers needs more, its group is left out and listed. A total of texts has no such limit.
  */
 export const sum: SummingAggregate = summing('sum', 'decimalSum');
@@ -93,44 +110,65 @@ export const percentile = ((fraction: number, of: RowFunction) => ({
 /** The middle number, or the mean of the two middle ones: `percentile(0.5, of)`. */
 export const median = ((of: RowFunction) => ({ kind: 'percentile', of, fraction: 0.5 })) as NumericAggregate;
 
-/** The least number or text. Numbers come before texts. */
-export const min = <Row, Value extends number | string | Absent, Context>(
-  of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'min', of });
+interface ExtremeAggregate {
+  <Row, Value extends number | string | Absent, Context>(
+    of: (row: Row, context: Context) => Value,
+    options: NumericOrder,
+  ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context>;
+  <Row, Value extends number | PlainText | Absent, Context>(
+    of: (row: Row, context: Context) => Value,
+  ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context>;
+}
 
-/** The greatest number or text, in the order that `min` uses. */
-export const max = <Row, Value extends number | string | Absent, Context>(
-  of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'max', of });
+const extreme = (kind: 'min' | 'max'): ExtremeAggregate =>
+  ((of: RowFunction, options?: NumericOrder): AggregateCall =>
+    options?.numeric === true
+      ? { kind: 'numericExtreme', of, limit: 1, order: [{ by: of, isDescending: kind === 'max', isNumeric: true }] }
+      : { kind, of }) as ExtremeAggregate;
+
+/** The least number or text. Numbers come before texts. To compare decimal texts by their amounts, write `min(of, { numeric: true })`. */
+export const min: ExtremeAggregate = extreme('min');
+
+/** The greatest number or text, in the order that `min` uses. It takes `{ numeric: true }` too. */
+export const max: ExtremeAggregate = extreme('max');
 
 /** The exact number of different values, without null and undefined. */
 export const countDistinct = <Row, Context>(
   of: (row: Row, context: Context) => string | number | boolean | Absent,
 ): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
 
-/** What a field of an order may return. Texts sort as JavaScript's `<` does, so give a decimal text as `Number(text)`. Null comes last. */
-export type OrderValue = string | number | boolean | Date | Absent;
+/** What a field of an order may return. Texts sort as JavaScript's `<` does, and null comes last. */
+export type OrderValue = PlainText | number | boolean | Date | Absent;
 
 /** A field of an order with its direction, from `asc` or `desc`. */
 export interface Ordered<Row, Context = unknown> {
-  readonly by: (row: Row, context: Context) => OrderValue;
+  readonly by: (row: Row, context: Context) => unknown;
   readonly isDescending: boolean;
 }
 
 /** A field of an order. A plain function is descending in `top`, and ascending in `collect`. */
 export type OrderBy<Row, Context = unknown> = Ordered<Row, Context> | ((row: Row, context: Context) => OrderValue);
 
-/** Orders by a field, with the least value first. */
-export const asc = <Row, Context>(by: (row: Row, context: Context) => OrderValue): Ordered<Row, Context> => ({
-  by,
-  isDescending: false,
-});
+interface Direction {
+  <Row, Context>(
+    by: (row: Row, context: Context) => number | bigint | string | Absent,
+    options: NumericOrder,
+  ): Ordered<Row, Context>;
+  <Row, Context>(by: (row: Row, context: Context) => OrderValue): Ordered<Row, Context>;
+}
 
-/** Orders by a field, with the greatest value first. */
-export const desc = <Row, Context>(by: (row: Row, context: Context) => OrderValue): Ordered<Row, Context> => ({
-  by,
-  isDescending: true,
-});
+const direction = (isDescending: boolean): Direction =>
+  ((by: RowFunction, options?: NumericOrder): OrderField => ({
+    by,
+    isDescending,
+    isNumeric: options?.numeric === true,
+  })) as Direction;
+
+/** Orders by a field, with the least value first. To order decimal texts by their amounts, write `asc(by, { numeric: true })`. */
+export const asc: Direction = direction(false);
+
+/** Orders by a field, with the greatest value first. It takes `{ numeric: true }` too. */
+export const desc: Direction = direction(true);
 
 const fieldsOf = (order: unknown, isDescending: boolean): OrderField[] =>
   [order].flat().map((by) => (typeof by === 'function' ? { by, isDescending } : by) as OrderField);
@@ -139,7 +177,7 @@ const wholeRow: RowFunction = (row) => row;
 
 /**
  * The first `limit` rows of an order, as SQL's `ORDER BY … LIMIT`. `limit` is at most 1,000; `collect` gives all rows. Rows that the order
- * does not tell apart are in the order of their JSON texts.
+ * does not tell apart are in the order of their JSON texts. The rows pass through JSON, so a `Date` in them becomes its text.
  *
  * - A function gives each row a number. The highest comes first, and a row with null is skipped: `top(3, ({ rentals }) => rentals)`.
  * - A list orders by its first field, then by its second, and so on: `top(3, [({ rentals }) => rentals, asc(({ title }) => title)])`.
@@ -162,7 +200,8 @@ export const top = <Row, Context>(
  * Without `order`, the values are ascending, and objects are ordered by their first field, then their second, and so on. With it, they
  * follow the order of their rows: `collect(({ name }) => name, [desc(({ year }) => year)])`.
  *
- * The array has at most 1 MiB of JSON. A group with a larger one is left out and listed, and returns when it fits again.
+ * The values pass through JSON, so return a `Date` as its text. The array has at most 1 MiB of JSON.
+ * A group with a larger one is left out and listed, and returns when it fits again.
  */
 export const collect = <Row, Value, Context>(
   of: (row: Row, context: Context) => Value,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { asc, avg, collect, desc, median, percentile, sum, top } from './aggregate-calls.js';
+import { asc, avg, collect, desc, max, median, min, percentile, sum, top } from './aggregate-calls.js';
 import { events, table } from './sources.js';
 import type { Aggregates, RowOf } from './table.js';
 import { testViews } from './test-views.js';
@@ -62,6 +62,34 @@ describe.each(Object.entries(PLACES))('over %s', (place, declare) => {
     expect([row.all.map(valueOf), row.first.map(valueOf)]).toEqual([rows, [rows[0]]]);
   });
 
+  test('a numeric order compares decimal texts by their amounts, in all their digits', () => {
+    const sorted = [
+      '-100',
+      '-9.5',
+      '-9',
+      '-0.01',
+      '0.00',
+      '1e-3',
+      0.5,
+      '9',
+      '9.01',
+      '10',
+      '9007199254740992',
+      '9007199254740993',
+    ];
+    const numeric = { numeric: true } as const;
+    const columns = {
+      up: collect(valueOf, asc(valueOf, numeric)),
+      down: collect(valueOf, desc(valueOf, numeric)),
+      least: min(valueOf, numeric),
+      most: max(valueOf, numeric),
+    };
+    expect(resultOf(columns, [null, 'NaN', ...sorted.toReversed()])).toMatchObject({
+      row: { up: [...sorted, null], down: [...sorted.toReversed(), null], least: sorted[0], most: sorted.at(-1) },
+      errors: [expect.stringContaining('a numeric order takes finite numbers, or decimal texts')],
+    });
+  });
+
   test('a sum and a mean with a scale are exact, for numbers and for texts', () => {
     const columns = { total: sum(valueOf, { scale: 2 }), mean: avg(valueOf, { scale: 2 }) };
     expect(resultOf(columns, [0.1, 0.2, null, 19.99 * 3]).row).toMatchObject({ total: 60.27, mean: 20.09 });
@@ -108,6 +136,30 @@ test('a group that collects more than the limit is listed, and returns when it f
   expect([views.rows(view), views.deadLetters(view)]).toEqual([{ all: 2 }, []]);
 });
 
+test('collect has every event, also if their values are long', () => {
+  const view = events<string>('t')
+    .aggregate({ all: collect((text) => text) })
+    .map(({ all }) => all.length)
+    .view(v1);
+  const views = testViews([view]);
+  for (let i = 0; i < 8; i++) views.put('t', 'k', '.'.repeat(100_000));
+  expect([views.rows(view), views.deadLetters(view)]).toEqual([{ all: 8 }, []]);
+});
+
+test('the compiler refuses to order an exact total by its characters', () => {
+  const totals = table<string>('t')
+    .groupBy((_, key) => ({ key }))
+    .aggregate({ total: sum((text) => text, { scale: 0 }) });
+  // @ts-expect-error -- The text 9 would be the greatest.
+  totals.aggregate({ most: max(({ total }) => total) });
+  // @ts-expect-error -- The text 9 would come first.
+  totals.aggregate({ best: top(1, [({ total }) => total]) });
+  const view = totals.aggregate({ most: max(({ total }) => total, { numeric: true }) }).view(v1);
+  const views = testViews([view]);
+  for (const text of ['9', '10']) views.put('t', text, text);
+  expect(views.rows(view)).toEqual({ all: { most: '10' } });
+});
+
 test('the types of the results follow from those of the rows', () => {
   const rows = table<{ n: number; text: string; note: string | null; extra?: number }>('t').aggregate({
     total: sum((row) => row.n, { scale: 2 }),
@@ -141,8 +193,8 @@ test.each<[string, any]>([
   ['sum takes options such as { scale: 2 }', sum(valueOf, 2 as any)],
   ['avg takes options such as { scale: 2 }', avg(valueOf, { scale: 1.5 })],
   ['percentile takes a fraction from 0 to 1 first, such as 0.9, not 90', percentile(90, valueOf)],
-  ['the order of top is a list of functions', top(1, [])],
-  ['the order of collect is a list of functions', collect(valueOf, 'name' as any)],
+  ['the order of top is one array of functions', top(1, [])],
+  ['the order of collect is one array of functions', collect(valueOf, 'name' as any)],
   ['top returns 1 to 1000 rows, not 1001. collect returns all', top(1001, [valueOf])],
 ])('a wrong column is refused: %s', (message, column) => {
   expect(() => table('t').aggregate({ column }).view(v1)).toThrow(message);

@@ -211,6 +211,13 @@ class Ranked extends Distinct {
   }
 }
 
+/** A numeric `min` or `max` is the first value of an order. */
+class FirstRanked extends Ranked {
+  override result(): unknown {
+    return (super.result() as unknown[])[0] ?? null;
+  }
+}
+
 class Percentile extends Distinct {
   private numbers = 0;
 
@@ -365,6 +372,11 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
     condense: keepFirst,
   },
   orderedTop: { inputOf: placedValue, takesNull: true, accumulator: ranked, condense: keepFirst },
+  numericExtreme: {
+    inputOf: placedValue,
+    accumulator: (call, inputs) => new FirstRanked(call, inputs),
+    condense: keepFirst,
+  },
   collect: {
     inputOf: placedValue,
     takesNull: true,

@@ -62,8 +62,10 @@ export const functionProblem = (call: string, ...functions: unknown[]): string |
 export const isEvents = (step: ChainStep): boolean =>
   ['events', 'keyBy', 'fold', 'lookup', 'either'].includes(rowStepsOf(step).first.kind);
 
-const otherProblem = ({ kind, other }: JoinStep | ValueJoinStep | UnionStep): string | null =>
-  other?.kind === undefined || isEvents(other) ? `${kind} takes a table; aggregate events first` : null;
+const otherProblem = ({ kind, other }: JoinStep | ValueJoinStep | UnionStep): string | null => {
+  if (other?.kind === undefined) return `${kind} takes a table, such as table(customers)`;
+  return isEvents(other) ? `${kind} takes a table; aggregate events first` : null;
+};
 
 const pairsProblem = ({ kind, on, otherOn, combine }: ValueJoinStep): string | null =>
   combine === undefined
@@ -118,7 +120,12 @@ export const columnsProblem = (aggregates: AggregateStep['aggregates']): string 
 
 const PUBLIC_CALLS = 'count, sum, avg, min, max, countDistinct, top, collect, median, percentile';
 /** The names by which users call the kinds of aggregates that are forms of another. */
-const CALL_NAMES: Partial<Record<AggregateKind, string>> = { decimalSum: 'sum', decimalAvg: 'avg', orderedTop: 'top' };
+const CALL_NAMES: Partial<Record<AggregateKind, string>> = {
+  decimalSum: 'sum',
+  decimalAvg: 'avg',
+  orderedTop: 'top',
+  numericExtreme: 'min or max',
+};
 
 const callProblem = (call: AggregateCall): string | null => {
   const { kind, limit = 0, scale, fraction, order } = call;
@@ -126,11 +133,11 @@ const callProblem = (call: AggregateCall): string | null => {
   if (name === 'top' && !(Number.isInteger(limit) && limit >= 1 && limit <= TOP_ROWS_MAX))
     return `top returns 1 to ${TOP_ROWS_MAX} rows, not ${String(limit)}. collect returns all`;
   if (kind.startsWith('decimal') && !(Number.isInteger(scale) && scale! >= 0 && scale! <= SCALE_MAX))
-    return `${name} takes options such as { scale: 2 }, with 0 to ${SCALE_MAX} decimal places, not ${shown(scale)}`;
+    return `${name} takes options such as { scale: 2 }, with 0 to ${SCALE_MAX} decimal places`;
   if (kind === 'percentile' && !(typeof fraction === 'number' && fraction >= 0 && fraction <= 1))
     return `percentile takes a fraction from 0 to 1 first, such as 0.9, not ${shown(fraction)}`;
   if (order?.length === 0 || order?.some((field) => typeof field?.isDescending !== 'boolean'))
-    return `the order of ${name} is a list of functions, each plain or within asc() or desc()`;
+    return `the order of ${name} is one array of functions, each plain or within asc() or desc(), such as [byPrice, asc(byName)]`;
   return functionProblem(name, ...functionsOf(call));
 };
 

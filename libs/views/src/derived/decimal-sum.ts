@@ -27,6 +27,18 @@ const NOISE_SHARE_MAX = 2 ** -50;
 /** Above this many units, noise could not be told from a digit, so the number's own digits count. */
 const NOISY_UNITS_MAX = 2 ** 46;
 
+/** Reads a number or a decimal text, which is its sign and digits times ten to the exponent. @throws TypeError */
+export const decimalOf = (value: unknown, call: string): { sign: string; digits: string; exponent: number } => {
+  const text = typeof value === 'number' || typeof value === 'bigint' ? String(value) : value;
+  const parts = typeof text === 'string' && text.length <= DECIMAL_CHARS_MAX ? DECIMAL.exec(text) : null;
+  if (parts === null)
+    throw new TypeError(
+      `${call} takes finite numbers, or decimal texts of up to ${DECIMAL_CHARS_MAX} characters, not ${shown(value)}`,
+    );
+  const [, sign, whole, fraction = '', exponent = '0'] = parts;
+  return { sign, digits: whole + fraction, exponent: Number(exponent) - fraction.length };
+};
+
 /** Returns the input for a number or a decimal text. @throws TypeError, or RangeError if the value has more decimal places than the scale */
 export const decimalInputOf = (value: unknown, scale: number, call: string): Input => {
   if (typeof value === 'number') {
@@ -36,14 +48,8 @@ export const decimalInputOf = (value: unknown, scale: number, call: string): Inp
     // Adding 0 turns −0 into 0, as JSON does.
     if (size < NOISY_UNITS_MAX && isNoise) return units + 0;
   }
-  const text = typeof value === 'number' ? String(value) : value;
-  const parts = typeof text === 'string' && text.length <= DECIMAL_CHARS_MAX ? DECIMAL.exec(text) : null;
-  if (parts === null)
-    throw new TypeError(
-      `${call} takes finite numbers, or decimal texts of up to ${DECIMAL_CHARS_MAX} characters, not ${shown(value)}`,
-    );
-  const [, sign, whole, fraction = '', exponent = '0'] = parts;
-  const [digits, shift] = [BigInt(sign + whole + fraction), scale + Number(exponent) - fraction.length];
+  const { sign, digits: text, exponent } = decimalOf(value, call);
+  const [digits, shift] = [BigInt(sign + text), scale + exponent];
   const factor = 10n ** BigInt(Math.abs(shift));
   if (shift < 0 && digits % factor !== 0n)
     throw new RangeError(

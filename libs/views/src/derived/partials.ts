@@ -35,8 +35,8 @@ import { expiryOf, windowsOf } from './windows.js';
  *     key    "d" · the letters · the number of a `countDistinct` · ":" · an input, or "#" and the SHA-256 of a long one · "\n" · the group's key
  *     value  a Contribution of no rows, with that input alone
  *
- *     key    "e" · the letters · the number of a `collect` or `percentile` · ":" · the number of a chunk · "\n" · the group's key
- *     value  a Contribution of no rows, with the inputs of CHUNK_EVENTS events in a row
+ *     key    "e" · the letters · the number of a `collect` or `percentile` · ":" · the name of a chunk · "\n" · the group's key
+ *     value  a Contribution of no rows, with the inputs of up to CHUNK_EVENTS events in a row
  *
  *     key    "late"
  *     value  the number of events that came after their last window had expired
@@ -46,6 +46,7 @@ const DISTINCT_MARK = 'd';
 const CHUNK_MARK = 'e';
 /** An event rewrites its chunk, so larger chunks cost time, and smaller ones cost memory. */
 const CHUNK_EVENTS = 32;
+const CHUNKED_INPUT_CHARS_MAX = 1024;
 /** The aggregates that the release with the first rule had. It also refused flatMap on events. */
 const FIRST_KINDS: readonly AggregateKind[] = ['count', 'sum', 'avg', 'min', 'max', 'countDistinct', 'top'];
 /** The end of a head. It occurs neither in letters nor in JSON. */
@@ -188,7 +189,7 @@ export class PartialAggregates extends ProjectionDefinition {
       const [input, { condense, keepsEach }] = [inputs[i], aggregators[i]];
       if (typeof input === 'object') continue;
       if (keepsEach === true) {
-        const own = `${CHUNK_MARK}${letters}${i}:${Math.floor(partial.rows / CHUNK_EVENTS)}${tail}`;
+        const own = `${CHUNK_MARK}${letters}${i}:${chunkOf(input, partial.rows)}${tail}`;
         const chunk = (deferred.byKey.get(own)?.state ??
           JSON.parse(read(bytesOfKey(own)) ?? 'null')) as PartialAggregate | null;
         const longer = inputs.map((_, at) => (at === i ? [...(chunk?.inputs[i] ?? []), input] : NO_INPUTS));
@@ -206,6 +207,12 @@ export class PartialAggregates extends ProjectionDefinition {
     return NOTHING;
   }
 }
+
+/** A long input has a chunk of its own, so that no chunk outgrows the limit of a state. */
+const chunkOf = (input: Input, event: number): string =>
+  typeof input === 'string' && input.length > CHUNKED_INPUT_CHARS_MAX
+    ? `#${event}`
+    : `${Math.floor(event / CHUNK_EVENTS)}`;
 
 const shortened = (input: string): string =>
   input.length <= KEY_INPUT_CHARS_MAX ? input : `#${createHash('sha256').update(input).digest('base64')}`;

@@ -101,6 +101,7 @@ export type AggregateKind =
   | 'top'
   | 'decimalSum'
   | 'decimalAvg'
+  | 'numericExtreme'
   | 'orderedTop'
   | 'collect'
   | 'percentile';
@@ -108,6 +109,8 @@ export type AggregateKind =
 export interface OrderField {
   readonly by: RowFunction;
   readonly isDescending: boolean;
+  /** Whether the values are decimal texts or numbers, which sort by their amounts. */
+  readonly isNumeric?: boolean;
 }
 
 export interface AggregateCall {
@@ -127,7 +130,9 @@ export const functionsOf = ({ of, order = [] }: AggregateCall): RowFunction[] =>
 
 /** Returns what decides the form of an aggregate's stored inputs, beside its kind and limit. It is empty for the aggregates of 0.5.0. */
 export const formOf = ({ scale, order = [] }: AggregateCall): (number | string)[] =>
-  scale === undefined ? order.map(({ isDescending }) => (isDescending ? 'desc' : 'asc')) : [scale];
+  scale === undefined
+    ? order.map(({ isDescending, isNumeric }) => (isDescending ? 'desc' : 'asc') + (isNumeric ? 'Numeric' : ''))
+    : [scale];
 
 export interface AggregateStep {
   readonly kind: 'aggregate';

@@ -110,9 +110,16 @@ type JoinField = string | number | bigint | boolean | Date | null | undefined;
  * The value on which `joinMany` and `whereExists` match rows. An array stands for several columns, which must all be equal. Values are
  * compared by their texts, so the number 7 matches the text `'7'` of a `bigint` column. Null and undefined match nothing, as in SQL.
  */
-export type JoinValue = JoinField | readonly JoinField[];
-/** The value of the other side is an array only if that of the first side is one. */
-type ValueLike<Value> = Value extends readonly unknown[] ? readonly JoinField[] | null | undefined : JoinField;
+export type JoinValue = JoinField | readonly [JoinField, ...JoinField[]] | readonly JoinField[];
+/** The values of the other side that can equal one of the first: a date equals only a date, and an array only one of its length. */
+type ValueLike<Value> =
+  | (Value extends readonly unknown[]
+      ? { readonly [At in keyof Value]: ValueLike<NonNullable<Value[At]>> }
+      : Value extends Date
+        ? Date
+        : Exclude<JoinField, Date>)
+  | null
+  | undefined;
 
 /**
  * Rows by key, which follow the changes of their sources. All functions must be pure. `Date` gives one the time of its entry, or the later

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { count } from './aggregate-calls.js';
 import { events, table } from './sources.js';
+import type { RowOf } from './table.js';
 import { testViews } from './test-views.js';
 
 const v1 = { name: 'v', version: 1 };
@@ -68,6 +69,25 @@ test('rows are matched by dates, and a value that cannot be compared is listed',
     ['a'],
     [{ key: 'c', error: expect.stringContaining('whereExists compares texts, numbers, booleans and dates') }],
   ]);
+});
+
+test('the compiler refuses values that can never be equal', () => {
+  const rows = table<{ id: number; text: string; at: Date | null }>('rows');
+  type Row = RowOf<typeof rows>;
+  const [pair, single] = [(row: Row) => [row.id, row.text] as const, (row: Row) => [row.id] as const];
+  const [date, text] = [(row: Row) => row.at, (row: Row) => row.text];
+  // @ts-expect-error -- The arrays differ in their lengths.
+  rows.whereExists(rows, pair, single);
+  // @ts-expect-error -- The text of a time has several forms.
+  rows.whereExists(rows, date, text);
+  const view = rows
+    .whereExists(
+      rows,
+      (row) => [row.id, row.at],
+      (row) => [row.text, row.at],
+    )
+    .view(v1);
+  expect(viewsOf(view, { rows: { k: { id: 1, text: '1', at: null } } }).rows(view)).toEqual({});
 });
 
 test('a row has more partners than the index gives at a time', () => {
