@@ -32,7 +32,7 @@ const shippedWithin = (from: string, before: string) => lines.filter((l) => isWi
 const nations = table(nation);
 const nationsNamed = (...names: string[]) => nations.filter((n) => names.includes(n.n_name));
 const regionsNamed = (name: string) => table(region).filter((r) => r.r_name === name);
-const nationsIn = (name: string) => nations.join(regionsNamed(name), nationTo.region, (n) => n);
+const nationsIn = (name: string) => nations.whereExists(regionsNamed(name), nationTo.region);
 const suppliersOf = (places: typeof nations) =>
   table(supplier).join(places, supplierTo.nation, (s, { n_name }) => ({ ...s, n_name }));
 const customersOf = (places: typeof nations) =>
@@ -98,7 +98,7 @@ export const q3 = lines
   .filter((l) => l.l_shipdate > '1995-03-15')
   .map(saleOf)
   .join(earlyOrders, lineitemTo.orders, (l, o) => ({ ...l, ...o }))
-  .join(builders, ordersTo.customer, (l) => l)
+  .whereExists(builders, ordersTo.customer)
   .groupBy(({ l_orderkey, o_orderdate, o_shippriority }) => ({ l_orderkey, o_orderdate, o_shippriority }))
   .aggregate({ revenue: sum((l) => l.revenue, PRODUCT) })
   .aggregate({ top: top(10, [(row) => row.revenue, asc((row) => row.o_orderdate), asc((row) => row.l_orderkey)]) })
@@ -152,9 +152,9 @@ const tinParts = table(part).filter((p) => p.p_type === 'LARGE BURNISHED TIN');
 
 /** National market share. */
 export const q8 = sales
-  .join(tinParts, lineitemTo.part, (l) => l)
+  .whereExists(tinParts, lineitemTo.part)
   .join(ordersWithin('1995-01-01', '1997-01-01'), lineitemTo.orders, (l, o) => ({ ...l, ...o }))
-  .join(customersOf(nationsIn('AMERICA')), ordersTo.customer, (l) => l)
+  .whereExists(customersOf(nationsIn('AMERICA')), ordersTo.customer)
   .join(suppliersOf(nations), lineitemTo.supplier, (l, { n_name }) => ({ ...l, n_name }))
   .groupBy((l) => ({ o_year: yearOf(l.o_orderdate) }))
   .aggregate({
@@ -168,7 +168,7 @@ const greenParts = table(part).filter((p) => p.p_name.includes('green'));
 
 /** Product type profit measure. */
 export const q9 = sales
-  .join(greenParts, lineitemTo.part, (l) => l)
+  .whereExists(greenParts, lineitemTo.part)
   .join(table(partsupp), lineitemTo.partsupp, (l, ps) => ({ ...l, cost: ps.ps_supplycost * l.l_quantity }))
   .join(suppliersOf(nations), lineitemTo.supplier, (l, { n_name }) => ({ ...l, n_name }))
   .join(table(orders), lineitemTo.orders, (l, o) => ({ ...l, o_year: yearOf(o.o_orderdate) }))
@@ -191,7 +191,7 @@ export const q10 = lines
   .view({ name: 'q10', version: 1 });
 
 const germanStock = table(partsupp)
-  .join(suppliersOf(nationsNamed('GERMANY')), partsuppTo.supplier, (ps) => ps)
+  .whereExists(suppliersOf(nationsNamed('GERMANY')), partsuppTo.supplier)
   .groupBy(({ ps_partkey }) => ({ ps_partkey }))
   .aggregate({ value: sum((ps) => ps.ps_supplycost * ps.ps_availqty, CENTS) });
 const wholeStock = germanStock.aggregate({ total: sum((stock) => stock.value, CENTS) });
@@ -271,11 +271,7 @@ const blamedSuppliers = table(supplier).filter((s) => /Customer.*Complaints/s.te
 /** Parts/supplier relationship. */
 export const q16 = table(partsupp)
   .join(wantedParts, partsuppTo.part, ({ ps_suppkey }, p) => ({ ...p, ps_suppkey }))
-  .whereNotExists(
-    blamedSuppliers,
-    (ps) => ps.ps_suppkey,
-    (s) => s.s_suppkey,
-  )
+  .whereNotExists(blamedSuppliers, partsuppTo.supplier)
   .groupBy(({ p_brand, p_type, p_size }) => ({ p_brand, p_type, p_size }))
   .aggregate({ supplier_cnt: countDistinct((ps) => ps.ps_suppkey) })
   .view({ name: 'q16', version: 1 });
@@ -283,7 +279,7 @@ export const q16 = table(partsupp)
 const largePackages = table(part).filter((p) => p.p_brand === 'Brand#32' && p.p_container === 'LG PKG');
 const packageLines = lines
   .map(({ l_partkey, l_quantity, l_extendedprice }) => ({ l_partkey, l_quantity, l_extendedprice }))
-  .join(largePackages, lineitemTo.part, (l) => l);
+  .whereExists(largePackages, lineitemTo.part);
 const usualQuantities = packageLines
   .groupBy(({ l_partkey }) => ({ l_partkey }))
   .aggregate({ usual: avg((l) => l.l_quantity, CENTS) });
@@ -348,7 +344,7 @@ export const q19 = lines
 const frostedParts = table(part).filter((p) => p.p_name.startsWith('frosted'));
 const excessStock = shippedWithin('1994-01-01', '1995-01-01')
   .map(saleOf)
-  .join(frostedParts, lineitemTo.part, (l) => l)
+  .whereExists(frostedParts, lineitemTo.part)
   .groupBy(({ l_partkey, l_suppkey }) => ({ l_partkey, l_suppkey }))
   .aggregate({ shipped: sum((l) => l.l_quantity, CENTS) })
   .join(table(partsupp), lineitemTo.partsupp, ({ shipped }, ps) => ({ ...ps, shipped }))
@@ -372,9 +368,9 @@ const ordersDelayedByOne = lines
 
 /** Suppliers who kept orders waiting. "Another supplier, but no other late one" is a matter of counting each order's suppliers. */
 export const q21 = lateLines
-  .join(ordersDelayedByOne, lineitemTo.orders, (l) => l)
+  .whereExists(ordersDelayedByOne, lineitemTo.orders)
   .join(suppliersOf(nationsNamed('CHINA')), lineitemTo.supplier, (l, { s_name }) => ({ ...l, s_name }))
-  .join(finishedOrders, lineitemTo.orders, (l) => l)
+  .whereExists(finishedOrders, lineitemTo.orders)
   .groupBy(({ s_name }) => ({ s_name }))
   .aggregate({ numwait: count() })
   .aggregate({ top: top(100, [(row) => row.numwait, asc((row) => row.s_name)]) })
