@@ -10,6 +10,7 @@ import {
 } from '#views';
 import { feedServiceV1, type DrainRequest } from '#wire';
 import type { ReadRequest } from '../partition/served-view.js';
+import { ReadPriority } from './read-priority.js';
 import { HERE, type SourceHosts } from './source-hosts.js';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 
@@ -36,13 +37,16 @@ interface Run {
  * its barriers, which include what those have appended. The reads of one turn of the event loop share a drain.
  */
 export class Upstream {
+  readonly priority: ReadPriority;
   private next: { readonly run: Run; readonly begun: Promise<void> } | null = null;
 
   constructor(
     private readonly parts: Pick<PartitionHost, 'log' | 'clock' | 'scheduler'>,
     private readonly hosts: SourceHosts,
     private readonly local: LocalWriters,
-  ) {}
+  ) {
+    this.priority = new ReadPriority(parts.scheduler);
+  }
 
   /** Calls `read` with the time that is left. Reads that ask for no new barriers do not wait. */
   after<T>(
@@ -55,13 +59,14 @@ export class Upstream {
     topics.push(...this.local.writers.topicsOfStatesIn(name));
     if (topics.every((topic) => this.writersOf(topic).length === 0 && !this.isBound(topic))) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
-    return this.drain(topics, timeoutMs).then(
+    const answer = this.drain(topics, timeoutMs).then(
       () => read(this.leftMs({ deadlineMs })),
       (thrown: unknown) => {
         const { code, message, details } = toTidelineError(thrown);
         throw new TidelineError(code, `view ${name} cannot have all writes: ${message}`, { cause: thrown, details });
       },
     );
+    return this.priority.during(answer);
   }
 
   /** Resolves when these topics have the records that follow from every write which was acknowledged before the call. */

@@ -75,8 +75,8 @@ export class Join extends Operator {
   }
 
   override get bufferBytes(): number {
-    const parts = [this.lefts.prints, this.rights.prints, this.unjoined, this.index, this.load];
-    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
+    const prints = this.lefts.prints.bufferBytes + this.rights.prints.bufferBytes + this.unjoined.bufferBytes;
+    return prints + this.index.bufferBytes + this.load.bufferBytes;
   }
 
   override get isDirty(): boolean {

@@ -49,6 +49,18 @@ class IndexedSide extends JoinSide {
     this.load = new SortedLoad(this.index, merges);
   }
 
+  get rows(): number {
+    return Math.max(this.kept.size, this.changes.size);
+  }
+
+  get heapBytes(): number {
+    return this.index.heapBytes + this.keptBytes + this.parsedBytes;
+  }
+
+  get bufferBytes(): number {
+    return this.index.bufferBytes + this.load.bufferBytes + this.prints.bufferBytes;
+  }
+
   changeIndex(value: string | null, key: string, sign: 1 | -1): void {
     if (value !== null) this.load.change(sortedBytesOf(value) + TEXT_END, sortedBytesOf(key), sign);
   }
@@ -121,6 +133,7 @@ class IndexedSide extends JoinSide {
 export class ValueJoin extends Operator {
   private readonly lefts: IndexedSide;
   private readonly rights: IndexedSide;
+  private readonly sides: readonly IndexedSide[];
   private readonly hasPairs: boolean;
   /** The left rows that are lone rows: those that have a partner (true), those that have none (false), or none at all (null). */
   private readonly loneIfMatched: boolean | null;
@@ -140,6 +153,7 @@ export class ValueJoin extends Operator {
     this.loneIfMatched = step.kind === 'joinMany' ? null : step.kind === 'whereExists';
     this.lefts = new IndexedSide(lefts, failures.left, this.measureLeft, merges);
     this.rights = new IndexedSide(rights, failures.right, this.measureRight, merges);
+    this.sides = [this.lefts, this.rights];
     this.givesFormer = this.canGet = options.repeatsCalls;
   }
 
@@ -152,21 +166,16 @@ export class ValueJoin extends Operator {
     this.right.wantsFormer = !rights.keeps;
   }
 
-  private get sides(): IndexedSide[] {
-    return [this.lefts, this.rights];
-  }
-
   override get rows(): number {
-    return Math.max(...this.sides.flatMap(({ kept, changes }) => [kept.size, changes.size]));
+    return Math.max(this.lefts.rows, this.rights.rows);
   }
 
   override get heapBytes(): number {
-    return this.sides.reduce((sum, { index, keptBytes }) => sum + index.heapBytes + keptBytes, this.bytes);
+    return this.bytes + this.lefts.heapBytes + this.rights.heapBytes;
   }
 
   override get bufferBytes(): number {
-    const parts = this.sides.flatMap(({ index, load, prints }) => [index, load, prints]);
-    return parts.reduce((sum, { bufferBytes }) => sum + bufferBytes, 0);
+    return this.lefts.bufferBytes + this.rights.bufferBytes;
   }
 
   override get isDirty(): boolean {
