@@ -165,6 +165,11 @@ test.each([
   expect(looksSecret(column(text.split(' ')[0], text.split(' ')[1]))).toBe(false);
 });
 
+test("a column with a general name is judged by its table's name", () => {
+  const tables = ['api_keys', 'authtoken_token', 'settings'];
+  expect(tables.map((name) => looksSecret(column('key', 'text'), name))).toEqual([true, true, false]);
+});
+
 test('a secret is a comment, also where a foreign key repeats it, and a secret key makes its whole topic one', () => {
   const visits = table('visits', [column('id'), column('session', 'text', { repeats: ['token'] })]);
   const { source, notes } = fileOf(table('sessions', [column('token', 'text')]), visits);

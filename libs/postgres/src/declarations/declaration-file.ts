@@ -48,15 +48,15 @@ const OMISSIONS = {
 const HEAD = `// Printed by \`tideline declare\`. Edit it as you like: a node stores only the columns that have a field.
 // Dates and times are ISO texts. A bigint, or a numeric of more than 15 digits, is a text, since a number could change it.`;
 
-const omissionOf = (column: DescribedColumn): string | null =>
-  looksSecret(column) ? OMISSIONS.secret : column.obstacle && OMISSIONS[column.obstacle];
+const omissionOf = ({ origin }: DescribedTable, column: DescribedColumn): string | null =>
+  looksSecret(column, origin) ? OMISSIONS.secret : column.obstacle && OMISSIONS[column.obstacle];
 
 const columnOf = ({ columns }: DescribedTable, name: string): DescribedColumn =>
   columns.find((each) => each.name === name)!;
 
 /** A node stores the key of every row, so only leaving out the whole topic keeps a secret in the key from being copied. */
 const secretKeyOf = (table: DescribedTable): string | undefined =>
-  table.keys.find((key) => looksSecret(columnOf(table, key)));
+  table.keys.find((key) => looksSecret(columnOf(table, key), table.origin));
 
 /** A name without Latin letters becomes its hash, which unlike a number does not depend on the other tables. */
 const topicNameOf = (origin: string): string => {
@@ -129,7 +129,7 @@ class DeclarationWriter {
 
   /** Within a topic that is a comment as a whole, the key's columns need no second mark. */
   private omissionOf(table: NamedTable, column: DescribedColumn): string | null {
-    return table.keys.includes(column.name) ? null : omissionOf(column);
+    return table.keys.includes(column.name) ? null : omissionOf(table, column);
   }
 
   private topicOf(table: NamedTable): string[] {
@@ -169,7 +169,7 @@ class DeclarationWriter {
     const parent = this.tables.get(origin);
     if (parent === undefined || secretKeyOf(parent) !== undefined) return 'that table is not declared here';
     const owns = new Map(pairs.map(([own, other]) => [other, own]));
-    if (!parent.keys.every((key) => owns.has(key))) return 'it refers to other columns than the key';
+    if (!parent.keys.every((key) => owns.has(key))) return 'it refers to other columns than the key; use joinMany';
     const parts = parent.keys.map((key) => ({
       field: table.fields.get(owns.get(key)!)!,
       own: columnOf(table, owns.get(key)!),

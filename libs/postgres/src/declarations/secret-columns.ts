@@ -17,14 +17,17 @@ const SECRET_DIGITS =
 /** Such a column says something about a secret, and does not have it. */
 const ABOUT = /_(id|type|kind|name|count|status|at|algorithm|version|policy|symbol|address|endpoint)$/;
 
+/** Only the table's name says what such a column has, as in `api_keys.key`. */
+const GENERAL = /^(key|value|hash|digest)$/i;
+
 const NUMBER_TYPE = /^(int[248]|numeric)$/;
 const HARMLESS_TYPE = /^(bool|date|time(stamp)?(tz)?|interval|float[48]|money)$/;
 
 /** A column that refers to a secret has the same values, whatever its own name is. */
-export const looksSecret = ({ name, repeats, type, labels }: DescribedColumn): boolean =>
+export const looksSecret = ({ name, repeats, type, labels }: DescribedColumn, table = ''): boolean =>
   labels.length === 0 &&
   !HARMLESS_TYPE.test(type) &&
-  [name, ...repeats]
+  [GENERAL.test(name) ? `${table}_${name}` : name, ...repeats]
     .map((each) => snakeCaseOf(each).replace(/[^a-z\d]+/g, '_'))
     .some(
       (each) =>
