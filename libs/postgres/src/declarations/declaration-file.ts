@@ -10,7 +10,7 @@ import { UniqueNames, camelCaseOf, commentOf, literalOf, propertyOf } from './so
 export interface DeclarationFile {
   /** It has no line break at its end. */
   readonly source: string;
-  /** What the file lacks, for the person who has asked for it. Its comments say the same. */
+  /** Each note tells the user of a table, column or join that the file lacks. The file's comments say the same. */
   readonly notes: readonly string[];
 }
 

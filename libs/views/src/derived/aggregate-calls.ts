@@ -137,7 +137,7 @@ export const countDistinct = <Row, Context>(
   of: (row: Row, context: Context) => string | number | boolean | Absent,
 ): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
 
-/** What a field of an order may return. Texts sort as JavaScript's `<` does, and null comes last. */
+/** A function of an order returns one of these values. Texts sort as JavaScript's `<` does, and null comes last. */
 export type OrderValue = PlainText | number | boolean | Date | Absent;
 
 /** A field of an order with its direction, from `asc` or `desc`. */

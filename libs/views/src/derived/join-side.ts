@@ -7,7 +7,7 @@ import { MAP_ENTRY_BYTES, assertStorable, heapBytesOf, textBytes } from './rows.
 /** The heap of a row's wrapper and its entry in a map. */
 const KEPT_BYTES = 64 + MAP_ENTRY_BYTES;
 
-/** What a join learns of a row by calling the user's function on it. */
+/** A join gets these facts about a row by calling the user's function on it. */
 export interface Measured {
   /** The value by which the row finds its partners; null if it has none. */
   readonly foreignKey: string | null;
