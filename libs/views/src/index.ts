@@ -102,6 +102,7 @@ export {
   type OutputOf,
   type Schema,
 } from './topics/schema.js';
+export * from './topics/schema-fields.js';
 export { declaredFieldOf } from './topics/declared-field.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';

@@ -49,30 +49,6 @@ const jsonSchemaOf = (schema: Schema): object | null => {
   }
 };
 
-/** The part of a JSON Schema that tells which fields a value has. */
-export interface OutputSchema {
-  readonly type?: unknown;
-  readonly properties?: Readonly<Record<string, OutputSchema>>;
-  readonly additionalProperties?: unknown;
-  readonly items?: OutputSchema | OutputSchema[] | boolean;
-  readonly anyOf?: readonly OutputSchema[];
-  readonly oneOf?: readonly OutputSchema[];
-  readonly isDate?: true;
-}
-
-/** Describes what readers get of a schema, or returns null if its validator cannot. */
-export const outputSchemaOf = (schema: Schema): OutputSchema | null => {
-  const override = ({ zodSchema, jsonSchema }: ZodPart): void => {
-    if (zodSchema._zod.def.type === 'date') Object.assign(jsonSchema, { isDate: true });
-  };
-  try {
-    const libraryOptions = { unrepresentable: 'any', override };
-    return schema['~standard'].jsonSchema?.output?.({ target: 'draft-07', libraryOptions }) ?? null;
-  } catch {
-    return null;
-  }
-};
-
 /** Describes the schemas of a topic's values or events. `otherwise` describes one for which its validator gives no JSON Schema. */
 export const jsonSchemasOf = (
   declared: DeclaredTopic | undefined,

@@ -1,29 +1,18 @@
 import { TidelineError } from '#kernel';
-import { KEY_FIELD, type DeclaredTopic, type FieldValue, type Query } from '#views';
-import { outputSchemaOf, type OutputSchema } from '../json-schemas.js';
+import {
+  KEY_FIELD,
+  choicesAt,
+  choicesOf,
+  outputSchemaOf,
+  type DeclaredTopic,
+  type FieldValue,
+  type OutputSchema,
+  type Query,
+} from '#views';
 
 /* The compiler sees no query from REST or JavaScript, nor a field in a spread. Such a mistake would silently match nothing. */
 
 const described = new WeakMap<DeclaredTopic, OutputSchema | null>();
-const ANYTHING: OutputSchema = {};
-
-/** Returns the forms that a value may have, with the elements in place of a list. */
-const choicesOf = (schema: OutputSchema): OutputSchema[] => {
-  const choices = schema.anyOf ?? schema.oneOf;
-  if (choices !== undefined) return choices.flatMap(choicesOf);
-  if (schema.type !== 'array') return [schema];
-  return typeof schema.items !== 'object' || Array.isArray(schema.items) ? [ANYTHING] : choicesOf(schema.items);
-};
-
-/** Returns the forms of a field, as `fieldIn` finds it. There are none if no value has the field. */
-const choicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
-  choicesOf(schema).flatMap(({ type, properties = {}, additionalProperties, isDate }) => {
-    if (Object.hasOwn(properties, field)) return choicesOf(properties[field]);
-    const [name] = field.split('.', 1);
-    if (Object.hasOwn(properties, name)) return choicesAt(properties[name], field.slice(name.length + 1));
-    const isOpen = type === 'object' ? additionalProperties !== false : typeof type !== 'string' && !isDate;
-    return isOpen ? [ANYTHING] : [];
-  });
 
 const fits = ({ type, isDate }: OutputSchema, value: FieldValue): boolean => {
   if (isDate) return typeof value === 'string' && new Date(value).toJSON() === value;

@@ -1,0 +1,50 @@
+import type { Schema } from './schema.js';
+
+interface ZodPart {
+  readonly zodSchema: { readonly _zod: { readonly def: { readonly type: string } } };
+  readonly jsonSchema: object;
+}
+
+/** The part of a JSON Schema that tells which fields a value has. */
+export interface OutputSchema {
+  readonly type?: unknown;
+  readonly properties?: Readonly<Record<string, OutputSchema>>;
+  readonly additionalProperties?: unknown;
+  readonly items?: OutputSchema | OutputSchema[] | boolean;
+  readonly anyOf?: readonly OutputSchema[];
+  readonly oneOf?: readonly OutputSchema[];
+  readonly isDate?: true;
+}
+
+/** Describes what readers get of a schema, or returns null if its validator cannot. */
+export const outputSchemaOf = (schema: Schema): OutputSchema | null => {
+  const override = ({ zodSchema, jsonSchema }: ZodPart): void => {
+    if (zodSchema._zod.def.type === 'date') Object.assign(jsonSchema, { isDate: true });
+  };
+  try {
+    const libraryOptions = { unrepresentable: 'any', override };
+    return schema['~standard'].jsonSchema?.output?.({ target: 'draft-07', libraryOptions }) ?? null;
+  } catch {
+    return null;
+  }
+};
+
+const ANYTHING: OutputSchema = {};
+
+/** Returns the forms that a value may have, with the elements in place of a list. */
+export const choicesOf = (schema: OutputSchema): OutputSchema[] => {
+  const choices = schema.anyOf ?? schema.oneOf;
+  if (choices !== undefined) return choices.flatMap(choicesOf);
+  if (schema.type !== 'array') return [schema];
+  return typeof schema.items !== 'object' || Array.isArray(schema.items) ? [ANYTHING] : choicesOf(schema.items);
+};
+
+/** Returns the forms of a field, as `fieldIn` finds it. There are none if no value has the field. */
+export const choicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
+  choicesOf(schema).flatMap(({ type, properties = {}, additionalProperties, isDate }) => {
+    if (Object.hasOwn(properties, field)) return choicesOf(properties[field]);
+    const [name] = field.split('.', 1);
+    if (Object.hasOwn(properties, name)) return choicesAt(properties[name], field.slice(name.length + 1));
+    const isOpen = type === 'object' ? additionalProperties !== false : typeof type !== 'string' && !isDate;
+    return isOpen ? [ANYTHING] : [];
+  });
