@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { declarationsAmong, topicsOf } from '../declarations.js';
 import { table } from '../derived/sources.js';
-import { constraintsOf } from './constraints.js';
+import { constraintsOf, namesOfConstraints, referencesOf } from './constraints.js';
 import { indexesOfTopic, topic } from './topic.js';
 
 const user = z.object({
@@ -31,6 +31,36 @@ test("a node knows a parent through its child's declaration", () => {
   );
 });
 
+test('the long form of belongsTo states an action, and only an action other than delete changes the name of the constraint', () => {
+  const issues = topic('issues', {
+    value: z.object({
+      author: z.string(),
+      post: z.string(),
+      up: z.string(),
+      by: z.object({ id: z.string().nullable() }),
+    }),
+    belongsTo: {
+      author: users,
+      post: { topic: posts, onDelete: 'delete' },
+      up: { topic: 'issues', onDelete: 'refuse' },
+      'by.id': { topic: users, onDelete: 'null' },
+    },
+  });
+  expect(issues.belongsTo).toEqual({ author: users, post: posts, up: 'issues', 'by.id': users });
+  expect(referencesOf(issues).map(({ onDelete, isShortForm }) => [onDelete, isShortForm])).toEqual([
+    ['delete', true],
+    ['delete', false],
+    ['refuse', false],
+    ['null', false],
+  ]);
+  expect(namesOfConstraints(constraintsOf(start(issues))).slice(0, 4)).toEqual([
+    'belongsTo { author: users } of topic issues',
+    'belongsTo { post: posts } of topic issues',
+    "belongsTo { up: { topic: issues, onDelete: 'refuse' } } of topic issues",
+    "belongsTo { by.id: { topic: users, onDelete: 'null' } } of topic issues",
+  ]);
+});
+
 test('a field that is misspelt, a list, or unable to hold a key does not compile', () => {
   // @ts-expect-error The field is misspelt.
   topic('t', { value: user, unique: ['mail'] });
@@ -52,6 +82,11 @@ test.each([
   [{ unique: ['email'], view: { kind: 'none' } }, 'with a view'],
   [{ belongsTo: { team: 'teams' } }, "or the topic's own name"],
   [{ belongsTo: { team: undefined } }, 'a declared topic of values for each field'],
+  [{ belongsTo: { team: { topic: users } } }, "onDelete of team is 'delete', 'null' or 'refuse'"],
+  [{ belongsTo: { team: { topic: users, onDelete: 'cascade' } } }, "onDelete of team is 'delete', 'null' or 'refuse'"],
+  [{ belongsTo: { team: { topic: users, ondelete: 'null' } } }, 'no option ondelete'],
+  [{ belongsTo: { team: { topic: 'teams', onDelete: 'null' } } }, "or the topic's own name"],
+  [{ belongsTo: { email: { topic: users, onDelete: 'null' } } }, 'the schema refuses null there'],
   [{ belongsTo: { team: 't' }, view: { maxEntries: 5 } }, 'its parent t has maxEntries'],
   [
     { belongsTo: { team: topic('teams', { value: user, view: { defaultTtlMs: 5 } }) } },

@@ -1,13 +1,16 @@
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
 import { fieldIn, formOf, type FieldLists, type FieldValue } from '../queries/fields.js';
 import { followsPostgres } from './followed-topics.js';
-import type { DeclaredTopic, ValueTopic } from './topic.js';
+import type { DeclaredTopic, OnDelete, ValueTopic } from './topic.js';
 
 /** A field of a child topic that holds the key of an entry in a parent topic. */
 export interface Reference {
   readonly child: string;
   readonly field: string;
   readonly parent: string;
+  readonly onDelete: OnDelete;
+  /** The declaration names only the parent, as `{ author: users }`, and so deletes without saying so. */
+  readonly isShortForm: boolean;
 }
 
 /** The constraints that concern the writes of one topic. */
@@ -23,8 +26,13 @@ export interface Constraints {
 /** The topics that have constraints or are parents, by name. */
 export type ConstrainedTopics = ReadonlyMap<string, Constraints>;
 
-const referencesOf = ({ name: child, belongsTo = {} }: ValueTopic): Reference[] =>
-  Object.entries(belongsTo).map(([field, to]) => ({ child, field, parent: typeof to === 'string' ? to : to.name }));
+/** Returns a topic's own `belongsTo`. */
+export const referencesOf = ({ name: child, belongsTo = {}, onDelete = {} }: ValueTopic): Reference[] =>
+  Object.entries(belongsTo).map(([field, to]) => {
+    const isShortForm = !Object.hasOwn(onDelete, field);
+    const parent = typeof to === 'string' ? to : to.name;
+    return { child, field, parent, onDelete: isShortForm ? 'delete' : onDelete[field], isShortForm };
+  });
 
 /** Returns a topic with its parents, and theirs. A declaration can name only earlier ones, so there is no circle. */
 export const withParents = (declared: DeclaredTopic): DeclaredTopic[] => {
@@ -65,13 +73,18 @@ export const constraintsOf = (topics: ReadonlyMap<string, DeclaredTopic>): Const
   return new Map(concerned.map((each) => [each.declared.name, each]));
 };
 
-/** Returns the topics whose rows a deletion in this one may delete. */
-export const descendantsOf = (topics: ConstrainedTopics, name: string): Set<string> => {
-  const childrenOf = (parent: string): string[] => topics.get(parent)?.children.map(({ child }) => child) ?? [];
+/** Returns the references that a deletion in this topic follows: those to the topic, and those to each topic whose rows it may delete. */
+export const referencesBelow = (topics: ConstrainedTopics, name: string): Reference[] => {
+  const childrenOf = (parent: string): readonly Reference[] => topics.get(parent)?.children ?? [];
   const found = new Set(childrenOf(name));
-  for (const each of found) for (const child of childrenOf(each)) found.add(child);
-  return found;
+  for (const { child, onDelete } of found)
+    if (onDelete === 'delete') for (const reference of childrenOf(child)) found.add(reference);
+  return [...found];
 };
+
+/** Returns the topics in which a deletion in this one looks for rows, to delete them, to set their field to null or to be refused. */
+export const descendantsOf = (topics: ConstrainedTopics, name: string): Set<string> =>
+  new Set(referencesBelow(topics, name).map(({ child }) => child));
 
 /** Says why one write would need more partitions than a transaction has, or returns null. */
 export const widthProblem = (topics: ConstrainedTopics, partitionsOf: (topic: string) => number): string | null => {
@@ -129,5 +142,8 @@ export const incomparableIn = ({ unique = [], belongsTo = {} }: ValueTopic, row:
 export const namesOfConstraints = (topics: ConstrainedTopics): string[] =>
   [...topics].flatMap(([name, { unique, parents }]) => [
     ...unique.map((fields) => `unique ${fields.toSorted().join(', ')} of topic ${name}`),
-    ...parents.map(({ field, parent }) => `belongsTo { ${field}: ${parent} } of topic ${name}`),
+    ...parents.map(({ field, parent, onDelete }) => {
+      const to = onDelete === 'delete' ? parent : `{ topic: ${parent}, onDelete: '${onDelete}' }`;
+      return `belongsTo { ${field}: ${to} } of topic ${name}`;
+    }),
   ]);

@@ -10,7 +10,7 @@ import {
   type PostgresEvents,
   type PostgresRows,
 } from './postgres-binding.js';
-import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
+import { isSchema, misfitsOf, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
 export type EventSchemas = Readonly<Record<string, Schema>>;
@@ -27,6 +27,17 @@ interface Declared {
   readonly delayMs?: number;
 }
 
+const ON_DELETE = ['delete', 'null', 'refuse'] as const;
+
+/** What the deletion of a parent does to a row that names it: it deletes the row, sets the row's field to null, or is refused. */
+export type OnDelete = (typeof ON_DELETE)[number];
+
+/** The long form of a parent in `belongsTo`. A text is the topic's own name. */
+interface Relation {
+  readonly topic: ValueTopic | string;
+  readonly onDelete: OnDelete;
+}
+
 /** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
 export interface ValueTopic<Value extends Schema = Schema> extends Declared {
   readonly kind: 'values';
@@ -37,6 +48,8 @@ export interface ValueTopic<Value extends Schema = Schema> extends Declared {
   readonly unique?: FieldLists;
   /** The parent of each field that holds a key. A text is the topic's own name. It is absent if there is no parent. */
   readonly belongsTo?: Readonly<Record<string, ValueTopic | string>>;
+  /** The action of each field of `belongsTo` that states one. The other fields have `delete`. It is absent if no field states one. */
+  readonly onDelete?: Readonly<Record<string, OnDelete>>;
 }
 
 /** A topic of events, with a schema for each type. */
@@ -114,11 +127,33 @@ const uniqueProblem = (unique: unknown = []): string | null =>
     ? null
     : `unique has up to ${INDEXES_MAX} fields or lists of up to ${INDEX_FIELDS_MAX} fields, as ['email', ['team', 'name']]`;
 
-const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): string | null => {
-  const form = "belongsTo has a declared topic of values for each field, as { author: users }, or the topic's own name";
+const isRelation = (given: unknown): given is Relation =>
+  typeof given === 'object' && given !== null && !isDeclaredTopic(given) && 'topic' in given;
+
+/** Only a complaint about the field itself counts. Any other schema is asked again for each row, when a parent is deleted. */
+const refusesNull = (schema: Schema, field: string): boolean => {
+  const probe = field.split('.').reduceRight<unknown>((inner, name) => ({ [name]: inner }), null);
+  return misfitsOf(schema, probe, Infinity).some((misfit) => misfit.field === field);
+};
+
+const relationProblem = (field: string, relation: Relation, { value, upgrade }: GivenOptions): string | null => {
+  const unknown = Object.keys(relation).find((option) => option !== 'topic' && option !== 'onDelete');
+  if (unknown !== undefined) return `belongsTo of ${field} has topic and onDelete, and no option ${unknown}`;
+  if (!ON_DELETE.includes(relation.onDelete))
+    return `onDelete of ${field} is 'delete', 'null' or 'refuse', not ${shown(relation.onDelete)}`;
+  if (relation.onDelete === 'null' && upgrade === undefined && refusesNull(value as Schema, field))
+    return `onDelete of ${field} is 'null', but the schema refuses null there: make the field nullable, or choose 'delete' or 'refuse'`;
+  return null;
+};
+
+const parentsProblem = (name: string, options: GivenOptions): string | null => {
+  const { belongsTo = {}, view } = options;
+  const form =
+    "belongsTo has a declared topic of values for each field, as { author: users } or { author: { topic: users, onDelete: 'refuse' } }, or the topic's own name";
   if (typeof belongsTo !== 'object' || belongsTo === null || Array.isArray(belongsTo)) return form;
   if (Object.keys(belongsTo).length > INDEXES_MAX) return `belongsTo has at most ${INDEXES_MAX} fields`;
-  for (const [field, given] of Object.entries(belongsTo)) {
+  for (const [field, stated] of Object.entries(belongsTo)) {
+    const given: unknown = isRelation(stated) ? stated.topic : stated;
     const parent =
       given === name
         ? { name, settings: { view }, check: 'node' }
@@ -129,8 +164,21 @@ const parentsProblem = (name: string, { belongsTo = {}, view }: GivenOptions): s
       return `its parent ${parent.name} needs a view, and writes that the node checks`;
     if (limit)
       return `its parent ${parent.name} has ${limit}, and an entry that expires or is evicted would leave its rows behind`;
+    const problem = isRelation(stated) ? relationProblem(field, stated, options) : null;
+    if (problem !== null) return problem;
   }
   return null;
+};
+
+/** Parts the long forms of `belongsTo`, so that a declared topic has a plain parent for each field. */
+const parentsOf = (belongsTo: unknown): Pick<ValueTopic, 'belongsTo' | 'onDelete'> => {
+  if (!belongsTo) return {};
+  const fields = Object.entries(belongsTo as Record<string, ValueTopic | string | Relation>);
+  const actions = fields.flatMap(([field, given]) => (isRelation(given) ? [[field, given.onDelete] as const] : []));
+  return {
+    belongsTo: Object.fromEntries(fields.map(([field, given]) => [field, isRelation(given) ? given.topic : given])),
+    ...(actions.length > 0 && { onDelete: Object.fromEntries(actions) }),
+  };
 };
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
@@ -202,7 +250,9 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * - A write that they concern is a transaction of at most 4,096 writes in 64 partitions, and is judged by its end state. `unique` reads all
  *   partitions of its topic when a value changes. A deletion reads all partitions of the topics below it.
  * - Deleting or erasing a parent deletes its rows, and theirs, at the same moment. The right to write the parent is enough. Above the limit,
- *   nothing is deleted, and `details.topic` of `request-too-large` names the topic whose rows to delete first.
+ *   nothing is deleted, and `details.topic` of `request-too-large` names the topic that has too many rows. `deleteMany` has no such limit.
+ * - With `belongsTo: { assignee: { topic: users, onDelete: 'null' } }` the rows stay, and the deletion sets their field to null. With
+ *   `onDelete: 'refuse'` the deletion fails with `missing-parent` if such a row would remain. The short form means `onDelete: 'delete'`.
  * - Kafka and Redis can only put to a topic that is a mere parent, and delete in one that is none. Commands can only delete or set an expiry.
  * - A parent takes no TTL, eviction or clear, and cannot be deleted before its children's topics. Neither it nor a topic with constraints
  *   is the target of a stream, `publishTo` or `expiredTo`.
@@ -232,8 +282,13 @@ export function topic<Value extends Schema>(
       | UniqueField<OutputOf<NoInfer<Value>>>
       | readonly UniqueField<OutputOf<NoInfer<Value>>>[]
     )[];
-    /** The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it. */
-    readonly belongsTo?: { readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string };
+    /**
+     * The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it.
+     * `{ topic: users, onDelete: 'null' }` keeps the entry and sets its field to null, and `onDelete: 'refuse'` keeps the parent.
+     */
+    readonly belongsTo?: {
+      readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string | Relation;
+    };
     /** The table that the topic follows, or fills, on a node with `--postgres`. */
     readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string, OutputOf<NoInfer<Value>>>;
   },
@@ -255,9 +310,11 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
   const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, ...stated } = options;
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
-  const ofFields = Object.entries({ by, unique: unique && listsOf(unique as unknown[]), belongsTo }).filter(
-    ([, given]) => given,
-  );
+  const ofFields = Object.entries({
+    by,
+    unique: unique && listsOf(unique as unknown[]),
+    ...parentsOf(belongsTo),
+  }).filter(([, given]) => given);
   const schemas =
     events === undefined ? { kind: 'values', value, ...Object.fromEntries(ofFields) } : { kind: 'events', events };
   const declared = {
