@@ -55,9 +55,31 @@ export interface TextHint {
   readonly 'x-text'?: 'preprocessed' | 'true' | 'date';
 }
 
+/** What the deletion of a parent does to a row that names it: it deletes the row, sets the row's field to null, or is refused. */
+export type OnDelete = 'delete' | 'null' | 'refuse';
+
+/** A field of `topic` that holds the key of an entry in another topic, which is its parent. */
+export interface ChildField {
+  readonly topic: string;
+  readonly field: string;
+  readonly onDelete: OnDelete;
+}
+
+/** The `unique` and `belongsTo` that concern a topic, as the answering node has them. */
+export interface TopicConstraints {
+  /** No two entries share the values of `fields`. With `where`, only the entries that match it count. */
+  readonly unique: readonly { readonly fields: readonly string[]; readonly where?: object }[];
+  /** The topic's own parents. `topic` is null if the user may not know the parent. */
+  readonly belongsTo: readonly { readonly field: string; readonly topic: string | null; readonly onDelete: OnDelete }[];
+  /** The fields that name this topic as their parent, without those of topics that the user may not know. */
+  readonly referencedBy: readonly ChildField[];
+}
+
 export interface TopicSchemas {
   /** The list is empty for a topic that is not declared. */
   readonly schemas: readonly TopicSchema[];
+  /** Absent if the node enforces no constraint that concerns the topic. Nodes before 0.6.0 never give it. */
+  readonly constraints?: TopicConstraints | undefined;
 }
 
 export interface RecordsCheck {

@@ -24,7 +24,7 @@ import {
 import { isReadCommand } from '#maps';
 import type { ItemStream } from '#net';
 import { isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
-import type { DeclaredTopic, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
+import type { DeclaredTopic, EventSchemas, EventTopic, Fold, OnDelete, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,
   decodeFrom,
@@ -252,11 +252,17 @@ export class TidelineClient {
   }
 
   /** Describes the schemas of a declared topic, or resolves with null. With constraints, `recordsMax` records fit in one `append`.
+   * Nodes from 0.6.0 on also describe the `constraints`. A parent that the user may not know is null, and such a child is left out.
    * Errors: `forbidden` · `unsupported-version` */
   async declaration(topic: string): Promise<{
     isChecked: boolean;
     schemas: { type: string | null; jsonSchema: object }[];
     recordsMax?: number;
+    constraints?: {
+      unique: { fields: string[]; where?: object }[];
+      belongsTo: { field: string; topic: string | null; onDelete: OnDelete }[];
+      referencedBy: { topic: string; field: string; onDelete: OnDelete }[];
+    };
   } | null> {
     return JSON.parse(await this.router.ask(gatewayServiceV1.declaration, { topic }, null)) as never;
   }

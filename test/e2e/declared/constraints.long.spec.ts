@@ -57,6 +57,18 @@ test('an append of as many records as the declaration names is taken, and takes 
   expect((await client.find('members', { prefix: 'bulk-', limit: 0 })).total).toBe(999);
 });
 
+test('the client and REST describe the constraints of a child and of its parent', async () => {
+  const constraints = {
+    unique: [{ fields: ['email'] }, { fields: ['team', 'name'] }],
+    belongsTo: [{ field: 'team', topic: 'teams', onDelete: 'delete' }],
+    referencedBy: [],
+  };
+  expect((await client.declaration('members'))!.constraints).toEqual(constraints);
+  expect(await (await fetch(`${node.url}/v1/topics/teams/schemas`)).json()).toMatchObject({
+    constraints: { unique: [], belongsTo: [], referencedBy: [{ topic: 'members', field: 'team', onDelete: 'delete' }] },
+  });
+});
+
 test("a consumer's transaction obeys constraints", async () => {
   await client.append(
     'signups',

@@ -24,6 +24,17 @@ export const ref = (name: string) => Type.Ref(`#/components/schemas/${name}`);
 export const pageOf = (content: TProperties) => object({ ...content, cursor: orNull(string) });
 
 const by = Type.Optional({ ...array(array(string)), description: 'The fields of each index that serves find' });
+const onDelete = Type.Enum(['delete', 'null', 'refuse']);
+export const constraints = Type.Optional({
+  ...object({
+    unique: array(object({ fields: array(string) }, { where: members })),
+    belongsTo: array(object({ field: string, topic: orNull(string), onDelete })),
+    referencedBy: array(object({ ...all(string, 'topic', 'field'), onDelete })),
+  }),
+  description:
+    'Present if the topic has `unique` or `belongsTo`, or is a parent. `referencedBy` has the fields that name it as their parent. ' +
+    'A topic that the user may not know is null in `belongsTo`, and is left out of `referencedBy`',
+});
 const indexesStart = Type.Optional({
   ...string,
   description: "Says that the indexes were resumed from a node's cache at its start, or why they were built",

@@ -2,8 +2,9 @@ import { Type } from 'typebox';
 import type { RecordsCheck, TopicSchemas } from '#api';
 import { isTidelineError } from '#kernel';
 import { checkWrite, misfitsOfValue, withinSchemas, type Misfit } from '#views';
-import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import { array, boolean, constraints, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
+import { describedConstraints } from '../service/described-constraints.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
 import { EXCEPTIONS } from '../service/writes/admission.js';
 import { operation } from './operation.js';
@@ -16,7 +17,7 @@ export const schemaOperations = ({ declared, topics, admission }: ProtocolServic
   operation({
     id: 'getTopicSchemas',
     route: 'GET /v1/topics/:topic/schemas',
-    summary: "Returns the schemas of a declared topic's values or events, as this node has them",
+    summary: "Returns the schemas of a declared topic's values or events, and its constraints, as this node has them",
     answers: {
       200: json(
         'The schemas; none for a topic that is not declared',
@@ -30,6 +31,7 @@ export const schemaOperations = ({ declared, topics, admission }: ProtocolServic
               },
             }),
           ),
+          constraints,
         }),
       ),
     },
@@ -37,7 +39,8 @@ export const schemaOperations = ({ declared, topics, admission }: ProtocolServic
       user.know(topic);
       await topics.topic(topic);
       const schemas = jsonSchemasOf(declared.byName.get(topic));
-      return { json: { schemas } satisfies TopicSchemas };
+      const described = describedConstraints(declared.constrained.get(topic), user);
+      return { json: { schemas, constraints: described } satisfies TopicSchemas };
     },
   }),
   operation({
