@@ -122,6 +122,7 @@ export { mayForget, remedyForForgetting, remedyForGoingBack } from './projection
 export { sourcesOf } from './hosts/view-sources.js';
 export { mergeStreamFigures } from './hosts/stream-figures.js';
 export { totalsOf } from './hosts/view-totals.js';
+export { concernedValuesOf, nameOfUnique, uniquesOf, type Unique } from './topics/unique.js';
 export { rowReaderOf } from './topics/topic-rows.js';
 export {
   fieldIn,

@@ -1,6 +1,17 @@
 import { KEY_BYTES_MAX, TidelineError, isHiddenKey, type ErrorCode } from '#kernel';
 import type { Entry } from '#maps';
-import { formOfValues, parentKeyIn, rowReaderOf, valuesIn, type FieldValue, type Query, type Reference } from '#views';
+import {
+  concernedValuesOf,
+  formOfValues,
+  heldFormIn,
+  parentKeyIn,
+  rowReaderOf,
+  valuesIn,
+  type FieldValue,
+  type Query,
+  type Reference,
+  type Unique,
+} from '#views';
 import type { Judged } from './cascade.js';
 import type { Change } from './end-state.js';
 import { isMissingTopic } from './guarded-reads.js';
@@ -62,30 +73,31 @@ const missingParent = async (judged: Judged, change: Change, { field, parent }: 
   return [violationOf('missing-parent', change, { field, problem })];
 };
 
-/** Returns conditions that select exactly these values. They are few, since the field with the most different values is a list. */
-const conditionsOf = (fields: readonly string[], claims: readonly Claim[]): Query['where'][] => {
+/** Returns conditions that select the holders of these values. They are few, since the field with the most different values is a list. */
+const conditionsOf = (unique: Unique, claims: readonly Claim[]): Query['where'][] => {
+  const { fields } = unique;
+  const concerned = Object.entries(concernedValuesOf(unique)).map(([field, value]) => [field, [value]]);
   const counts = fields.map((_, i) => new Set(claims.map(({ values }) => values[i])).size);
   const listed = counts.indexOf(Math.max(...counts));
   const groups = new Map<string, Record<string, FieldValue[]>>();
   for (const { values } of claims) {
     const group = formOfValues(values.toSpliced(listed, 1));
     if (groups.has(group)) groups.get(group)![fields[listed]].push(values[listed]);
-    else groups.set(group, Object.fromEntries(fields.map((field, i) => [field, [values[i]]])));
+    else groups.set(group, Object.fromEntries([...concerned, ...fields.map((field, i) => [field, [values[i]]])]));
   }
   return [...groups.values()];
 };
 
 /** Checks one `unique` for the rows that a request leaves in its topic. */
-const duplicates = async (judged: Judged, rows: readonly Change[], fields: readonly string[]): Promise<Violation[]> => {
+const duplicates = async (judged: Judged, rows: readonly Change[], unique: Unique): Promise<Violation[]> => {
+  const { fields } = unique;
   const { user, topics, reads, changes } = judged;
   const [{ topic }] = rows;
   const readRow = rowReaderOf(topics.get(topic)!.declared);
-  const formIn = (entry: Entry | null, key: Buffer): string | null => {
-    const values = entry && valuesIn(readRow(key, entry.value.toString()), fields);
-    return values && formOfValues(values);
-  };
+  const formIn = (entry: Entry | null, key: Buffer): string | null =>
+    entry && heldFormIn(readRow(key, entry.value.toString()), unique, key);
   const claimOf = async (change: Change): Promise<Claim[]> => {
-    const values = valuesIn(change.row, fields);
+    const values = valuesIn(change.row, unique, change.key);
     if (values === null) return [];
     const { entry } = await reads.get(topic, change.key);
     const form = formOfValues(values);
@@ -97,7 +109,7 @@ const duplicates = async (judged: Judged, rows: readonly Change[], fields: reado
   const claims = (await Promise.all(rows.map(claimOf))).flat();
   const fresh = claims.filter(({ isNew }) => isNew);
   const found = await Promise.all(
-    conditionsOf(fields, fresh).map((where) => reads.matches(topic, where, changes.size + HOLDERS_MAX)),
+    conditionsOf(unique, fresh).map((where) => reads.matches(topic, where, changes.size + HOLDERS_MAX)),
   );
   const others = found.flatMap(({ keys }) => keys).filter((key) => !changes.has(entryName(topic, key)));
   const holders = new Map<string | null, Buffer>(
@@ -134,7 +146,7 @@ export const violationsOf = async (judged: Judged): Promise<Violation[]> => {
     const { unique, parents } = judged.topics.get(name)!;
     const own = rows.filter(({ topic }) => topic === name);
     return [
-      ...unique.map((fields) => duplicates(judged, own, fields)),
+      ...unique.map((each) => duplicates(judged, own, each)),
       ...parents.flatMap((reference) => own.map((change) => missingParent(judged, change, reference))),
     ];
   });

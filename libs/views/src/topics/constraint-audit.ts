@@ -1,8 +1,9 @@
 import { KEY_BYTES_MAX, confidential } from '#kernel';
 import type { RowReader } from '../queries/fields.js';
-import { formOfValues, parentKeyIn, valuesIn, type Constraints, type Reference } from './constraints.js';
+import { heldFormIn, parentKeyIn, type Constraints, type Reference } from './constraints.js';
 import { HashSet, hashOf } from './hash-set.js';
 import { rowReaderOf } from './topic-rows.js';
+import { nameOfUnique, type Unique } from './unique.js';
 
 /** The most shared values whose entries are read again. */
 const SUSPECTS_MAX = 100;
@@ -34,11 +35,6 @@ type Example = Pick<Breach, 'example' | 'persists'>;
 const shown = (topics: readonly string[], key: Buffer | string): string =>
   confidential(topics, JSON.stringify(key.toString().slice(0, SHOWN_CHARS_MAX)));
 
-const formIn = (row: unknown, fields: readonly string[]): string | null => {
-  const values = valuesIn(row, fields);
-  return values && formOfValues(values);
-};
-
 /**
  * Checks the stored entries of one topic against its constraints. It needs no index, and keeps only a hash of each value and parent. Its
  * pages are no snapshot, so a breach counts only once an example has been read again.
@@ -59,8 +55,8 @@ export class ConstraintAudit {
   async breaches(): Promise<Breach[]> {
     const { topic, constraints } = this;
     if (constraints.unique.length + constraints.parents.length === 0) return [];
-    const uniques = constraints.unique.map((fields) => ({
-      fields,
+    const uniques = constraints.unique.map((rule) => ({
+      rule,
       seen: new HashSet(),
       suspects: new Set<number>(),
       count: 0,
@@ -72,7 +68,7 @@ export class ConstraintAudit {
     for await (const { key, row } of this.rows()) {
       of++;
       for (const unique of uniques) {
-        const form = formIn(row, unique.fields);
+        const form = heldFormIn(row, unique.rule, key);
         if (form === null) continue;
         const hash = hashOf(form);
         if (!unique.seen.has(hash)) unique.seen.add(hash);
@@ -86,9 +82,9 @@ export class ConstraintAudit {
       }
     }
     const breaches: Breach[] = [];
-    for (const { fields, suspects, count } of uniques) {
-      const found = suspects.size === 0 ? null : await this.firstPair(fields, suspects);
-      if (found !== null) breaches.push({ topic, constraint: `unique ${fields.join(', ')}`, count, of, ...found });
+    for (const { rule, suspects, count } of uniques) {
+      const found = suspects.size === 0 ? null : await this.firstPair(rule, suspects);
+      if (found !== null) breaches.push({ topic, constraint: nameOfUnique(rule), count, of, ...found });
     }
     for (const { reference, found, count } of parents)
       if (found !== null) breaches.push({ topic, constraint: `belongsTo ${reference.field}`, count, of, ...found });
@@ -125,15 +121,15 @@ export class ConstraintAudit {
   }
 
   /** Reads the topic again, since a hash does not tell the first entry that had it. */
-  private async firstPair(fields: readonly string[], suspects: ReadonlySet<number>): Promise<Example | null> {
+  private async firstPair(rule: Unique, suspects: ReadonlySet<number>): Promise<Example | null> {
     const holders = new Map<string, Buffer>();
     for await (const { key: found, row } of this.rows()) {
-      const form = formIn(row, fields);
+      const form = heldFormIn(row, rule, found);
       if (form === null || !suspects.has(hashOf(form))) continue;
       const [key, other] = [Buffer.from(found), holders.get(form)];
       holders.set(form, key);
       if (other === undefined) continue;
-      const hasIt = async (each: Buffer): Promise<boolean> => formIn(await this.rowOf(each), fields) === form;
+      const hasIt = async (each: Buffer): Promise<boolean> => heldFormIn(await this.rowOf(each), rule, each) === form;
       const pair = await confirmed({
         example: `keys ${shown([this.topic], other)} and ${shown([this.topic], key)} have the same value`,
         persists: async () => (await hasIt(other)) && (await hasIt(key)) && hasIt(other),

@@ -2,8 +2,10 @@ import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { declarationsAmong, topicsOf } from '../declarations.js';
 import { table } from '../derived/sources.js';
-import { constraintsOf, namesOfConstraints, referencesOf } from './constraints.js';
+import { constraintsOf, namesOfConstraints, referencesOf, valuesIn } from './constraints.js';
+import { rowReaderOf } from './topic-rows.js';
 import { indexesOfTopic, topic } from './topic.js';
+import { concernedValuesOf, uniquesOf } from './unique.js';
 
 const user = z.object({
   email: z.string(),
@@ -61,9 +63,41 @@ test('the long form of belongsTo states an action, and only an action other than
   ]);
 });
 
+test('a condition of unique exempts the rows that fail it, joins its index, and is part of its name in any order of its fields', () => {
+  const members = topic('members', {
+    value: user,
+    unique: [{ fields: ['team'] }, { fields: 'email', where: { team: null, isAdmin: true } }],
+  });
+  expect(indexesOfTopic(members)).toEqual([['team'], ['email', 'isAdmin', 'team']]);
+  expect(namesOfConstraints(constraintsOf(start(members)))).toEqual([
+    'unique team of topic members',
+    'unique email where {"isAdmin":true,"team":null} of topic members',
+  ]);
+  const held = (row: object): unknown => valuesIn(row, uniquesOf(members)[1], Buffer.from('k'));
+  expect(held({ email: 'a@x', isAdmin: true })).toEqual(['a@x']);
+  expect(held({ email: 'a@x', isAdmin: true, team: 'red' })).toBeNull();
+});
+
+test('the index of a condition with several values has a computed field, which no stored value can forge or get', () => {
+  const members = topic('members', {
+    value: z.looseObject({ email: z.string(), team: z.string() }).readonly(),
+    unique: [{ fields: 'email', where: { team: ['red', 'blue'] } }],
+  });
+  const [computed] = Object.keys(concernedValuesOf(uniquesOf(members)[0]));
+  expect(indexesOfTopic(members)).toEqual([['email', computed]]);
+  const read = (row: object) => rowReaderOf(members)(Buffer.from('k'), JSON.stringify(row)) as Record<string, unknown>;
+  expect(read({ email: 'a@x', team: 'red', [computed]: true })[computed]).toBeNull();
+  expect(read({ email: 'a@x', team: 'old' })[computed]).toBe(true);
+  expect(JSON.stringify(read({ email: 'a@x', team: 'old' }))).toBe('{"email":"a@x","team":"old"}');
+});
+
 test('a field that is misspelt, a list, or unable to hold a key does not compile', () => {
   // @ts-expect-error The field is misspelt.
   topic('t', { value: user, unique: ['mail'] });
+  // @ts-expect-error The field of the condition is misspelt.
+  expect(() => topic('t', { value: user, unique: [{ fields: 'email', where: { taem: undefined } }] })).toThrow('taem');
+  // @ts-expect-error The field has another type.
+  expect(() => topic('t', { value: user, unique: [{ fields: 'email', where: { isAdmin: NaN } }] })).toThrow('isAdmin');
   // @ts-expect-error The field is a list.
   topic('t', { value: user, unique: [['email', 'tags']] });
   // @ts-expect-error The field is misspelt.
@@ -78,6 +112,11 @@ test('a field that is misspelt, a list, or unable to hold a key does not compile
 test.each([
   [{ unique: 'email' }, 'unique has up to 16 fields'],
   [{ unique: [[]] }, 'unique has up to 16 fields'],
+  [{ unique: [{ where: { team: null } }] }, 'unique has up to 16 fields'],
+  [{ unique: [{ fields: 'email', were: { team: null } }] }, 'unique email has fields and where, and no option were'],
+  [{ unique: [{ fields: 'email', where: null }] }, 'unique email: where is an object'],
+  [{ unique: [{ fields: 'email', where: { team: undefined } }] }, 'unique email: where.team is undefined'],
+  [{ unique: [{ fields: 'email', where: { team: 'x'.repeat(1024) } }] }, 'at most 1024 characters'],
   [{ unique: ['email'], check: 'client' }, 'whose writes the node checks'],
   [{ unique: ['email'], view: { kind: 'none' } }, 'with a view'],
   [{ belongsTo: { team: 'teams' } }, "or the topic's own name"],

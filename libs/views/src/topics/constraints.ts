@@ -1,7 +1,8 @@
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
-import { fieldIn, formOf, type FieldLists, type FieldValue } from '../queries/fields.js';
+import { fieldIn, formOf, type FieldValue } from '../queries/fields.js';
 import { followsPostgres } from './followed-topics.js';
 import type { DeclaredTopic, OnDelete, ValueTopic } from './topic.js';
+import { concernsRow, nameOfUnique, uniquesOf, type Unique } from './unique.js';
 
 /** A field of a child topic that holds the key of an entry in a parent topic. */
 export interface Reference {
@@ -16,7 +17,7 @@ export interface Reference {
 /** The constraints that concern the writes of one topic. */
 export interface Constraints {
   readonly declared: ValueTopic;
-  readonly unique: FieldLists;
+  readonly unique: readonly Unique[];
   /** The topic's own `belongsTo`. */
   readonly parents: readonly Reference[];
   /** The `belongsTo` of any topics that name this one. */
@@ -65,7 +66,7 @@ export const constraintsOf = (topics: ReadonlyMap<string, DeclaredTopic>): Const
   const references = ofValues.flatMap(referencesOf);
   const all = ofValues.map((declared): Constraints => ({
     declared,
-    unique: declared.unique ?? [],
+    unique: uniquesOf(declared),
     parents: references.filter(({ child }) => child === declared.name),
     children: references.filter(({ parent }) => parent === declared.name),
   }));
@@ -114,14 +115,20 @@ const isComparable = (value: unknown): value is FieldValue =>
   typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
 const isKey = (value: unknown): value is string | number => typeof value === 'string' || Number.isFinite(value);
 
-/** Returns a row's values in the fields of one `unique`, or null if the row is exempt. */
-export const valuesIn = (row: unknown, fields: readonly string[]): FieldValue[] | null => {
-  const values = fields.map((field) => comparedIn(row, field));
-  return values.every(isComparable) ? values : null;
+/** Returns a row's values in the fields of one `unique`. Returns null if the row is exempt, because it lacks a value or fails the condition. */
+export const valuesIn = (row: unknown, unique: Unique, key: Buffer): FieldValue[] | null => {
+  const values = unique.fields.map((field) => comparedIn(row, field));
+  return values.every(isComparable) && concernsRow(unique, key, row) ? values : null;
 };
 
 /** Returns a text that is equal for equal values, as the indexes compare them. */
 export const formOfValues = (values: readonly FieldValue[]): string => values.map(formOf).join('');
+
+/** Returns a text that two rows share if they break this `unique` together, or null if the row is exempt. */
+export const heldFormIn = (row: unknown, unique: Unique, key: Buffer): string | null => {
+  const values = valuesIn(row, unique, key);
+  return values && formOfValues(values);
+};
 
 /** Returns the key that a field of `belongsTo` names, or null if the row is exempt. */
 export const parentKeyIn = (row: unknown, field: string): string | null => {
@@ -141,7 +148,7 @@ export const incomparableIn = ({ unique = [], belongsTo = {} }: ValueTopic, row:
 /** Names each constraint, so that nodes can compare their declarations. */
 export const namesOfConstraints = (topics: ConstrainedTopics): string[] =>
   [...topics].flatMap(([name, { unique, parents }]) => [
-    ...unique.map((fields) => `unique ${fields.toSorted().join(', ')} of topic ${name}`),
+    ...unique.map((each) => `${nameOfUnique({ ...each, fields: each.fields.toSorted() })} of topic ${name}`),
     ...parents.map(({ field, parent, onDelete }) => {
       const to = onDelete === 'delete' ? parent : `{ topic: ${parent}, onDelete: '${onDelete}' }`;
       return `belongsTo { ${field}: ${to} } of topic ${name}`;

@@ -6,6 +6,7 @@ import { followsPostgres } from './followed-topics.js';
 import { withinSchemas } from './schema-boundary.js';
 import { checkedValue, invalidValue, type RecordName } from './topic-values.js';
 import { indexesOfTopic, type DeclaredTopic } from './topic.js';
+import { withComputedFieldsOf } from './unique.js';
 
 /** After this many rows for which the schema had to be stopped, it is not called again. Each of them holds up the node. */
 const STOPPED_ROWS_MAX = 10;
@@ -19,7 +20,9 @@ export const rowReaderOf = (declared: DeclaredTopic | undefined): RowReader => {
   const known = readers.get(declared);
   if (known !== undefined) return known;
   const stopped = new Set<string>();
-  const read: RowReader = (key, text) => {
+  const withComputedFields = withComputedFieldsOf(declared);
+  const read: RowReader = (key, text) => withComputedFields(key, parse(key, text));
+  const parse = (key: Buffer, text: string): unknown => {
     const stored = readJsonRow(key, text);
     if (stored === undefined || read.failure !== undefined || (stopped.size > 0 && stopped.has(text))) return stored;
     try {

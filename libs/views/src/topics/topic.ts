@@ -1,8 +1,8 @@
 import { TidelineError, VIEW_LIMIT_NAMES, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { placeOfCaller, type Place } from '../boundary/places.js';
 import { shown } from '../boundary/shown-value.js';
-import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
-import type { By, KeyFieldOf, OrderFieldOf } from '../queries/query-types.js';
+import { INDEXES_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
+import type { By, KeyFieldOf, OrderFieldOf, Where } from '../queries/query-types.js';
 import {
   postgresProblem,
   withPostgresDefaults,
@@ -11,6 +11,7 @@ import {
   type PostgresRows,
 } from './postgres-binding.js';
 import { isSchema, misfitsOf, type InputOf, type OutputOf, type Schema } from './schema.js';
+import { declaredUniqueOf, indexOfUnique, uniqueProblem, uniquesOf, type DeclaredUnique } from './unique.js';
 import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
 export type EventSchemas = Readonly<Record<string, Schema>>;
@@ -39,13 +40,11 @@ interface Relation {
 }
 
 /** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
-export interface ValueTopic<Value extends Schema = Schema> extends Declared {
+export interface ValueTopic<Value extends Schema = Schema> extends Declared, DeclaredUnique {
   readonly kind: 'values';
   readonly value: Value;
   /** The fields of each index. It is absent if there is none. */
   readonly by?: FieldLists;
-  /** The lists of fields whose values no two entries share. It is absent if there is none. */
-  readonly unique?: FieldLists;
   /** The parent of each field that holds a key. A text is the topic's own name. It is absent if there is no parent. */
   readonly belongsTo?: Readonly<Record<string, ValueTopic | string>>;
   /** The action of each field of `belongsTo` that states one. The other fields have `delete`. It is absent if no field states one. */
@@ -95,6 +94,10 @@ type EventUpgrade<Events extends EventSchemas> =
   | { readonly [Type in keyof Events]?: (stored: Stored) => InputOf<Events[Type]> };
 
 type UniqueField<Row> = Exclude<OrderFieldOf<Row>, '$key'>;
+type UniqueFields<Row> = UniqueField<Row> | readonly UniqueField<Row>[];
+
+/** One constraint of the option `unique`. */
+type UniqueOption<Row> = UniqueFields<Row> | { readonly fields: UniqueFields<Row>; readonly where?: Where<Row> };
 
 export const DELAY_MS_MAX = 30 * 86_400_000;
 const DECLARED = Symbol.for('tideline.topic');
@@ -119,13 +122,6 @@ interface GivenOptions extends TopicOptions {
   readonly belongsTo?: unknown;
   readonly postgres?: unknown;
 }
-
-const listsOf = (unique: readonly unknown[]): unknown[][] => unique.map((fields) => [fields].flat());
-
-const uniqueProblem = (unique: unknown = []): string | null =>
-  Array.isArray(unique) && byProblem(listsOf(unique)) === null
-    ? null
-    : `unique has up to ${INDEXES_MAX} fields or lists of up to ${INDEX_FIELDS_MAX} fields, as ['email', ['team', 'name']]`;
 
 const isRelation = (given: unknown): given is Relation =>
   typeof given === 'object' && given !== null && !isDeclaredTopic(given) && 'topic' in given;
@@ -247,6 +243,8 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * exempt null and missing fields. Each has an index. A violation is `not-unique` or `missing-parent`, with `topic`, `key` and `field` in its
  * details, and `otherKey` if a stored entry that the writer may read has the value. A row may name any parent, whatever its writer's rights.
  *
+ * - With `unique: [{ fields: ['email'], where: { deletedAt: null } }]` only the entries that match `where` hold their values. A softly deleted
+ *   entry then frees its address, and the write that restores it is checked like a new entry. `where` has at most 1,024 characters as JSON.
  * - A write that they concern is a transaction of at most 4,096 writes in 64 partitions, and is judged by its end state. `unique` reads all
  *   partitions of its topic when a value changes. A deletion reads all partitions of the topics below it.
  * - Deleting or erasing a parent deletes its rows, and theirs, at the same moment. The right to write the parent is enough. Above the limit,
@@ -277,11 +275,11 @@ export function topic<Value extends Schema>(
     readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
     /** The indexes that serve `find`. They see each value as its readers get it. */
     readonly by?: By<OutputOf<NoInfer<Value>>>;
-    /** Fields whose value no two entries share. A list stands for its fields together. Null and a missing field are exempt. */
-    readonly unique?: readonly (
-      | UniqueField<OutputOf<NoInfer<Value>>>
-      | readonly UniqueField<OutputOf<NoInfer<Value>>>[]
-    )[];
+    /**
+     * Fields whose value no two entries share. A list stands for its fields together. Null and a missing field are exempt.
+     * With `{ fields: 'email', where: { deletedAt: null } }`, so is every entry that does not match `where`, which is that of `find`.
+     */
+    readonly unique?: readonly UniqueOption<OutputOf<NoInfer<Value>>>[];
     /**
      * The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it.
      * `{ topic: users, onDelete: 'null' }` keeps the entry and sets its field to null, and `onDelete: 'refuse'` keeps the parent.
@@ -312,7 +310,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({
     by,
-    unique: unique && listsOf(unique as unknown[]),
+    ...declaredUniqueOf(unique),
     ...parentsOf(belongsTo),
   }).filter(([, given]) => given);
   const schemas =
@@ -344,7 +342,10 @@ export const indexesOfTopic = (declared: DeclaredTopic | undefined): FieldLists 
   const { by = [], unique, belongsTo } = declared;
   if (unique === undefined && belongsTo === undefined) return by;
   const indexes = [...by];
-  for (const fields of [...(unique ?? []), ...Object.keys(belongsTo ?? {}).map((field) => [field])])
+  for (const fields of [
+    ...uniquesOf(declared).map(indexOfUnique),
+    ...Object.keys(belongsTo ?? {}).map((field) => [field]),
+  ])
     if (!indexes.some((index) => fields.every((field) => index.slice(0, fields.length).includes(field))))
       indexes.push(fields);
   return indexes;
