@@ -23,7 +23,7 @@ import {
 } from '#kernel';
 import { isReadCommand } from '#maps';
 import type { ItemStream } from '#net';
-import { isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
+import { RowDates, isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
 import type { DeclaredTopic, EventSchemas, EventTopic, Fold, OnDelete, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,
@@ -442,9 +442,9 @@ export class TidelineClient {
     if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);
     if (isView(view))
       return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new ComputedView(this, nameOfView(view));
-    return isDerivedView(view)
-      ? new ComputedView(this, (view as ViewOfRows<unknown>).name)
-      : new TypedView(this, view as string);
+    if (!isDerivedView(view)) return new TypedView(this, view as string);
+    const dates = new RowDates(view.step);
+    return new ComputedView(this, view.step.options.name, (entry) => dates.read(entry.keyText(), () => entry.json()));
   }
 
   /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */

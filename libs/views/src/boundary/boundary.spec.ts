@@ -333,9 +333,10 @@ describe.each(STORING)('what %s returns', (name) => {
     (value) => {
       const warned = warn();
       expect(returning(value).errors).toEqual([]);
-      expect(warned.mock.calls).toEqual([
-        [expect.stringMatching(/field inner.0.value of the \w+ is a \w+, which JSON/)],
-      ]);
+      // Readers get the dates of a table's schema back.
+      const isKept = name === "a table's schema" && value instanceof Date;
+      const mistake = [expect.stringMatching(/field inner.0.value of the \w+ is a \w+, which JSON/)];
+      expect(warned.mock.calls).toEqual(isKept ? [] : [mistake]);
     },
   );
 });

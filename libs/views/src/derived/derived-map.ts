@@ -5,7 +5,8 @@ import { IndexedTable, projectionMapOptions, type Write } from '../projection/in
 import { bytesOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
 import { Operator, type RowTime, type Sink, type Work } from './operator.js';
-import { encodeRow, hashOfEntry } from './rows.js';
+import type { RowDates } from './row-dates.js';
+import { hashOfEntry } from './rows.js';
 
 const HELD_BYTES = 400;
 const HELD_VALUE_BYTES = 48;
@@ -45,6 +46,7 @@ export class DerivedMap extends Operator implements Sink {
     private readonly definition: ProjectionDefinition,
     private readonly ownership: Ownership,
     private readonly failures: StepFailures,
+    private readonly dates: Pick<RowDates, 'encode'>,
   ) {
     super();
     const open = (): IndexedTable => new IndexedTable(new MapView(projectionMapOptions(definition)), definition);
@@ -85,7 +87,7 @@ export class DerivedMap extends Operator implements Sink {
 
   private putOf(key: Buffer, row: unknown, time: RowTime): RowWrite {
     const { definition } = this;
-    const value = encodeRow(row);
+    const value = this.dates.encode(row);
     if (definition.indexNames.length === 0)
       return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed: [] };
     const clock = new WatchedTime(time);

@@ -1,7 +1,7 @@
 import { isDate } from 'node:util/types';
 import { JSON_DEPTH_MAX } from '#kernel';
 import { Unstorable, depthOfText } from '#maps';
-import { checkStored } from '../boundary/json-changes.js';
+import { checkStored, type KeptTypes } from '../boundary/json-changes.js';
 import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
 
 /** The conversions between rows and their JSON texts, and estimates of the heap that rows take. */
@@ -65,7 +65,7 @@ const rejectNonFinite = (name: string, value: unknown): unknown => {
 };
 
 /** Returns the row's JSON text. @throws TypeError or RangeError for a row that cannot be stored */
-export const encodeRow = (row: unknown, limit?: JsonLimit, keepsTypes = false): Buffer => {
+export const encodeRow = (row: unknown, limit?: JsonLimit, keepsTypes: KeptTypes = false): Buffer => {
   const text = textOfState(row, limit);
   const value = bytesOfState(text, limit);
   // JSON.stringify writes NaN and the infinities as null. Every rule refuses them in a row.

@@ -155,6 +155,12 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
    * even one of windows, since a trimmed event's timestamp may lie in a window that is kept.
    */
   readonly from?: ViewStart;
+  /**
+   * The fields of the rows that hold a `Date`, such as `['due', 'comments.at']`. A row is stored as JSON, in which a date is a text. Typed
+   * clients, `testViews`, index functions and further views get a `Date` in these fields again. Dots lead into objects and lists. A view that
+   * only filters a declared topic needs the option only if it has `indexes` or `sorted`, or feeds another view.
+   */
+  readonly dates?: readonly string[];
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<Lookups, IndexFunction<Row>>>;
   readonly sorted?: Readonly<Record<Sorted, SortFunction<Row>>>;

@@ -24,6 +24,7 @@ import { StreamDefinition } from '../streams/stream-definition.js';
 import { TestStream, type SentRecord, type TestDeadLetter, type TestLateEvent } from '../streams/test-stream.js';
 import { TestTime } from '../streams/test-time.js';
 import { chosenDeclarations } from './chosen-declarations.js';
+import { RowDates } from './row-dates.js';
 import { Dataflow } from './dataflow.js';
 import {
   PlannedViews,
@@ -72,7 +73,7 @@ const wrongArgument = (wanted: string, given: unknown): TidelineError =>
     `this call takes ${wanted}, not ${isDeclaredTopic(given) ? `topic ${given.name}` : shown(given)}`,
   );
 
-const jsonOf = <Row>(rows: IndexedTable): Record<string, Row> => {
+const jsonOf = <Row>(rows: IndexedTable, dates?: RowDates): Record<string, Row> => {
   const found: [string, Row][] = [];
   const all = { kind: 'scan', prefix: NO_BYTES } as const;
   rows.prepare(all, Infinity);
@@ -84,7 +85,10 @@ const jsonOf = <Row>(rows: IndexedTable): Record<string, Row> => {
       values: true,
       time: asLogTime(0),
     });
-    for (const { key, value } of page.entries) found.push([textOfKey(key), JSON.parse(value.toString()) as Row]);
+    for (const { key, value } of page.entries) {
+      const json = (): unknown => JSON.parse(value.toString());
+      found.push([textOfKey(key), (dates ? dates.read(textOfKey(key), json) : json()) as Row]);
+    }
     [after, more] = [page.entries.at(-1)?.key ?? null, page.more];
   }
   return Object.fromEntries(found);
@@ -328,7 +332,7 @@ export class TestViews {
     const reason = deadRows.haltReason ?? halted?.deadLetters[0].error;
     if (reason !== undefined)
       throw new TidelineError('view-halted', `view ${view.name} has halted: ${revealed(reason)}`);
-    return jsonOf(result.partitions.get(0)!);
+    return jsonOf(result.partitions.get(0)!, new RowDates(view.step));
   }
 
   /** Returns the events and then the rows that the view has left out. */
