@@ -1,3 +1,4 @@
+import { TidelineError, isTidelineError } from '#kernel';
 import type { ItemStream } from '#net';
 import type { IndexName, IndexNames, OrderFieldOf, Where } from '#views';
 import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
@@ -21,7 +22,23 @@ export type TypedWatchEvent<Value> =
   | { readonly type: 'delete' | 'expire'; readonly partition: number; readonly key: string; readonly offset: number }
   | Extract<ViewWatchEvent, { type: 'live' | 'restart' }>;
 
+/** An entry that `find` has left out of a page, because its value does not fit the schema or is no JSON. */
+export interface InvalidEntry {
+  readonly key: string;
+  readonly error: TidelineError;
+}
+
 const RANGE_PAGE_ENTRIES = 1000;
+
+const SKIP_ADVICE = '. To get the other entries of the page, give find the option skipInvalid: true';
+
+/** Takes out the option that only a typed `find` has. Anything that is no query is left for the client to refuse. */
+const withoutSkipInvalid = (options: object): { readonly skipInvalid?: boolean; readonly query: FindOptions } => {
+  if (!Object.hasOwn(options ?? {}, 'skipInvalid')) return { query: options };
+  const { skipInvalid = false, ...query } = options as { readonly skipInvalid?: unknown };
+  if (typeof skipInvalid === 'boolean') return { skipInvalid, query };
+  throw new TidelineError('bad-request', 'skipInvalid is true or false', { details: { parameter: 'skipInvalid' } });
+};
 
 /** The test doubles of released programs lack `scan` and `find`. */
 export type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'> &
@@ -67,14 +84,30 @@ export class TypedView<Value, Input = Value> {
    *
    * With an index of the fields of `where` and then `orderBy`, it costs one search for each listed value, whatever the number of matches.
    * Otherwise the node parses the rows that its best index leaves, up to about 10,000.
+   *
+   * An entry that does not fit its schema fails the call. With `skipInvalid: true`, the result has it in `invalid` instead of `entries`. It
+   * still counts towards `limit` and `total`, since the node compares such an entry as it is stored.
    * Errors: as `get` · `no-index`, which prints the `by` that would serve the query · `bad-request`
    */
   async find<const Order extends OrderFieldOf<Value> = '$key', Row extends Value = Value>(
     // `Row` is always `Value`. As a parameter, it lets a view pass for one of a wider value.
-    options: FindOptions<NoInfer<Row>, Order> = {},
-  ): Promise<Found<TypedEntry<Value>>> {
-    const found = await this.client.find!(this.name, options as FindOptions);
-    return { ...found, entries: found.entries.map((entry) => this.typed(entry)) };
+    options: FindOptions<NoInfer<Row>, Order> & { readonly skipInvalid?: boolean } = {},
+  ): Promise<Found<TypedEntry<Value>> & { readonly invalid?: InvalidEntry[] }> {
+    const { skipInvalid = false, query } = withoutSkipInvalid(options);
+    const found = await this.client.find!(this.name, query);
+    const entries: TypedEntry<Value>[] = [];
+    const invalid: InvalidEntry[] = [];
+    for (const entry of found.entries) {
+      try {
+        entries.push(this.typed(entry));
+      } catch (error) {
+        if (!isTidelineError(error)) throw error;
+        if (!skipInvalid && query.limit !== 1) error.message += SKIP_ADVICE;
+        if (!skipInvalid) throw error;
+        invalid.push({ key: entry.keyText(), error });
+      }
+    }
+    return { ...found, entries, ...(skipInvalid && { invalid }) };
   }
 
   /** Resolves with the first entry that `find` would give, or null. */

@@ -18,6 +18,13 @@ const articles = topic('articles', { value: article, partitions: 3, by: [['tags'
 const cards = table(articles)
   .map(({ author, tags }) => ({ name: author.name, tagCount: tags.length }))
   .view({ name: 'cards', version: 1, by: [['name', 'tagCount']] });
+const tagged = table(articles)
+  .filter(({ tags }) => tags.includes('a'))
+  .view({ name: 'tagged', version: 1, by: [['at']] });
+const sized = table(articles)
+  .map(({ at, tags }) => ({ at, size: tags.length }))
+  .view({ name: 'sized', version: 1, dates: ['at'], by: [['at']] });
+const notes = topic('notes', { value: z.object({ n: z.int() }) });
 const holds = topic('holds', { value: z.object({ seat: z.int() }), compact: true, by: [['seat']] });
 const votes = topic('votes', { events: { cast: z.object({}) } });
 const scores = fold(votes, {
@@ -34,7 +41,10 @@ let client: TidelineClient;
 const keysOf = ({ entries }: { entries: readonly { key: string }[] }) => entries.map(({ key }) => key);
 
 beforeAll(async () => {
-  node = await startTestNode({ views: [articles, cards, holds, votes, scores], topics: ['plain:2'] });
+  node = await startTestNode({
+    views: [articles, cards, tagged, sized, holds, votes, scores],
+    topics: ['plain:2', 'notes'],
+  });
   ({ client } = node);
   rest = { httpAddress: new URL(node.url).host };
   for (let n = 0; n < 6; n++) {
@@ -72,6 +82,29 @@ test('topics, projections and derived views have the last write, and describe th
     ['articles', 'cards', 'scores'].map((view) => call<{ by: unknown }>(rest, `/v1/views/${view}`)),
   );
   expect(described.map(({ by }) => by)).toEqual([articles.by, [['name', 'tagCount']], [['n']]]);
+});
+
+test('derived views are queried by dates and give dates', async () => {
+  const at = new Date(8000);
+  expect((await client.view(tagged).first({ at }))!.value.at).toEqual(at);
+  expect((await client.view(sized).first({ at }))!.value).toEqual({ at, size: 2 });
+  expect((await client.view<{ at: string }>('sized').get('acme-2'))!.at).toBe(at.toJSON());
+});
+
+test('an entry that does not fit fails a page with its key, unless skipInvalid sets it apart', async () => {
+  await client.append(
+    'notes',
+    ['{"n":1}', '{"n":"two"}', 'no JSON', '{"n":4}', '{"n":5}'].map((value, i) => ({ key: `n${i}`, value })),
+  );
+  const handle = client.topic(notes);
+  await expect(handle.find()).rejects.toThrow(/key "n1", field n: .* skipInvalid: true/);
+  const page = await handle.find({ skipInvalid: true, limit: 4 });
+  expect([keysOf(page), page.total]).toEqual([['n0', 'n3'], 5]);
+  expect(page.invalid).toMatchObject(['n1', 'n2'].map((key) => ({ key, error: { code: 'invalid-value' } })));
+  const next = () => handle.find({ skipInvalid: true, cursor: page.cursor });
+  expect(await firstValueFrom(client.live(next))).toMatchObject({ entries: [{ key: 'n4' }], invalid: [] });
+  expect((await client.view('notes').find({ skipInvalid: true })).invalid).toMatchObject([{ key: 'n2' }]);
+  await expect(handle.find({ skipInvalid: 'no' as never })).rejects.toThrow('skipInvalid is true or false');
 });
 
 test('an index of a compacted topic has no rejected write and no expired entry', async () => {
