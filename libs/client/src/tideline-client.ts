@@ -87,7 +87,7 @@ import {
 import { RecordTail, tailBatches, type TailBatches, type TailOptions, type TailRecord } from './record-tail.js';
 import { FoldedStates } from './rounds/decide.js';
 import { KeyRounds } from './rounds/key-rounds.js';
-import { sendSpan } from './tracing.js';
+import { inFindSpan, sendSpan } from './tracing.js';
 import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
 import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
@@ -391,7 +391,7 @@ export class TidelineClient {
 
   /** Runs a query like `TypedView.find`, without types. */
   find(view: string, options: FindOptions = {}): Promise<Found<ViewEntry>> {
-    return this.reads.find(view, options).catch(atCaller);
+    return inFindSpan(view, () => this.reads.find(view, options)).catch(atCaller);
   }
 
   /**

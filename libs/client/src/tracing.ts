@@ -1,12 +1,12 @@
 import { createRequire } from 'node:module';
 import type * as OpenTelemetry from '@opentelemetry/api';
-import { VERSION, isTidelineError } from '#kernel';
+import { ERROR_CODES, VERSION, isTidelineError, type TidelineError } from '#kernel';
 import type { RecordHeader } from '#wire';
 import { OwnError } from './caller-errors.js';
 import type { TailRecord } from './record-tail.js';
 import { TRACE_PARENT, TRACE_STATE } from './trace-headers.js';
 
-/** Spans by OpenTelemetry's conventions for messaging. Keys and values may be personal data, so no attribute has them. */
+/** Spans by OpenTelemetry's conventions for messaging and for databases. Keys and values may be personal data, so no span has them. */
 
 type Api = typeof OpenTelemetry;
 
@@ -39,6 +39,13 @@ const attributesOf = (operation: 'send' | 'process', topic: string | null): Open
   ...(topic !== null && { 'messaging.destination.name': topic }),
 });
 
+/** An error's own message may quote keys and values. So a span gets the meaning of its code, and the topic or view that it concerns. */
+const messageOf = ({ code, details }: TidelineError): string => {
+  const summary = Object.hasOwn(ERROR_CODES, code) ? ERROR_CODES[code].summary : code;
+  const kind = ['topic', 'view'].find((name) => typeof details[name] === 'string');
+  return kind === undefined ? summary : `${kind} ${details[kind] as string}: ${summary}`;
+};
+
 const end = ({ SpanStatusCode }: Api, span: OpenTelemetry.Span, failure: { readonly error: unknown } | null): void => {
   if (failure !== null) {
     const error = failure.error instanceof OwnError ? failure.error.thrown : failure.error;
@@ -46,7 +53,7 @@ const end = ({ SpanStatusCode }: Api, span: OpenTelemetry.Span, failure: { reado
       'error.type',
       isTidelineError(error) ? error.code : error instanceof Error ? error.name : '_OTHER',
     );
-    span.setStatus({ code: SpanStatusCode.ERROR });
+    span.setStatus({ code: SpanStatusCode.ERROR, ...(isTidelineError(error) && { message: messageOf(error) }) });
   }
   span.end();
 };
@@ -92,6 +99,50 @@ export const sendSpan = (topic: string | null, records = 1): SendSpan | null => 
     ],
     end: (error) => end(otel, span, error === null ? null : { error }),
     until: (write) => endWith(otel, span, write),
+  };
+};
+
+/** Runs a query in a span under the caller's active one. The span has no conditions, since even a field's name may be a user's data. */
+export const inFindSpan = <Page extends { readonly entries: readonly unknown[] }>(
+  view: string,
+  find: () => Promise<Page>,
+): Promise<Page> => {
+  const otel = api();
+  if (otel === null) return find();
+  const span = otel.trace.getTracer('tideline', VERSION).startSpan(nameOf('find', view), {
+    kind: otel.SpanKind.CLIENT,
+    attributes: { 'db.system.name': 'tideline', 'db.operation.name': 'find', 'db.collection.name': view },
+  });
+  const counted = async (): Promise<Page> => {
+    const page = await find();
+    span.setAttribute('db.response.returned_rows', page.entries.length);
+    return page;
+  };
+  return endWith(otel, span, counted());
+};
+
+/** The span of one run of a live query. */
+export interface RunSpan {
+  /** Calls the query's function, so that its spans come under this one. */
+  within<Result>(call: () => Result): Result;
+  /** `isDropped` says that the run's outcome does not count, and the function runs again. */
+  end(isDropped: boolean, failure: { readonly error: unknown } | null): void;
+}
+
+/**
+ * Begins the span of a run, in the subscriber's context. Returns null if the application does not trace. A subscription may last for days,
+ * so only the runs up to its first result are in the subscriber's trace. Each later one begins a trace that links to it.
+ */
+export const runSpan = (isFirst: boolean): RunSpan | null => {
+  const otel = api();
+  if (otel === null) return null;
+  const { context, trace } = otel;
+  const subscriber = trace.getSpanContext(context.active());
+  const links = isFirst || subscriber === undefined ? [] : [{ context: subscriber }];
+  const span = trace.getTracer('tideline', VERSION).startSpan('live', { root: !isFirst, links });
+  return {
+    within: (call) => context.with(trace.setSpan(context.active(), span), call),
+    end: (isDropped, failure) => end(otel, span.setAttribute('tideline.live.dropped', isDropped), failure),
   };
 };
 

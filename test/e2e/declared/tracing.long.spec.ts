@@ -173,6 +173,45 @@ test("each attempt has a span with its error, and a dead letter stays in the rec
 
   const refused = await request(() => client.set(name, 'k', '', { ifPresent: true }).catch(() => undefined));
   expect(spansOf(refused)[0].attributes['error.type']).toBe('condition-failed');
+  expect(spansOf(refused)[0].status.message).toMatch(/^(\w+ failing: )?the condition of the write did not hold$/);
+});
+
+test('a query has a span without its conditions, also in a transaction and when it is refused', async () => {
+  const name = await newTopic('asked');
+  await client.set(name, 'secret', '{"mail":"secret"}');
+  const traceId = await request(async () => {
+    await client.view(name).find({ where: { $key: 'secret', mail: 'secret' } });
+    await client.transaction((tx) => tx.first(name, { $key: 'secret' }));
+    await client.find(name, { where: { secret: undefined as never } }).catch(() => undefined);
+  });
+  const spans = spansOf(traceId).filter(({ kind }) => kind === SpanKind.CLIENT);
+  const common = { 'db.system.name': 'tideline', 'db.operation.name': 'find', 'db.collection.name': name };
+  const found = ['find asked', { ...common, 'db.response.returned_rows': 1 }, undefined];
+  expect(spans.map((span) => [span.name, span.attributes, span.status.message])).toEqual([
+    found,
+    found,
+    ['find asked', { ...common, 'error.type': 'bad-request' }, 'the request is not well formed'],
+  ]);
+});
+
+test("a live query's first run is in its subscriber's trace, and a later one links to it", async () => {
+  const name = await newTopic('followed');
+  const traces: (string | undefined)[] = [];
+  const traceId = await request(async () => {
+    const totals = client.live(async () => {
+      traces.push(activeTrace());
+      if ((await client.find(name)).total > 0) throw new RangeError('secret');
+    });
+    const follow = async (): Promise<void> => {
+      for await (const _ of totals) await client.set(name, 'k', '1');
+    };
+    await expect(follow()).rejects.toThrow(RangeError);
+  });
+  const [[find, first], [, last]] = [spansOf(traceId), spansOf(traces.at(-1))];
+  expect([find.name, find.parentSpanContext?.spanId]).toEqual(['find followed', first.spanContext().spanId]);
+  expect([first.name, first.attributes]).toEqual(['live', { 'tideline.live.dropped': false }]);
+  expect([last.name, last.parentSpanContext, last.links[0].context.traceId]).toEqual(['live', undefined, traceId]);
+  expect([last.attributes['error.type'], last.status]).toEqual(['RangeError', { code: SpanStatusCode.ERROR }]);
 });
 
 test("a user's headers win, a trace's state and sampling pass, and an invalid header begins a new trace", async () => {

@@ -3,6 +3,7 @@ import { retryDelayMs, type Clock, type Rng, type Scheduler, type TidelineError 
 import type { ItemBatch } from '#net';
 import type { Subscriber } from 'rxjs';
 import { callerContext } from '../caller-context.js';
+import { runSpan } from '../tracing.js';
 import type { IntakeHold } from './intake-hold.js';
 import { LiveRun, type RunOwner } from './live-run.js';
 import type { LiveWarnings } from './live-warnings.js';
@@ -67,6 +68,7 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
   private lastRun: LiveRun | null = null;
   private nextRun: LiveRun | null = null;
   private shown: unknown = Symbol();
+  private hasResult = false;
   /** The moment of the last result, as a tick. No later result is of an earlier moment. */
   private moment = this.subscribedAt;
   /** The start of the first run that the subscriber's result may be behind; Infinity while that result is current. */
@@ -125,7 +127,8 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const isFetchedAhead = this.nextRun !== null;
     const run = (this.nextRun ??= new LiveRun(this));
     if (this.lastRun?.stage === 'followed') this.lastRun.stage = 'returned';
-    const [outcome] = await Promise.allSettled([run.call(this.read)]);
+    const span = runSpan(!this.hasResult);
+    const [outcome] = await Promise.allSettled([run.call(span === null ? this.read : () => span.within(this.read))]);
     const runMs = clock.monotonicMs() - beganMs;
     this.lastRun?.drop();
     [this.lastRun, this.nextRun] = [run, null];
@@ -133,6 +136,8 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const failure = run.passingFailure;
     const moment = failure === null && this.options.atOneMoment ? await run.moment(this.moment) : this.moment;
     this.endHolds();
+    const thrown = moment !== null && outcome.status === 'rejected' ? { error: outcome.reason as unknown } : null;
+    span?.end(failure !== null || moment === null, failure ?? thrown);
     if (this.subscriber.closed) return;
     if (failure !== null) {
       if (failure.error.code === 'view-halted') warnings.halted(failure.view, failure.error);
@@ -171,7 +176,7 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     if (run.unawaitedView !== null) warnings.unawaitedRead(run.unawaitedView);
     else if (run.taken.size === 0) warnings.noRead();
     if (isDeepStrictEqual(copy, this.shown)) return rest();
-    this.shown = copy;
+    [this.shown, this.hasResult] = [copy, true];
     this.subscriber.next({ parts: [[result]], release: rest });
   }
 

@@ -7,7 +7,7 @@ import { recordBytes } from '../producer/record-limits.js';
 import type { RecordWriter } from '../record-writer.js';
 import { LATEST, rejected, type RoundParts } from '../rounds/key-rounds.js';
 import { attemptMsFor, type GatewayRouter } from '../routing/gateway-router.js';
-import { sendSpan, type SendSpan } from '../tracing.js';
+import { inFindSpan, sendSpan, type SendSpan } from '../tracing.js';
 import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
 import type { ViewReader } from '../view-reader.js';
 import { KeyTurns, type Turn } from './key-turns.js';
@@ -201,7 +201,7 @@ export class Transactions {
     try {
       await this.parts.needLevel(LEVEL_OF.rangeConditions, 'queries in transactions');
       if (router.topicIfKnown(topic) === undefined) await this.lookUp(topic);
-      return await reader.findPart(topic, request, LATEST);
+      return await inFindSpan(topic, () => reader.findPart(topic, request, LATEST));
     } catch (thrown) {
       throw rejected(thrown);
     }
