@@ -42,7 +42,7 @@ export { bytesOfRecord, contentBytesOf } from './record-inputs.js';
 export * from './record-tail.js';
 export { refillingRecords, restoredRecord } from './restored-record.js';
 export * from './tideline-client.js';
-export type { By, FieldOf, QueryOptions, Where } from '#views';
+export type { By, FieldOf, Operators, QueryOptions, SortBy, Where } from '#views';
 export type { FindOptions, Found } from './finds.js';
 export type { LiveOptions } from './live/live-queries.js';
 export type { Page, PageOptions } from './pages.js';

@@ -45,13 +45,24 @@ export const listOperations = (services: ProtocolServices) => {
       query: parameters(consistencyParameters),
       body: parameters({
         where: anything(
-          'The values of fields, as {"author": "ann"}. A list stands for any of its values, a field that holds a list matches by any element, and `$key` selects by keys',
+          'The conditions on fields, as {"author": "ann", "priority": {"gt": 2}}. A list stands for any of its values, and a field that holds a list matches by any element. ' +
+            'The operators are equals, not, gt, gte, lt, lte, startsWith, contains and all, and "mode": "insensitive" ignores case. ' +
+            '`or` is a list of such objects, of which one must hold, and `$key` is the key',
         ),
         prefix: text('Only keys with this prefix'),
-        orderBy: text('The field by which the entries are ordered; by default their key'),
-        order: Type.Optional(Type.Enum(['asc', 'desc'], { description: 'The direction, asc by default' })),
-        from: anything('The least value of orderBy, inclusive: a number or a string'),
-        to: anything('The greatest value of orderBy, exclusive'),
+        orderBy: anything(
+          'The field by which the entries are ordered, or a list such as [["priority", "desc"], "due"]; by default their key',
+        ),
+        order: Type.Optional(
+          Type.Enum(['asc', 'desc'], { description: 'The direction of the fields that name none, asc by default' }),
+        ),
+        nulls: Type.Optional(
+          Type.Enum(['first', 'last'], {
+            description: 'Where null and missing fields go; by default below all values',
+          }),
+        ),
+        from: anything('The least value of the first field of orderBy, inclusive: a number or a string'),
+        to: anything('The greatest value of that field, exclusive'),
         limit: wholeNumberOr(100, 'Maximum number of entries', 0, Math.min(limits.scanEntriesMax, QUERY_LIMITS.limit)),
         offset: wholeNumberOr(0, 'Number of entries to skip', 0, QUERY_LIMITS.offset),
         cursor,
@@ -65,7 +76,9 @@ export const listOperations = (services: ProtocolServices) => {
       },
       run: async (asked, { user }) => {
         const { view, timeoutMs } = asked;
-        const request = findRequestOf(asked, ['view', ...Object.keys(consistencyParameters)]);
+        // Like each text parameter, the name of a field may come as a number.
+        const orderBy = typeof asked.orderBy === 'number' ? String(asked.orderBy) : asked.orderBy;
+        const request = findRequestOf({ ...asked, orderBy }, ['view', ...Object.keys(consistencyParameters)]);
         const scan = {
           ...request,
           selection: findSelectionOf(request),

@@ -3,7 +3,7 @@ import type { LogTopic } from '#command-log';
 import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
 import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf, repartitioned } from '#kernel';
 import { otherKeysOf } from '#maps';
-import { KEY_FIELD, type RangeCondition } from '#views';
+import { keysOfWhere, type RangeCondition } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
 import { placeOfLetters } from '../groups/group-offsets.js';
 import type { TopicCondition, TransactionRequest } from './transaction-request.js';
@@ -64,8 +64,8 @@ const partitionOfRecord = ({ key, op }: RecordInput, partitions: number, idempot
 
 /** A query may have matches in every partition, unless it names its keys. @throws TidelineError `request-too-large` */
 const partitionsOfRange = ({ query }: RangeCondition, { name, partitions }: LogTopic): number[] => {
-  const keys = query.where[KEY_FIELD] as readonly string[] | undefined;
-  if (keys !== undefined) return keys.map((key) => partitionOf(Buffer.from(key), partitions));
+  const keys = keysOfWhere(query.where);
+  if (keys !== null) return keys.map((key) => partitionOf(Buffer.from(key), partitions));
   const limit = TRANSACTION_PARTITIONS_MAX;
   if (partitions <= limit) return Array.from({ length: partitions }, (_, partition) => partition);
   const message = `a query reads all ${partitions} partitions of topic ${name}, and a transaction has at most ${limit}`;

@@ -19,7 +19,7 @@ const answerOf = (rows: ReadonlyMap<string, Row>, { query, after, offset, limit,
   const cursor = after?.toString('latin1');
   const rest = all.filter((place) => !cursor || (query.order === 'asc' ? place > cursor : place < cursor));
   const places = rest.slice(offset, offset + limit);
-  const keys = places.map((place) => matcher.keyOf(place));
+  const keys = places.map((place) => matcher.order.partsOf(place).key);
   const last = rest.length > offset + limit ? (places.at(-1) ?? null) : null;
   return { keys, last, rows: keys.map((key) => rows.get(key)), total: counts && all.length };
 };

@@ -1,4 +1,4 @@
-import { QueryMatcher, formsOf, type FindRequest } from '#views';
+import { KEY_FIELD, QueryMatcher, formsOf, type FindRequest } from '#views';
 import type { RowChange } from '#wire';
 
 /* Keys, prefixes and places have one character for each byte. */
@@ -30,9 +30,8 @@ export class FoundRange {
     this.matcher = new QueryMatcher(request.query);
   }
 
-  get fields(): string[] {
-    const { conditions, orderBy } = this.matcher;
-    return [...conditions.keys(), ...(orderBy === null ? [] : [orderBy])];
+  get fields(): readonly string[] {
+    return this.matcher.fields;
   }
 
   /** Notes the answer. Returns whether a change that came meanwhile concerns it. */
@@ -73,7 +72,7 @@ const formTerm = (field: string, form: string): string => `f${field.length} ${fi
  * The reads of one view, listed so that a change visits only those that it may concern:
  *
  *     k · key            reads of that key
- *     p · prefix         scans, and queries without `where`
+ *     p · prefix         scans, and queries that list no values
  *     f · field · form   queries that want this value, in the one of their fields that the fewest others are listed under
  */
 export class ReadIndex<Listed extends Read = Read> {
@@ -120,23 +119,30 @@ export class ReadIndex<Listed extends Read = Read> {
   }
 
   private termsOf(scope: Scope): string[] {
-    const {
-      keys,
-      prefix,
-      conditions,
-    }: Partial<Pick<QueryMatcher, 'prefix' | 'conditions'>> & {
-      readonly keys?: Iterable<string> | null;
-    } = scope instanceof FoundRange ? scope.matcher : scope;
-    if (keys) return Array.from(keys, (key) => `k${key}`);
-    const choices = Array.from(conditions ?? [], ([field, forms]) =>
-      Array.from(forms, (form) => formTerm(field, form)),
-    );
-    if (prefix !== '' || choices.length === 0) {
-      this.prefixLengths.add(prefix!.length);
-      choices.push([`p${prefix}`]);
-    }
+    if ('keys' in scope) return Array.from(scope.keys, (key) => `k${key}`);
+    if ('prefix' in scope) return [this.prefixTerm(scope.prefix)];
+    const { filter, prefix } = scope.matcher;
+    if (filter.keys !== null) return Array.from(filter.keys, (key) => `k${key}`);
     const crowdOf = (terms: string[]): number => Math.max(0, ...terms.map((term) => this.listed.get(term)?.size ?? 0));
-    const chosen = choices.reduce((best, terms) => (crowdOf(terms) < crowdOf(best) ? terms : best));
-    return conditions ? [...chosen, ANY_FORM] : chosen;
+    /** Returns terms of which each match of the filter has one; null if it lists no values. */
+    const termsOf = ({ tests, alternatives, keys }: typeof filter): string[] | null => {
+      if (keys !== null) return Array.from(keys, (key) => `k${key}`);
+      const choices = tests.flatMap(({ field, anyOf, allOf }) =>
+        field === KEY_FIELD || (anyOf === null && allOf.length === 0)
+          ? []
+          : [Array.from(anyOf ?? allOf.slice(0, 1), (form) => formTerm(field, form))],
+      );
+      const ofAlternatives = alternatives?.map(termsOf);
+      if (ofAlternatives?.every((terms) => terms !== null) === true) choices.push(ofAlternatives.flat());
+      return choices.length === 0 ? null : choices.reduce((a, b) => (crowdOf(b) < crowdOf(a) ? b : a));
+    };
+    const terms = termsOf(filter);
+    const isByPrefix = terms === null || (prefix !== '' && crowdOf([`p${prefix}`]) < crowdOf(terms));
+    return [...(isByPrefix ? [this.prefixTerm(prefix)] : terms), ANY_FORM];
+  }
+
+  private prefixTerm(prefix: string): string {
+    this.prefixLengths.add(prefix.length);
+    return `p${prefix}`;
   }
 }

@@ -23,8 +23,10 @@ export interface RowReader {
 }
 
 const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER] = '\x01\x02\x03\x04\x05\x06';
+export const NULL_FORM = NULL;
 const NUMBER_FORM_BYTES = 9;
 const NO_ELEMENTS = [OTHER];
+const ASCII = /^[^\x80-\xff]*$/;
 
 export const INDEXES_MAX = 16;
 export const INDEX_FIELDS_MAX = 8;
@@ -60,6 +62,25 @@ export const formOf = (given: unknown): string => {
 export const formsOf = (value: unknown): readonly string[] => {
   if (!Array.isArray(value)) return [formOf(value)];
   return value.length === 0 ? NO_ELEMENTS : [...new Set(value.map(formOf))];
+};
+
+/** Returns the form of a key, which has one character for each byte, as that of a text. */
+export const formOfKey = (key: string): string => `${TEXT}${key.replaceAll('\0', '\0\x01')}\0\0`;
+
+/** Returns the bytes of a text's form, or null for the form of another value. */
+export const textBytesOf = (form: string): string | null =>
+  form[0] === TEXT ? form.slice(1, -2).replaceAll('\0\x01', '\0') : null;
+
+/**
+ * Returns a form that is equal for texts that differ only in case. Lower case alone would not do: a Greek sigma has two lower forms, and
+ * "Straße" is "STRASSE" in capitals.
+ */
+export const foldedForm = (form: string): string => {
+  const bytes = textBytesOf(form);
+  if (bytes === null) return form;
+  return ASCII.test(bytes)
+    ? form.toUpperCase()
+    : formOf(Buffer.from(bytes, 'latin1').toString().toLowerCase().toUpperCase());
 };
 
 /** Returns where the form that begins at `start` ends. */

@@ -110,7 +110,7 @@ describe('random queries', () => {
     return typeof a === 'string' ? Buffer.compare(Buffer.from(a), Buffer.from(b as string)) : Number(a) - Number(b);
   };
   const expected = (rows: [string, Row][], { where = {}, prefix = '', orderBy, order, from, to }: QueryOptions) => {
-    const orderOf = ([key, row]: [string, Row]) => (orderBy === '$key' ? key : valueIn(row, orderBy!));
+    const orderOf = ([key, row]: [string, Row]) => (orderBy === '$key' ? key : valueIn(row, orderBy as string));
     const isIn = (value: unknown, bound: unknown, holds: (order: number) => boolean) =>
       bound === undefined || (typeof value === typeof bound && holds(compare(value, bound)));
     const keys = rows
@@ -392,7 +392,6 @@ describe('an index of a declared topic', () => {
 test.each<[unknown, string]>([
   [{ where: { author: undefined } }, 'where.author is undefined'],
   [{ where: { author: ['a', undefined] } }, 'where.author is undefined'],
-  [{ where: { at: { gt: 1 } } }, 'There are no operators'],
   [{ where: { at: new Date(NaN) } }, 'where.at is no date'],
   [{ orderBy: 'at', to: new Date(8.64e15) }, 'the years 0 to 9999'],
   [{ where: { $key: 1 } }, 'has only texts'],
@@ -400,7 +399,6 @@ test.each<[unknown, string]>([
   [{ where: [] }, 'where is an object'],
   [{ where: null }, 'where is an object'],
   [{ author: 'ann' }, 'author is no option of find'],
-  [{ orderBy: ['a'] }, 'the name of one field'],
   [{ order: 'DESC' }, 'asc or desc'],
   [{ from: '2026' }, 'from needs orderBy'],
   [{ orderBy: '$key', from: 1 }, 'which is a text'],

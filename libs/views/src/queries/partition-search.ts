@@ -8,29 +8,24 @@ import {
   type ScanPage,
   type SortedBytes,
 } from '#maps';
-import { formEndIn, textAbove, type RowReader } from './fields.js';
+import { textAbove, type FieldLists, type RowReader } from './fields.js';
 import { FirstPlaces } from './first-places.js';
+import { RANGES_MAX, indexPlansOf, keyPlanOf, rangeIn, sizeOf, within } from './index-plan.js';
+import type { ItemRange, QueryPlan } from './index-plan.js';
+import { ItemReader, OrderedWalk, walkRange } from './index-walk.js';
 import type { Indexes } from './indexes.js';
+import { IndexAdvice } from './missing-index.js';
 import { QueryMatcher } from './query-matcher.js';
-import {
-  ITEMS_PER_ROW,
-  SEARCH_LIMITS,
-  bestPlanOf,
-  cheapestOf,
-  isSure,
-  costOf,
-  indexPlanOf,
-  keyPlanOf,
-  noIndexFor,
-  rangeIn,
-} from './query-plan.js';
-import type { ItemRange, PlanNeeds, QueryPlan, SearchLimits } from './query-plan.js';
+import { ITEMS_PER_ROW, SEARCH_LIMITS, bestPlanOf, cheapestOf, costOf, isSure, unionPlanOf } from './query-plan.js';
+import type { PlanNeeds, SearchLimits, UnionPlan } from './query-plan.js';
 import type { FindSelection } from './selection.js';
 
 const ALWAYS = asLogTime(0);
 const NO_VALUE = Buffer.alloc(0);
 /** The most expired rows that are parsed to take them out of a count by ranks. */
 const EXPIRED_ROWS_MAX = 1000;
+/** From this share of its limits on, a search names a better index, even if one serves it in part. */
+const ADVISED_SHARE = 0.25;
 
 /** One partition of a view, as a search needs it. */
 export interface SearchedRows {
@@ -63,11 +58,13 @@ export class PartitionSearch {
   private readonly needs: PlanNeeds;
   private readonly descending: boolean;
   private readonly after: string | null;
-  /** Null if the query names its keys, or no plan is within the limits. */
+  /** At most one of these two is set. A query that lists its keys has a union without plans. Both are null if no plan is within the limits. */
   private readonly plan: QueryPlan | null = null;
+  private readonly union: Pick<UnionPlan, 'plans' | 'keys'> | null = null;
   private readonly ofIndexes: readonly QueryPlan[] = [];
   private readonly mayHaveExpired: boolean;
   private readonly left: { -readonly [Name in keyof SearchLimits]: number };
+  private isRefused = false;
 
   constructor(
     private readonly rows: SearchedRows,
@@ -76,21 +73,29 @@ export class PartitionSearch {
   ) {
     const { query, offset, counts, partitions } = selection;
     const matcher = (this.matcher = new QueryMatcher(query));
+    const { filter } = matcher;
     // One more place tells whether the page is the last.
     const wanted = bounds.limit === 0 ? 0 : offset + bounds.limit + 1;
-    this.needs = { wanted, counts, limits: limitsOf(partitions) };
-    this.left = { ...this.needs.limits, items: this.needs.limits.items + wanted };
+    const needs = (this.needs = { wanted, counts, limits: limitsOf(partitions) });
+    this.left = { ...needs.limits, items: needs.limits.items + wanted };
     this.descending = query.order === 'desc';
     this.after = bounds.after && latin1Of(bounds.after);
     this.mayHaveExpired = (rows.map.nextExpiry() ?? Infinity) <= bounds.time;
-    if (matcher.keys !== null) return;
-    const { fields, map } = rows;
+    if (filter.keys !== null) {
+      this.union = { plans: [], keys: filter.keys };
+      return;
+    }
+    const indexes = rows.fields?.isBuilt === true ? rows.fields.all : [];
+    this.ofIndexes = indexes.flatMap((index) => indexPlansOf(index, { matcher, filter, rangesMax: RANGES_MAX }));
+    const ofKeys = keyPlanOf(matcher, rows.map.entries);
+    const best = bestPlanOf([...this.ofIndexes, ofKeys], needs);
+    const sureCost = best !== null && isSure(best, needs) ? costOf(best, needs) : Infinity;
+    const union = unionPlanOf(matcher, indexes, needs);
+    if (union?.isSure === true && union.cost < sureCost) this.union = union;
     // The size of a range of keys is known only once the keys are in order.
-    const isNarrowed = matcher.prefix !== '' || (matcher.orderBy === null && (query.from ?? query.to) !== null);
-    this.ofIndexes = fields?.isBuilt === true ? fields.all.map((index) => indexPlanOf(index, matcher)) : [];
-    const ofKeys = keyPlanOf(matcher, map.entries);
-    const best = bestPlanOf([...this.ofIndexes, ofKeys], this.needs);
-    this.plan = isNarrowed && (best === null || !isSure(best, this.needs)) ? ofKeys : best;
+    else if (ofKeys.isNarrowed && sureCost === Infinity) this.plan = ofKeys;
+    else if (best === null) this.union = union;
+    else this.plan = best;
   }
 
   /** Whether `MapView.prepareScan` must return true before `page` is called. */
@@ -100,71 +105,112 @@ export class PartitionSearch {
 
   /** Whether the query has to wait for the indexes to be built. */
   get lacksIndexes(): boolean {
-    return this.plan === null && this.matcher.keys === null && this.rows.fields?.isBuilding === true;
+    return this.plan === null && this.union === null && this.rows.fields?.isBuilding === true;
   }
 
   /** The work that `page` has taken, in items of an index. Parsed rows are counted, and passed items are estimated. */
   get work(): number {
-    const { plan, needs, left } = this;
-    const items = plan === null ? this.matcher.keys!.size : plan.needsRows ? plan.ranges.length : costOf(plan, needs);
+    const { plan, union, needs, left } = this;
+    const items = (union?.plans ?? [plan!]).reduce(
+      (sum, each) => sum + (each.needsRows ? each.ranges.length : costOf(each, needs)),
+      union?.keys.size ?? 0,
+    );
     return Math.min(items, needs.limits.items) + (needs.limits.rows - left.rows) * ITEMS_PER_ROW;
+  }
+
+  /**
+   * The indexes to add for this query, and the share of the partition's limits that `page` has used, which is 1 if it has refused. Null if
+   * the indexes serve the query, or none could help.
+   */
+  get missingIndex(): { readonly by: FieldLists; readonly share: number } | null {
+    const { matcher, left, needs, rows } = this;
+    if (matcher.filter.keys !== null || rows.fields?.isBuilt === false) return null;
+    const used = (['rows', 'rowBytes', 'items'] as const).map((name) => 1 - left[name] / needs.limits[name]);
+    const share = this.isRefused ? 1 : Math.max(0, ...used);
+    const serves = ({ isNarrowed, needsRows }: QueryPlan): boolean => isNarrowed || !needsRows;
+    // Most queries end here, and are not planned a second time.
+    if (share < ADVISED_SHARE && (this.union?.plans.every(serves) === true || this.ofIndexes.some(serves))) return null;
+    const { isServed, by } = new IndexAdvice(matcher, rows.fields?.all ?? []);
+    return by.length === 0 || (isServed && share < ADVISED_SHARE) ? null : { by, share };
   }
 
   /** @throws TidelineError `no-index` · `view-halted` · `not-ready` while indexes are built, or very many expired rows wait for their removal */
   page(): ScanPage {
-    const { matcher, selection, needs } = this;
+    const { selection, needs } = this;
     const { failure } = this.rows.readRow;
     if (failure !== undefined)
       throw new TidelineError('view-halted', `${this.bounds.view} answers no query, since ${failure}`);
     const first = new FirstPlaces(needs.wanted, this.descending);
-    if (matcher.keys !== null) return this.pageOf(first, selection.offset, this.addRows(matcher.keys, first));
+    if (this.union !== null) return this.pageOf(first, selection.offset, this.addUnion(this.union, first));
     if (this.plan === null) throw this.refusal();
     const plan = this.plan.index === null ? this.planWithKeyOrder() : this.plan;
-    const items = plan.index?.items ?? this.rows.map.keyOrder;
-    const unlisted: string[] = [];
-    plan.index?.unlisted.walk('', (key) => !matcher.hasKey(key) || unlisted.push(key) <= needs.limits.rows);
+    const unlisted = this.unlistedOf(plan);
     const ranked = selection.counts && plan.isExact ? this.countByRanks(plan) : null;
     const walksAll = selection.counts && ranked === null;
     const total = this.addRows(unlisted, first) + (ranked ?? 0);
     if (walksAll || !plan.isOrdered) {
-      const walked = walksAll || needs.wanted > 0 ? this.walkAll(plan, items, first) : 0;
+      const walked = walksAll || needs.wanted > 0 ? this.walkAll(plan, first, plan.hasRepeats ? new Set() : null) : 0;
       return this.pageOf(first, selection.offset, walksAll ? total + walked : total);
     }
-    const ranges = plan.ranges.map((range) => this.afterCursor(plan, range));
+    const walk = this.orderedWalkOf(plan);
     const hasRanks =
-      ranges.length === 1 && plan.isExact && !plan.hasTail && unlisted.length === 0 && !this.mayHaveExpired;
+      plan.ranges.length === 1 && plan.isExact && walk.isStraight && unlisted.length === 0 && !this.mayHaveExpired;
     if (selection.offset === 0 || !hasRanks) {
-      for (const range of ranges) this.walkInOrder(plan, items, range, first);
+      this.walkInOrder(plan, walk, first);
       return this.pageOf(first, selection.offset, total);
     }
     const rest = new FirstPlaces(Math.max(0, needs.wanted - selection.offset), this.descending);
-    this.walkInOrder(plan, items, this.afterOffset(items, ranges[0]), rest);
+    const skipped = this.afterOffset(this.itemsOf(plan), walk.behindCursor(plan.ranges[0]));
+    this.walkInOrder({ ...plan, ranges: [skipped] }, walk, rest);
     return this.pageOf(rest, 0, total);
+  }
+
+  /** Offers the rows of all branches, and returns how many different ones match, if the query counts them. */
+  private addUnion({ plans, keys }: Pick<UnionPlan, 'plans' | 'keys'>, first: FirstPlaces): number {
+    const seen = new Set([...keys, ...plans.flatMap((plan) => this.unlistedOf(plan))]);
+    let matches = this.addRows(seen, first);
+    for (const plan of plans)
+      if (this.selection.counts || !plan.isOrdered) matches += this.walkAll(plan, first, seen);
+      else this.walkInOrder(plan, this.orderedWalkOf(plan), first);
+    return matches;
+  }
+
+  private itemsOf({ index }: QueryPlan): SortedBytes {
+    return index?.items ?? this.rows.map.keyOrder;
+  }
+
+  private orderedWalkOf(plan: QueryPlan): OrderedWalk {
+    return new OrderedWalk(this.itemsOf(plan), plan, this.matcher.order, this.after);
+  }
+
+  /** Returns the keys of the rows that are too large for the plan's index, up to one more than a search may read. */
+  private unlistedOf({ index }: QueryPlan): string[] {
+    const keys: string[] = [];
+    index?.unlisted.walk('', (key) => !this.matcher.hasKey(key) || keys.push(key) <= this.needs.limits.rows);
+    return keys;
   }
 
   /** The order of the keys tells the size of their range. If that is too large, an index may pass the other keys' items instead. */
   private planWithKeyOrder(): QueryPlan {
     const ofKeys = this.keyPlanIn(this.rows.map.keyOrder);
     if (isSure(ofKeys, this.needs)) return ofKeys;
-    const helpful = this.ofIndexes.filter(({ fixed, needsRows, isOrdered }) => fixed > 0 || isOrdered || !needsRows);
+    const helpful = this.ofIndexes.filter(
+      ({ isNarrowed, needsRows, isOrdered }) => isNarrowed || isOrdered || !needsRows,
+    );
     return helpful.length === 0 ? ofKeys : cheapestOf(helpful, this.needs);
   }
 
   private keyPlanIn(keys: SortedBytes): QueryPlan {
     const { matcher, rows } = this;
-    const { prefix, orderBy, low, high } = matcher;
-    const whole = rangeIn(keys, '', prefix, textAbove(prefix));
-    const bounded = orderBy === null ? within(whole, low, high ?? whole.high) : whole;
+    const { prefix, order, bounds } = matcher;
+    const whole = rangeIn(keys, '', { low: prefix, high: textAbove(prefix) });
+    const bounded = order.keys.length === 0 ? within(whole, bounds.low, bounds.high ?? whole.high) : whole;
     const { reservedPrefix: reserved } = rows;
     const hasReserved = reserved !== null && keys.count(reserved, textAbove(reserved)!) > 0;
     const ranges = hasReserved
       ? [within(bounded, '', reserved), within(bounded, textAbove(reserved)!, bounded.high)]
       : [bounded];
-    return keyPlanOf(
-      matcher,
-      ranges.reduce((sum, range) => sum + keys.count(range.low, range.high), 0),
-      ranges,
-    );
+    return keyPlanOf(matcher, sizeOf(keys, ranges), ranges);
   }
 
   /** Returns the number of live rows in the ranges of an exact plan, or null if too many have expired. */
@@ -191,14 +237,15 @@ export class PartitionSearch {
     return matches;
   }
 
-  /** Offers every row of the ranges, and returns how many of them match. */
-  private walkAll(plan: QueryPlan, items: SortedBytes, first: FirstPlaces): number {
+  /** Offers every row of the ranges that is not in `seen`, and returns how many of them match. */
+  private walkAll(plan: QueryPlan, first: FirstPlaces, seen: Set<string> | null): number {
     if (plan.size > this.left.items + (plan.hasOtherKeys ? this.left.otherItems : 0)) throw this.refusal();
-    const seen = plan.hasRepeats ? new Set<string>() : null;
+    const reader = new ItemReader(plan.index);
     let matches = 0;
     for (const range of plan.ranges)
-      this.walk(items, range, (item) => {
-        const place = this.placeOfItem(plan, range, item, seen);
+      walkRange(this.itemsOf(plan), range, this.descending, (item) => {
+        reader.read(item);
+        const place = this.placeOfItem(plan, reader, seen);
         if (place !== null) {
           matches++;
           this.offer(place, first);
@@ -208,23 +255,25 @@ export class PartitionSearch {
     return matches;
   }
 
-  /** Offers the rows of a range until they come too late for the page. */
-  private walkInOrder(plan: QueryPlan, items: SortedBytes, range: ItemRange, first: FirstPlaces): void {
-    let left = this.needs.wanted;
-    this.left.items += left;
-    this.walk(items, range, (item) => {
-      const rest = item.slice(range.prefix.length);
-      if (!first.admits(plan.hasTail ? this.firstOfTies(rest) : rest)) return false;
-      const place = this.placeOfItem(plan, range, item, null);
-      if (place === null) return true;
-      this.offer(place, first);
-      return plan.hasTail || --left > 0;
-    });
-  }
-
-  private walk(items: SortedBytes, { low, high }: ItemRange, visit: (item: string) => boolean): void {
-    if (this.descending) items.walkDown(high, (item) => item >= low && visit(item));
-    else items.walk(low, (item) => item < high && visit(item));
+  /** Offers the rows of each range until they come too late for the page. */
+  private walkInOrder(plan: QueryPlan, walk: OrderedWalk, first: FirstPlaces): void {
+    const { order } = this.matcher;
+    const reader = new ItemReader(plan.index);
+    for (const range of plan.ranges) {
+      let left = this.needs.wanted;
+      this.left.items += left;
+      walk.walk(range, (item) => {
+        reader.read(item);
+        const earliest = plan.hasTail
+          ? this.firstOfTies(order.headOf(reader.formOf, plan.sorted))
+          : order.placeOf(reader.formOf, reader.key);
+        if (!first.admits(earliest)) return false;
+        const place = this.placeOfItem(plan, reader, null);
+        if (place === null) return true;
+        this.offer(place, first);
+        return plan.hasTail || --left > 0;
+      });
+    }
   }
 
   private offer(place: string, first: FirstPlaces): void {
@@ -232,18 +281,9 @@ export class PartitionSearch {
     if (first.admits(place) && (after === null || first.isBefore(after, place))) first.add(place);
   }
 
-  /** Returns a text that comes before all places with this one's value of `orderBy`, in the query's order. */
-  private firstOfTies(place: string): string {
-    const form = place.slice(0, formEndIn(place, 0));
-    return this.descending ? (textAbove(form) ?? place) : form;
-  }
-
-  private afterCursor({ hasTail }: QueryPlan, range: ItemRange): ItemRange {
-    const { after, descending } = this;
-    if (after === null) return range;
-    // NUL makes the least text above the place.
-    const edge = range.prefix + (hasTail ? this.firstOfTies(after) : descending ? after : `${after}\0`);
-    return descending ? within(range, '', edge) : within(range, edge, range.high);
+  /** Returns a text that comes before all places with this beginning, in the query's order. */
+  private firstOfTies(head: string): string {
+    return this.descending ? textAbove(head)! : head;
   }
 
   private afterOffset(items: SortedBytes, range: ItemRange): ItemRange {
@@ -255,24 +295,17 @@ export class PartitionSearch {
   }
 
   /** Returns the place of an item's row, or null if that does not match, has expired or was seen already. */
-  private placeOfItem(plan: QueryPlan, range: ItemRange, item: string, seen: Set<string> | null): string | null {
-    const { conditions, orderBy } = this.matcher;
-    let [start, orderForm, isMatch] = [0, '', true];
-    for (const [i, field] of (plan.index?.fields ?? []).entries()) {
-      const end = formEndIn(item, start);
-      if (i >= plan.fixed && conditions.get(field)?.has(item.slice(start, end)) === false) isMatch = false;
-      if (field === orderBy) orderForm = item.slice(start, end);
-      start = end;
-    }
-    const key = item.slice(start);
-    const isOwn = key.startsWith(this.matcher.prefix);
+  private placeOfItem(plan: QueryPlan, item: ItemReader, seen: Set<string> | null): string | null {
+    const { matcher } = this;
+    const { key } = item;
+    const isOwn = key.startsWith(matcher.prefix);
     if (--this.left[isOwn ? 'items' : 'otherItems'] < 0) throw this.refusal();
-    if (!isOwn || !isMatch) return null;
+    if (!isOwn || plan.itemFilter?.holds(item) === false) return null;
     if (seen !== null && seen.size === seen.add(key).size) return null;
     if (plan.needsRows) return this.placeOfRow(key);
     if (this.mayHaveExpired && this.rows.map.read(Buffer.from(key, 'latin1'), this.bounds.time) === null) return null;
-    if (plan.isOrdered && !plan.hasTail) return item.slice(range.prefix.length);
-    return this.matcher.isInBounds(orderForm + key) ? orderForm + key : null;
+    const place = matcher.order.placeOf(item.formOf, key);
+    return matcher.isInBounds(place) ? place : null;
   }
 
   private placeOfRow(key: string): string | null {
@@ -281,8 +314,7 @@ export class PartitionSearch {
     const text = rows.textOf(bytes, this.bounds.time);
     if (text === null) return null;
     if (--left.rows < 0 || (left.rowBytes -= text.length) < 0) throw this.refusal();
-    const isParsed = matcher.conditions.size > 0 || matcher.orderBy !== null;
-    return matcher.placeOf(key, isParsed ? rows.readRow(bytes, text) : undefined);
+    return matcher.placeOf(key, matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined);
   }
 
   private pageOf(first: FirstPlaces, skipped: number, total: number): ScanPage {
@@ -290,7 +322,7 @@ export class PartitionSearch {
     const page = new FillingPage(bounds);
     for (const text of first.sorted().slice(skipped)) {
       const place = Buffer.from(text, 'latin1');
-      const entry = rows.get(place.subarray(place.length - matcher.keyOf(text).length), bounds.time)!;
+      const entry = rows.get(place.subarray(place.length - matcher.order.partsOf(text).key.length), bounds.time)!;
       const value = bounds.values ? entry.value : NO_VALUE;
       if (!page.takes(entry.key.length, value.length)) break;
       const { key, offset, logTime, expiresAt, contentType } = entry;
@@ -308,12 +340,7 @@ export class PartitionSearch {
         : new TidelineError('view-halted', `${view} lacks its indexes: ${fields.haltReason}`);
     if (this.plan?.isExact === true && this.mayHaveExpired && map.expiredKeys(time, EXPIRED_ROWS_MAX) === null)
       return new TidelineError('not-ready', `very many entries of ${view} have expired, and are being removed`);
-    return noIndexFor(view, this.matcher, fields?.all ?? []);
+    this.isRefused = true;
+    return new IndexAdvice(this.matcher, fields?.all ?? []).refusalFor(view);
   }
 }
-
-const within = ({ prefix, low, high }: ItemRange, least: string, above: string): ItemRange => ({
-  prefix,
-  low: least > low ? least : low,
-  high: above < high ? above : high,
-});

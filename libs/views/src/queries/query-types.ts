@@ -54,7 +54,7 @@ type KeyPathOf<Fields> =
 export type KeyFieldOf<Row> = KeyPathOf<FieldsOf<Row>>;
 
 /**
- * The indexes of a topic or view, each as a list of fields. An index serves a query that gives values for its first fields, and is ordered by
+ * The indexes of a topic or view, each as a list of fields. An index serves a query that gives values for its first fields, and bounds or sorts by
  * the next: `['author', 'createdAt']`. A field that holds a list gives an item for each element. Conditions on later fields are checked on the
  * items, up to 200,000 of them, and conditions on other fields on the rows, up to 10,000.
  *
@@ -69,29 +69,93 @@ export interface Indexed<Row = unknown> {
   readonly by?: By<Row>;
 }
 
+/** The types that `gt` and `lt` compare. A `DecimalText` is left out, since `'9'` would be greater than `'10'`. */
+type Comparable<Value> = Value extends string
+  ? 'decimalText' extends keyof Value
+    ? never
+    : Value
+  : Value extends number
+    ? number
+    : Extract<Value, Date>;
+type TextIn<Value> = [Extract<Value, string>] extends [never] ? never : string;
+
 /**
- * The values that fields must have. A list stands for any of its values, so an empty one matches nothing. A field that holds a list matches
- * by any element. Null also matches a missing field, and undefined is refused: write an optional condition as `...(tag !== undefined && { tags: tag })`.
- * `$key` selects by keys.
+ * The operators on one field. All that you give must hold, as in `{ gte: 1, lt: 5 }`. If the field holds a list, one element must pass the
+ * comparisons and the text operators together. A comparison matches only values of its own type, and so never null.
  */
-export type Where<Row> = { readonly [Name in FieldOf<Row>]?: AnyOf<ValueAt<FieldsOf<Row>, Name>> } & {
-  readonly $key?: AnyOf<string>;
+export interface Operators<Value> {
+  /**
+   * The field has this one value. Null, a list and an object are refused, so write `{ equals: body.token }` for a value from a request: as
+   * a bare `body.token`, `null` or `{ "not": "" }` would match other users' rows.
+   */
+  readonly equals?: Exclude<Value, null>;
+  /**
+   * The field does not match this value, list or operators. Unlike in SQL, null and a missing field match `{ not: 'ann' }`; exclude them with
+   * `{ not: ['ann', null] }`. A field that holds a list matches if no element does.
+   */
+  readonly not?: AnyOf<Value> | Omit<Operators<Value>, 'not'>;
+  /** The field is greater. Texts compare by their UTF-8 bytes. */
+  readonly gt?: Comparable<Value>;
+  /** The field is greater or equal. */
+  readonly gte?: Comparable<Value>;
+  /** The field is less. */
+  readonly lt?: Comparable<Value>;
+  /** The field is less or equal. */
+  readonly lte?: Comparable<Value>;
+  /** The text begins with this one. No character has a special meaning. */
+  readonly startsWith?: TextIn<Value>;
+  /** The text contains this one. No character has a special meaning. */
+  readonly contains?: TextIn<Value>;
+  /** The list has each of these values. An empty list of values matches every entry. */
+  readonly all?: readonly Value[];
+  /** With `insensitive`, `equals`, `not`, `startsWith`, `contains` and `all` ignore case, in all scripts. Accents still count. */
+  readonly mode?: [TextIn<Value>] extends [never] ? never : 'default' | 'insensitive';
+}
+
+type Condition<Value> = AnyOf<Value> | Operators<Value>;
+
+/**
+ * The conditions on a row's fields, which must all hold. A condition is a value, a list that stands for any of its values, or `Operators`. An
+ * empty list matches nothing. A field that holds a list matches by any element. Null also matches a missing field, and undefined is refused:
+ * write an optional condition as `...(tag !== undefined && { tags: tag })`.
+ *
+ * `$key` is the entry's key. `or` lists alternatives, of which one must hold; with values instead of objects, it is a field of that name.
+ * A query has up to 32 different fields, 100 conditions, 16 of them with `contains`, 10,000 values and 4 levels of `or`.
+ */
+export type Where<Row> = {
+  readonly [Name in FieldOf<Row>]?:
+    | Condition<ValueAt<FieldsOf<Row>, Name>>
+    | ('or' extends Name ? readonly Where<Row>[] : never);
+} & {
+  readonly $key?: Condition<string>;
+  readonly or?: 'or' extends FieldOf<Row> ? unknown : readonly Where<Row>[];
 };
+
+/** A field of `orderBy`, alone or with its own direction. */
+export type SortBy<Row> = OrderFieldOf<Row> | readonly [field: OrderFieldOf<Row>, direction: 'asc' | 'desc'];
 
 type Bound<Row, Order> = Order extends '$key' ? string : Exclude<ValueAt<FieldsOf<Row>, Order>, boolean | null>;
 
 export interface QueryOptions<Row = unknown, Order = OrderFieldOf<Row>> {
-  /** The conditions, which must all hold. They have at most 10,000 values. */
+  /** The conditions, which must all hold. */
   readonly where?: Where<Row> | undefined;
-  /** Selects the keys that begin with this text. A reader with rights to some keys gives this or `$key`. */
+  /**
+   * Selects the keys that begin with this text. A reader with rights to some keys gives this or `$key`. Undefined selects all keys, so write
+   * a tenant's prefix as `where: { $key: { startsWith } }`, which does the same but refuses undefined.
+   */
   readonly prefix?: string | undefined;
-  /** Default: the key. Null comes first, then booleans, numbers and texts. Texts sort by their UTF-8 bytes, and equal values by their keys. */
-  readonly orderBy?: Order | undefined;
-  /** Default `asc`. */
+  /**
+   * A field, or up to 8 as in `[['priority', 'desc'], 'due']`. Default: the key. Null sorts below booleans, then come numbers and texts. Texts
+   * sort by their UTF-8 bytes. Entries with equal values sort by their keys, in the direction of the first field.
+   */
+  readonly orderBy?: Order | readonly SortBy<Row>[] | undefined;
+  /** The direction of the fields of `orderBy` that name none. Default `asc`. */
   readonly order?: 'asc' | 'desc' | undefined;
-  /** The least value of `orderBy`, inclusive. */
+  /** Puts null and missing fields before or behind all values, in either direction. By default they come first in `asc`, and last in `desc`. */
+  readonly nulls?: 'first' | 'last' | undefined;
+  /** The least value of the first field of `orderBy`, inclusive. */
   readonly from?: Bound<Row, NoInfer<Order>> | undefined;
-  /** The greatest value of `orderBy`, exclusive. */
+  /** The greatest value of that field, exclusive. */
   readonly to?: Bound<Row, NoInfer<Order>> | undefined;
   /** The most entries, 0 … 10,000. Default 100. */
   readonly limit?: number | undefined;

@@ -1,15 +1,24 @@
 import { crc32 } from 'node:zlib';
-import { TidelineError } from '#kernel';
-import { isFieldName, type FieldValue } from './fields.js';
+import { INDEX_FIELDS_MAX, isFieldName } from './fields.js';
+import { KEY_FIELD, checkedWhereOf, fieldValueOf, isPlainObject, isValueList, partsOfWhere, wrong } from './where.js';
+import type { CheckedCondition, CheckedWhere } from './where.js';
+
+type Direction = 'asc' | 'desc';
 
 /** A checked query without its paging. It is JSON, and `queryOf` returns it unchanged. */
 export interface Query {
-  /** The values of each field, or of `$key`, of which a row must have one. */
-  readonly where: Readonly<Record<string, readonly FieldValue[]>>;
+  readonly where: CheckedWhere;
   readonly prefix: string;
-  /** A field, or `$key`. */
-  readonly orderBy: string;
-  readonly order: 'asc' | 'desc';
+  /**
+   * A field, or `$key`. It is a list if there are several sort keys, and beside `nulls`. A node of 0.5.0 refuses the list, whereas it would
+   * overlook `nulls`.
+   */
+  readonly orderBy: string | readonly (readonly [field: string, direction: Direction])[];
+  /** The direction of the first sort key. */
+  readonly order: Direction;
+  /** Absent if null sorts below all values. */
+  readonly nulls?: 'first' | 'last';
+  /** The bounds of the first sort key. */
   readonly from: string | number | null;
   readonly to: string | number | null;
 }
@@ -19,74 +28,89 @@ export interface FindRequest {
   readonly query: Query;
   readonly limit: number;
   readonly offset: number;
-  /** The place that the page follows; see `QueryMatcher`. */
+  /** The place that the page follows; see sort-order.ts. */
   readonly after: Buffer | null;
   /** Whether the matches are counted. */
   readonly counts: boolean;
 }
 
-export const KEY_FIELD = '$key';
-export const QUERY_LIMITS = { limit: 10_000, offset: 100_000, values: 10_000, fields: 32 } as const;
+export const QUERY_LIMITS = { limit: 10_000, offset: 100_000, sortKeys: INDEX_FIELDS_MAX } as const;
 const LIMIT_DEFAULT = 100;
 const CHECKSUM_BYTES = 4;
-const OPTIONS = 'where prefix orderBy order from to limit offset cursor total'.split(' ');
+const OPTIONS = 'where prefix orderBy order nulls from to limit offset cursor total'.split(' ');
 
-const wrong = (parameter: string, problem: string): never => {
-  throw new TidelineError('bad-request', `${parameter} ${problem}`, { details: { parameter } });
-};
+const isDirection = (given: unknown): given is Direction => given === 'asc' || given === 'desc';
 
-const isPlainObject = (given: unknown): given is Record<string, unknown> =>
-  Object.prototype.toString.call(given) === '[object Object]';
-
-const valueOf = (given: unknown, parameter: string): FieldValue => {
-  // The text of any other year begins with a sign, and does not sort by time.
-  if (given instanceof Date && !/^\d/.test(given.toJSON() ?? '')) wrong(parameter, 'is no date of the years 0 to 9999');
-  const value = given instanceof Date ? given.toJSON() : given;
-  if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
-    return value as FieldValue;
-  if (value === undefined) wrong(parameter, 'is undefined: leave the field out to match any value, or give null');
-  return wrong(
-    parameter,
-    'is no text, finite number, boolean, date or null. There are no operators: a list means any of its values, and from and to bound orderBy',
-  );
-};
-
-const whereOf = (given: unknown): Query['where'] => {
-  if (!isPlainObject(given)) return wrong('where', "is an object of fields and values, as { author: 'ann' }");
-  const conditions = Object.entries(given).map(([field, wanted]): [string, FieldValue[]] => {
-    if (field !== KEY_FIELD && !isFieldName(field)) wrong('where', 'has a field with an empty or too long name');
-    const values = Array.from(Array.isArray(wanted) ? wanted : [wanted], (each) => valueOf(each, `where.${field}`));
-    if (field === KEY_FIELD && values.some((key) => typeof key !== 'string')) wrong('where.$key', 'has only texts');
-    return [field, values];
+const sortKeysOf = (orderBy: unknown, order: Direction): [field: string, direction: Direction][] => {
+  const form = "is a field, or a list of fields with their directions, as [['priority', 'desc'], 'due']";
+  const given: unknown[] = Array.isArray(orderBy) ? orderBy : [[orderBy, order]];
+  if (given.length > QUERY_LIMITS.sortKeys) wrong('orderBy', `has at most ${QUERY_LIMITS.sortKeys} fields`);
+  const keys = Array.from(given, (each): [string, Direction] => {
+    // ['priority', 'desc'] would otherwise sort upwards by priority, and then by a field named desc.
+    if (isDirection(each)) wrong('orderBy', form);
+    const [field, direction, ...rest] = (Array.isArray(each) ? each : [each, order]) as unknown[];
+    if (field !== KEY_FIELD && !isFieldName(field)) return wrong('orderBy', form);
+    return isDirection(direction) && rest.length === 0 ? [field, direction] : wrong('orderBy', form);
   });
-  if (conditions.length > QUERY_LIMITS.fields) wrong('where', `has at most ${QUERY_LIMITS.fields} fields`);
-  if (conditions.reduce((sum, [, { length }]) => sum + length, 0) > QUERY_LIMITS.values)
-    wrong('where', `has at most ${QUERY_LIMITS.values} values`);
-  return Object.fromEntries(conditions);
+  if (new Set(keys.map(([field]) => field)).size < keys.length) wrong('orderBy', 'names a field twice');
+  // No two rows have the same key, so later fields decide nothing. Ties follow the first direction anyway.
+  const last = keys.findIndex(([field]) => field === KEY_FIELD);
+  if (last >= 0) keys.length = last > 0 && keys[last][1] === keys[0][1] ? last : last + 1;
+  return keys.length === 0 ? [[KEY_FIELD, order]] : keys;
+};
+
+const orderOf = (options: Record<string, unknown>): Pick<Query, 'orderBy' | 'order' | 'nulls'> => {
+  const { orderBy = KEY_FIELD, order = 'asc', nulls } = options;
+  if (!isDirection(order)) return wrong('order', 'is asc or desc');
+  if (nulls !== undefined && nulls !== 'first' && nulls !== 'last') return wrong('nulls', 'is first or last');
+  const keys = sortKeysOf(orderBy, order);
+  const [[first, firstDirection]] = keys;
+  const moves = ([field, direction]: (typeof keys)[number]): boolean =>
+    field !== KEY_FIELD && nulls === (direction === 'asc' ? 'last' : 'first');
+  if (nulls !== undefined && keys.some(moves)) return { orderBy: keys, order: firstDirection, nulls };
+  return { orderBy: keys.length > 1 ? keys : first, order: firstDirection };
+};
+
+/** `$key: { startsWith }` also becomes the query's prefix, by which rights are checked and keys are sought. */
+const selectionOf = (where: CheckedWhere, prefix: string): Pick<Query, 'where' | 'prefix'> => {
+  const { [KEY_FIELD]: ofKeys = [], ...others } = where as Record<string, CheckedCondition>;
+  if (isValueList(ofKeys) || ofKeys.mode !== undefined || ofKeys.startsWith?.startsWith(prefix) !== true)
+    return { where, prefix };
+  return { where: Object.keys(ofKeys).length === 1 ? others : where, prefix: ofKeys.startsWith };
 };
 
 /** Checks the options that select and order, and ignores others. @throws TidelineError `bad-request` */
 export const queryOf = (options: unknown): Query => {
   if (!isPlainObject(options)) return wrong('query', 'is an object, as { where, orderBy, limit }');
-  const { where = {}, prefix = '', orderBy = KEY_FIELD, order = 'asc' } = options;
+  const { where = {}, prefix = '' } = options;
   if (typeof prefix !== 'string') return wrong('prefix', 'is a text');
-  if (orderBy !== KEY_FIELD && !isFieldName(orderBy)) return wrong('orderBy', 'is the name of one field');
-  if (order !== 'asc' && order !== 'desc') return wrong('order', 'is asc or desc');
+  const order = orderOf(options);
   const [from, to] = ['from', 'to'].map((name) => {
-    const bound = valueOf(options[name] ?? null, name);
+    const bound = fieldValueOf(options[name] ?? null, name);
     if (typeof bound === 'boolean') return wrong(name, 'is a text, a number or a date');
     if (bound !== null && options['orderBy'] === undefined)
       wrong(name, 'needs orderBy, which names the field that it bounds');
-    return orderBy === KEY_FIELD && typeof bound === 'number' ? wrong(name, 'bounds the key, which is a text') : bound;
+    const isOfKeys = order.orderBy === KEY_FIELD;
+    return isOfKeys && typeof bound === 'number' ? wrong(name, 'bounds the key, which is a text') : bound;
   });
   if (from !== null && to !== null && typeof from !== typeof to) wrong('to', 'has another type than from');
-  return { where: whereOf(where), prefix, orderBy, order, from, to };
+  return { ...selectionOf(checkedWhereOf(where), prefix), ...order, from, to };
+};
+
+/** The name of these features in the refusal of a cluster that is not upgraded yet. */
+export const OPERATORS_FEATURE = 'queries with operators, or, several sort keys or nulls';
+
+/** Whether a query has operators, `or`, several sort keys or `nulls`. The nodes of 0.5.0 know none of these. */
+export const usesOperators = ({ where, orderBy }: Query): boolean => {
+  const { conditions, alternatives } = partsOfWhere(where);
+  return typeof orderBy !== 'string' || alternatives !== null || conditions.some(([, each]) => !isValueList(each));
 };
 
 /** Returns the text that continues a query after a place. Any bytes are a place, so a checksum tells a damaged cursor or one of another order. */
-export const cursorAfter = (place: Buffer, { orderBy, order }: Query): string => {
+export const cursorAfter = (place: Buffer, { orderBy, order, nulls }: Query): string => {
+  const sortKeys = typeof orderBy === 'string' ? orderBy : JSON.stringify([orderBy, nulls]);
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
-  checksum.writeUInt32BE(crc32(place, crc32(`${order} ${orderBy}`)));
+  checksum.writeUInt32BE(crc32(place, crc32(`${order} ${sortKeys}`)));
   return Buffer.concat([checksum, place]).toString('base64url');
 };
 

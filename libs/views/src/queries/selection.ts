@@ -9,7 +9,7 @@ export interface SortedRange {
   readonly descending: boolean;
 }
 
-/** The matches of a query, in its order. `after` is a place of `QueryMatcher`, and a page's `limit` may be 0. */
+/** The matches of a query, in its order. `after` is a place (sort-order.ts), and a page's `limit` may be 0. */
 export interface FindSelection {
   readonly kind: 'find';
   readonly query: Query;

@@ -4,7 +4,7 @@ import type { FindRequest, Query } from '../queries/query.js';
 /** The matches of a query that a transaction has read: those behind `after`, up to and with `through`. */
 export interface ReadRange {
   readonly query: Query;
-  /** Places of `QueryMatcher`. Null stands for the beginning, and for the end. */
+  /** Places, as in sort-order.ts. Null stands for the beginning, and for the end. */
   readonly after: Buffer | null;
   readonly through: Buffer | null;
   /** The number of matches that a check must read to notice any change. It is 0 if no match was asked for. */

@@ -31,17 +31,19 @@ export const outputSchemaOf = (schema: Schema): OutputSchema | null => {
 
 const ANYTHING: OutputSchema = {};
 
-/** Returns the forms that a value may have, with the elements in place of a list. */
-export const choicesOf = (schema: OutputSchema): OutputSchema[] => {
-  const choices = schema.anyOf ?? schema.oneOf;
-  if (choices !== undefined) return choices.flatMap(choicesOf);
-  if (schema.type !== 'array') return [schema];
-  return typeof schema.items !== 'object' || Array.isArray(schema.items) ? [ANYTHING] : choicesOf(schema.items);
-};
+const membersOfUnion = (schema: OutputSchema): OutputSchema[] =>
+  (schema.anyOf ?? schema.oneOf)?.flatMap(membersOfUnion) ?? [schema];
 
-/** Returns the forms of a field, as `fieldIn` finds it. There are none if no value has the field. */
+/** Returns the forms that a value may have, with the elements in place of a list. */
+export const choicesOf = (schema: OutputSchema): OutputSchema[] =>
+  membersOfUnion(schema).flatMap((member) => {
+    if (member.type !== 'array') return [member];
+    return typeof member.items !== 'object' || Array.isArray(member.items) ? [ANYTHING] : choicesOf(member.items);
+  });
+
+/** Returns the forms of a field, as `fieldIn` finds it, and so not within a list. There are none if no value has the field. */
 export const choicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
-  choicesOf(schema).flatMap(({ type, properties = {}, additionalProperties, isDate }) => {
+  membersOfUnion(schema).flatMap(({ type, properties = {}, additionalProperties, isDate }) => {
     if (Object.hasOwn(properties, field)) return choicesOf(properties[field]);
     const [name] = field.split('.', 1);
     if (Object.hasOwn(properties, name)) return choicesAt(properties[name], field.slice(name.length + 1));

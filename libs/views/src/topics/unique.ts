@@ -1,7 +1,8 @@
 import { isTidelineError } from '#kernel';
 import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, type FieldLists, type FieldValue } from '../queries/fields.js';
 import { QueryMatcher } from '../queries/query-matcher.js';
-import { KEY_FIELD, queryOf } from '../queries/query.js';
+import { queryOf } from '../queries/query.js';
+import { KEY_FIELD } from '../queries/where.js';
 import { hashOf } from './hash-set.js';
 
 /** Nodes send each other the names of their constraints every second, and a name has the whole condition. */

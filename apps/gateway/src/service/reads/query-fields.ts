@@ -1,9 +1,14 @@
 import { TidelineError } from '#kernel';
 import {
+  COMPARISONS,
   KEY_FIELD,
   choicesAt,
   choicesOf,
+  isValueList,
   outputSchemaOf,
+  partsOfWhere,
+  type CheckedCondition,
+  type CheckedWhere,
   type DeclaredTopic,
   type FieldValue,
   type OutputSchema,
@@ -29,26 +34,56 @@ const problemOf = (choices: readonly OutputSchema[], values: readonly FieldValue
   return `has the type ${[...new Set(choices.map(({ type }) => type))].join(' or ')}, and not ${typeof values[0]}`;
 };
 
+/** Returns the lists of values of which at least one must have the field's type. */
+const operandsOf = (condition: CheckedCondition): (readonly FieldValue[])[] => {
+  if (isValueList(condition)) return [condition];
+  const single = (['equals', ...COMPARISONS, 'startsWith', 'contains'] as const).flatMap(
+    (name) => condition[name] ?? [],
+  );
+  return [...[...single, ...(condition.all ?? [])].map((value) => [value]), ...operandsOf(condition.not ?? [])];
+};
+
+const unknownFieldProblem = (schema: OutputSchema, field: string): string => {
+  const outer = field.slice(0, Math.max(0, field.lastIndexOf('.')));
+  const isInList = choicesAt(schema, outer).some(
+    (element) => choicesAt(element, field.slice(outer.length + 1)).length > 0,
+  );
+  if (isInList)
+    return `lies within the list ${outer}, into whose objects no query looks: keep its values in a list of their own`;
+  const known = [KEY_FIELD, ...new Set(choicesOf(schema).flatMap(({ properties = {} }) => Object.keys(properties)))];
+  return `is not in its schema; there are ${known.slice(0, 50).join(', ')}`;
+};
+
 /** Refuses a field that the topic's schema never gives, and values of another type. @throws TidelineError `bad-request` */
 export const checkFields = (declared: DeclaredTopic | undefined, { where, orderBy, from, to }: Query): void => {
   if (declared?.kind !== 'values') return;
   if (!described.has(declared)) described.set(declared, outputSchemaOf(declared.value));
   const schema = described.get(declared)!;
   if (schema === null) return;
-  const check = (parameter: string, field: string, values: readonly FieldValue[]): void => {
+  const check = (parameter: string, field: string, operands: readonly (readonly FieldValue[])[]): void => {
     if (field === KEY_FIELD) return;
     const choices = choicesAt(schema, field);
-    const known = [KEY_FIELD, ...new Set(choicesOf(schema).flatMap(({ properties = {} }) => Object.keys(properties)))];
     const problem =
       choices.length === 0
-        ? `is not in its schema; there are ${known.slice(0, 50).join(', ')}`
-        : problemOf(choices, values);
-    if (problem !== null)
+        ? unknownFieldProblem(schema, field)
+        : operands.map((values) => problemOf(choices, values)).find((each) => each !== null);
+    if (problem !== undefined)
       throw new TidelineError('bad-request', `field ${field} of topic ${declared.name} ${problem}`, {
         details: { parameter },
       });
   };
-  for (const [field, values] of Object.entries(where)) check(`where.${field}`, field, values);
-  check(from === null ? 'orderBy' : 'from', orderBy, from === null ? [] : [from]);
-  if (to !== null) check('to', orderBy, [to]);
+  const checkWhere = (path: string, part: CheckedWhere): void => {
+    const { conditions, alternatives } = partsOfWhere(part);
+    for (const [field, condition] of conditions) {
+      // An empty list of alternatives looks like a field named or. Either matches nothing.
+      const isEmptyOr = field === 'or' && isValueList(condition) && condition.length === 0;
+      if (!isEmptyOr) check(`${path}.${field}`, field, operandsOf(condition));
+    }
+    for (const [i, alternative] of (alternatives ?? []).entries()) checkWhere(`${path}.or[${i}]`, alternative);
+  };
+  checkWhere('where', where);
+  const sorted = typeof orderBy === 'string' ? [orderBy] : orderBy.map(([field]) => field);
+  for (const field of sorted) check('orderBy', field, []);
+  if (from !== null) check('from', sorted[0], [[from]]);
+  if (to !== null) check('to', sorted[0], [[to]]);
 };

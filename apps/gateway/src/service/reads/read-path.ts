@@ -41,7 +41,9 @@ import {
   type ScanRequest,
 } from '#view-reads';
 import {
-  KEY_FIELD,
+  OPERATORS_FEATURE,
+  keysOfWhere,
+  usesOperators,
   type ArchivePage,
   type ArchiveRequest,
   type CopiedStates,
@@ -400,6 +402,7 @@ export class ReadPath {
     allowSelection(user, viewName, request.selection);
     if (request.selection.kind === 'find') {
       this.parts.level.assert(LEVEL_OF.queries, 'find');
+      if (usesOperators(request.selection.query)) this.parts.level.assert(LEVEL_OF.queryOperators, OPERATORS_FEATURE);
       // A constraint asks for any parent's key, also one that the field cannot hold.
       if (user !== SYSTEM_USER) checkFields(this.parts.declared?.byName.get(viewName), request.selection.query);
     }
@@ -562,8 +565,8 @@ export const allowSelection = (user: User, view: string, selection: Selection): 
   if (selection.kind !== 'find')
     return user.allowAll('read', view, selection.kind === 'scan' ? selection.prefix : undefined);
   const { where, prefix } = selection.query;
-  const keys = where[KEY_FIELD] as readonly string[] | undefined;
-  if (keys !== undefined) {
+  const keys = keysOfWhere(where);
+  if (keys !== null) {
     user.know(view);
     if (!user.may('read', view)) for (const key of keys) user.allow('read', view, Buffer.from(key));
     return;

@@ -1,0 +1,194 @@
+import type { SortedBytes } from '#maps';
+import { ALL_FORMS, commonSpanOf, type FieldTest, type FormSpan } from './field-test.js';
+import { textAbove } from './fields.js';
+import type { QueryMatcher } from './query-matcher.js';
+import type { RowFilter } from './row-filter.js';
+import type { RowIndex } from './row-index.js';
+import { KEY_FIELD } from './where.js';
+
+/** The most combinations of listed values that each get a range of their own. */
+export const RANGES_MAX = 10_000;
+/** Counting the items of each value of `all` is worth its cost only for a few values. */
+const COMPARED_VALUES_MAX = 8;
+
+/** The items from `low` to before `high`. They all begin with `prefix`, the forms of the fields that the range fixes. */
+export interface ItemRange {
+  readonly prefix: string;
+  readonly low: string;
+  readonly high: string;
+}
+
+/** A way to find the rows of a query in one partition. */
+export interface QueryPlan {
+  /** Null for the order of the keys, whose items are the keys. */
+  readonly index: RowIndex | null;
+  /** The number of leading fields that the ranges fix. */
+  readonly fixed: number;
+  /** Whether a condition gives the ranges values or bounds, so that they do not grow with the whole view. */
+  readonly isNarrowed: boolean;
+  /** The number of items in the ranges, or for the order of the keys an upper bound. */
+  readonly size: number;
+  /** The number of the query's leading sort keys that follow the fixed fields. */
+  readonly sorted: number;
+  /** Whether each range can be walked in the query's order, at least by its first sort key. */
+  readonly isOrdered: boolean;
+  /** Whether items that are equal in those sort keys come in another order than the query's. */
+  readonly hasTail: boolean;
+  /** The conditions that the ranges leave open, and that an item decides without its row; null if there are none. */
+  readonly itemFilter: RowFilter | null;
+  /** Whether a row must be parsed to tell if it matches, and where it belongs. */
+  readonly needsRows: boolean;
+  /** Whether a row may have several items in the ranges. */
+  readonly hasRepeats: boolean;
+  /** Whether the ranges may have keys without the query's prefix. */
+  readonly hasOtherKeys: boolean;
+  /** Whether the items of the ranges are exactly the matches, so that their ranks count them. */
+  readonly isExact: boolean;
+  readonly ranges: readonly ItemRange[];
+}
+
+export const rangeIn = (items: SortedBytes, prefix: string, { low, high }: FormSpan): ItemRange => ({
+  prefix,
+  low: prefix + low,
+  high: high === null ? (textAbove(prefix) ?? `${items.last ?? ''}\0`) : prefix + high,
+});
+
+export const within = ({ prefix, low, high }: ItemRange, least: string, above: string): ItemRange => ({
+  prefix,
+  low: least > low ? least : low,
+  high: above < high ? above : high,
+});
+
+export const sizeOf = (items: SortedBytes, ranges: readonly ItemRange[]): number =>
+  ranges.reduce((sum, { low, high }) => sum + items.count(low, high), 0);
+
+/** The values of one field that a plan seeks, and the test that gives them. */
+interface FixedField {
+  readonly test: FieldTest;
+  readonly forms: readonly string[];
+}
+
+/** Returns the fewest values of which each match has one in this field, or null if no test lists any. */
+const valuesOf = (tests: readonly FieldTest[], itemsWith: (form: string) => number): FixedField | null => {
+  const choices = tests.flatMap((test): FixedField[] => {
+    if (test.anyOf !== null) return [{ test, forms: [...test.anyOf] }];
+    const counted = test.allOf.slice(0, COMPARED_VALUES_MAX).map((form) => ({ form, items: itemsWith(form) }));
+    return counted.length === 0 ? [] : [{ test, forms: [counted.sort((a, b) => a.items - b.items)[0].form] }];
+  });
+  return choices.sort((a, b) => a.forms.length - b.forms.length)[0] ?? null;
+};
+
+/** Divides the conditions that no range has settled into those that an item decides, and those that need the row. */
+const residueOf = (
+  filter: RowFilter,
+  settled: readonly FieldTest[],
+  isOfItems: (test: FieldTest) => boolean,
+): Pick<QueryPlan, 'itemFilter' | 'needsRows'> => {
+  const open = filter.tests.filter((test) => !settled.includes(test));
+  const tests = open.filter(isOfItems);
+  const keepsAlternatives = filter.alternatives?.every(({ allTests }) => allTests.every(isOfItems));
+  return {
+    itemFilter: tests.length > 0 || keepsAlternatives === true ? filter.only(tests, keepsAlternatives === true) : null,
+    needsRows: tests.length < open.length || keepsAlternatives === false,
+  };
+};
+
+/** A query, or one branch of its `or`, for which a plan is made. */
+export interface Planned {
+  readonly matcher: QueryMatcher;
+  readonly filter: RowFilter;
+  readonly rangesMax: number;
+}
+
+const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedMax: number): QueryPlan => {
+  const { fields, items, listRows } = index;
+  const { order, bounds } = matcher;
+  const testsOf = (field: string): FieldTest[] => filter.tests.filter((test) => test.field === field);
+  const hasLists = (field: string): boolean => listRows[fields.indexOf(field)] > 0;
+  const rangesOf = (starts: readonly string[], spans: readonly FormSpan[]): ItemRange[] =>
+    starts.flatMap((start) => spans.map((span) => rangeIn(items, start, span))).filter(({ low, high }) => low < high);
+
+  let prefixes = [''];
+  const itemsWith = (form: string): number => sizeOf(items, rangesOf(prefixes, [{ low: form, high: textAbove(form) }]));
+  const pinned: FixedField[] = [];
+  while (pinned.length < fixedMax) {
+    const values = valuesOf(testsOf(fields[pinned.length]), itemsWith);
+    if (values === null || prefixes.length * values.forms.length > rangesMax) break;
+    prefixes = prefixes.flatMap((prefix) => values.forms.map((form) => prefix + form));
+    pinned.push(values);
+  }
+  const fixed = pinned.length;
+  const settled = pinned.map(({ test }) => test).filter(({ onlyValues }) => onlyValues !== null);
+
+  // The field behind the fixed ones may have bounds. Of several tests on it, one gives them and the others are checked.
+  const isSought = (test: FieldTest): boolean => test.hasBounds || test.anyOf !== null;
+  const next = testsOf(fields[fixed]).sort((a, b) => Number(isSought(b)) - Number(isSought(a)))[0];
+  const ofNext = next?.spansOf(hasLists(next.field));
+  const hasSpans = ofNext !== undefined && prefixes.length * ofNext.spans.length <= rangesMax;
+  if (hasSpans && ofNext.areExact) settled.push(next);
+
+  // An item has one element of a list, which does not tell the row's place.
+  const unsorted = order.keys.findIndex(({ field }, i) => fields[fixed + i] !== field || hasLists(field));
+  const sorted = unsorted < 0 ? order.keys.length : unsorted;
+  const hasPlaces = order.keys.every(({ field }) => fields.includes(field) && !hasLists(field));
+  const hasTail = sorted < order.keys.length || fields.length > fixed + sorted;
+  const isOrdered = sorted > 0 || !hasTail;
+  const spans = (hasSpans ? ofNext.spans : [ALL_FORMS]).map((span) => (isOrdered ? commonSpanOf(span, bounds) : span));
+  const ranges = rangesOf(prefixes, spans);
+
+  // Two tests that each ask for an element of one list may be met by different elements, which are in different items.
+  const asking = filter.allTests.filter(({ asksForElement }) => asksForElement);
+  const seesElement = (test: FieldTest): boolean =>
+    asking.every((other) => other === test || other.field !== test.field) &&
+    !pinned.some(({ test: { field, anyOf } }) => field === test.field && anyOf === null);
+  const { itemFilter, needsRows } = residueOf(filter, settled, (test) => {
+    if (!fields.includes(test.field)) return test.field === KEY_FIELD;
+    return !hasLists(test.field) || (test.suitsItemsOfLists && (!test.asksForElement || seesElement(test)));
+  });
+  const hasRepeats = listRows.some((rows, i) => rows > 0 && !(pinned[i]?.forms.length <= 1));
+  const isWhole = fixed === 0 && spans.length === 1 && spans[0].low === '' && spans[0].high === null;
+  const hasOtherKeys = matcher.prefix !== '';
+  return {
+    index,
+    fixed,
+    isNarrowed: fixed > 0 || (hasSpans && isSought(next)) || (isOrdered && bounds !== ALL_FORMS),
+    size: isWhole ? items.size : sizeOf(items, ranges),
+    sorted,
+    isOrdered,
+    hasTail,
+    itemFilter,
+    needsRows: needsRows || !hasPlaces,
+    hasRepeats,
+    hasOtherKeys,
+    isExact: !hasOtherKeys && itemFilter === null && !needsRows && !hasRepeats && (isOrdered || bounds === ALL_FORMS),
+    ranges,
+  };
+};
+
+/** Returns the ways to use an index. If `where` lists values of the first sort key, a second plan walks that field in order. */
+export const indexPlansOf = (index: RowIndex, planned: Planned): QueryPlan[] => {
+  const plan = planOf(index, planned, index.fields.length);
+  const firstSorted = index.fields.indexOf(planned.matcher.order.keys[0]?.field);
+  return firstSorted >= 0 && firstSorted < plan.fixed ? [plan, planOf(index, planned, firstSorted)] : [plan];
+};
+
+/** `ranges` is empty until the keys are in order. */
+export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly ItemRange[] = []): QueryPlan => {
+  const isOrdered = matcher.order.keys.length === 0;
+  const { itemFilter, needsRows } = residueOf(matcher.filter, [], ({ field }) => field === KEY_FIELD);
+  return {
+    index: null,
+    fixed: 0,
+    isNarrowed: matcher.prefix !== '' || (isOrdered && matcher.bounds !== ALL_FORMS),
+    size,
+    sorted: 0,
+    isOrdered,
+    hasTail: false,
+    itemFilter,
+    needsRows: needsRows || !isOrdered,
+    hasRepeats: false,
+    hasOtherKeys: false,
+    isExact: itemFilter === null && !needsRows && (isOrdered || matcher.bounds === ALL_FORMS),
+    ranges,
+  };
+};
