@@ -14,6 +14,8 @@ export interface View {
   readonly view: string;
   readonly topic: string;
   readonly kind: 'map' | 'projection';
+  /** Present in place of the counts and sizes if the user has rights to only some keys. */
+  readonly isWithheld?: boolean;
   readonly entries?: number;
   readonly bytes?: number;
   /** The parts of `bytes`. They are absent while a host of the view runs a release before 0.5.0. */

@@ -8,7 +8,10 @@ export interface ViewDescription {
   /** The topic that the view is built from. */
   readonly topic: string;
   readonly kind: 'map' | 'projection';
-  /** Null if the node that answered does not serve the view. Its `memory` divides `bytes` into entries, indexes and working state. */
+  /**
+   * Null if the node that answered does not serve the view, or the user has rights to only some of its keys. Its `memory` divides `bytes`
+   * into entries, indexes and working state.
+   */
   readonly stats: ViewStatsMessage | null;
   readonly projection: ProjectionMessage | null;
 }

@@ -454,11 +454,11 @@ export class TidelineClient {
       this.router.ask(gatewayServiceV1.projections, () => undefined, null, {}),
     ]);
     const statsOf = (view: string, kind: string): ViewStatsMessage | null =>
-      stats.find((each) => each.view === view && each.kind === kind) ?? null;
+      stats.find((each) => each.view === view && each.kind === kind && !each.isWithheld) ?? null;
     return [
       ...stats
         .filter(({ kind }) => kind === 'map')
-        .map((each) => ({ view: each.view, topic: each.topic, kind: each.kind, stats: each, projection: null })),
+        .map(({ view, topic, kind }) => ({ view, topic, kind, stats: statsOf(view, kind), projection: null })),
       ...projections.map((projection) => {
         const { view, topic } = projection;
         return { view, topic, kind: 'projection' as const, stats: statsOf(view, 'projection'), projection };

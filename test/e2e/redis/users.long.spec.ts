@@ -98,6 +98,12 @@ describe('a user with rights to some key prefixes', () => {
     expect(await ada.exchange(lines(command, 'PING'))).toBe(`${NO_PERMISSION}+PONG\r\n`);
   });
 
+  test('gets no count of all keys from INFO', async () => {
+    expect(await ada.command('INFO', 'keyspace')).not.toContain('keys=');
+    await ada.command('AUTH', 'root', 'secret');
+    expect(await ada.command('INFO', 'keyspace')).toContain('db0:keys=');
+  });
+
   test('has no more permissions within MULTI', async () => {
     const refused = lines('MULTI', 'FLUSHDB', 'SUNION mine:set other:set', 'BLPOP other:l 0', 'EXEC');
     expect(await ada.exchange(refused)).toBe(

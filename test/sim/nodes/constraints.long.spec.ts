@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import { TidelineClient, json, type TidelineError } from '#client';
-import type { Cluster } from '#api';
+import type { Cluster, View } from '#api';
 import { untilTrue } from '../../support/until-true.js';
 import { articles, comments, forumViews, users } from './constrained-app.js';
 import { ask, call } from './rest-calls.js';
@@ -252,6 +252,59 @@ test(
     expect(refusal).not.toContain('secret');
     expect((await as('ada', 'DELETE', '/views/users/entries/mine:1')).status).toBe(200);
     expect((await as('root', 'GET', '/views/articles/entries/a')).status).toBe(404);
+  }),
+);
+
+test(
+  'a tenant names only its own parents or keeps a stored one, and learns neither whether other keys exist nor their number',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set } = await started(cluster);
+    await Promise.all(['acme/ann', 'globex/gus', 'globex/gil'].map((key) => set('users', key, {})));
+    await set('articles', 'acme/shared', { author: 'globex/gus' });
+    await set('articles', 'globex/a', { author: 'globex/gus' });
+    await set('tags', 'open', 1);
+    await client.close();
+    const add = async (name: string, allow: string[], token?: string): Promise<string> =>
+      (await call<{ token: string }>(node, '/v1/users', { body: { name, allow, token: true }, token })).token;
+    const root = await add('root', ['admin']);
+    const token = await add('acme', ['read,write users/acme/*', 'read,write articles/acme/*'], root);
+    const acme = await TidelineClient.connect({ addresses: [node.nativeAddress], token });
+    const put = (key: string, body: unknown, as = token) =>
+      ask<{ detail: string }>(node, `/v1/views/articles/entries/${encodeURIComponent(key)}`, {
+        method: 'PUT',
+        body,
+        token: as,
+      });
+    const errorOf = (write: Promise<unknown>): Promise<unknown> =>
+      write.catch(({ code, message, details }: TidelineError) => ({ code, message, details }));
+    const answersFor = async (author: string): Promise<string> => {
+      const answers = [
+        (await put('acme/new', { author })).json.detail,
+        (await put('acme/shared', { author })).json.detail,
+        await errorOf(acme.set('articles', 'acme/new', json({ author }))),
+        await errorOf(acme.transaction((tx) => tx.set(articles, 'acme/new', { author }))),
+      ];
+      return JSON.stringify(answers).replaceAll(author, 'KEY');
+    };
+    const refusals = await answersFor('globex/gil');
+    expect(refusals.match(/"missing-parent"/g)!.length).toBeGreaterThanOrEqual(2);
+    expect(refusals).toContain('user acme may name only those keys of topic users that it may read or write');
+    expect(await answersFor('globex/xyz')).toBe(refusals);
+    const batch = ['acme/ann', 'globex/gil', 'acme/ann'].map((author, i) =>
+      acme.set('articles', `acme/${i}`, json({ author })),
+    );
+    expect(await endsOf(batch)).toEqual(['ok', 'missing-parent', 'ok']);
+
+    // The tenant has no right to tags, and so may name any.
+    expect((await put('acme/shared', { author: 'globex/gus', at: 1, tag: 'open' })).status).toBe(200);
+    const blind = await add('blind', ['read users/acme/*', 'write articles/acme/*'], root);
+    expect((await put('acme/shared', { author: 'globex/gus' }, blind)).json.code).toBe('missing-parent');
+
+    const described = await call<View>(node, '/v1/views/users', { token });
+    expect(described).toMatchObject({ isWithheld: true, partitions: [{ partition: 0 }, { partition: 1 }] });
+    expect((await ask(node, '/v1/views', { token })).text).not.toMatch(/"(entries|bytes|slots|memory|digest)"/);
+    expect(await acme.views()).toMatchObject([{ stats: null }, { stats: null }]);
+    expect(await call<View>(node, '/v1/views/users', { token: root })).toMatchObject({ entries: 3 });
   }),
 );
 

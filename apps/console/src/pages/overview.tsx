@@ -97,7 +97,8 @@ export const Overview = (): JSX.Element => {
       ({ name, intake }) => intake === undefined && ['default', 'orders', EXPIRING_SAMPLE.view].includes(name),
     ) &&
     views.value?.every(
-      ({ view, kind, entries: count = 0 }) => kind === 'map' && count <= (view === EXPIRING_SAMPLE.view ? 1 : 0),
+      ({ view, kind, isWithheld, entries: count = 0 }) =>
+        kind === 'map' && !isWithheld && count <= (view === EXPIRING_SAMPLE.view ? 1 : 0),
     );
   const viewOf = (name: string) => views.value?.find(({ view, kind }) => view === name && kind === 'map');
   return (
@@ -185,7 +186,9 @@ export const Overview = (): JSX.Element => {
                 {topic.view.kind === 'none' ? (
                   'no view'
                 ) : (
-                  <a href={link(['views', topic.name])}>{view ? countText(view.entries ?? 0) : 'unknown'}</a>
+                  <a href={link(['views', topic.name])}>
+                    {view && !view.isWithheld ? countText(view.entries ?? 0) : 'unknown'}
+                  </a>
                 )}
               </td>
               <td class="number">{numberText(view && lagOfView(view))}</td>

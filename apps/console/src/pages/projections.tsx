@@ -97,7 +97,7 @@ export const Projections = (): JSX.Element => {
                 <Sources view={view} />
               </td>
               <td class="number">{view.version}</td>
-              <td class="number">{countText(view.entries ?? 0)}</td>
+              <td class="number">{view.isWithheld ? '–' : countText(view.entries ?? 0)}</td>
               <td class="number">{countText(view.lag ?? 0)}</td>
               <td class="number">
                 <DeadLetterCount of={view} />

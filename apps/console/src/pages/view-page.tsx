@@ -62,7 +62,11 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const filter = useRef<HTMLInputElement>(null);
   const changed = (): void => (list.isRepeated ? list.refresh() : list.restart());
   // A list of all entries is newer than the counter of the view.
-  const count = list.complete && prefix === '' && hasOrders && order === 'keys' ? entries.length : (view?.entries ?? 0);
+  const isWithheld = view?.isWithheld === true;
+  const count =
+    isWithheld || (list.complete && prefix === '' && hasOrders && order === 'keys')
+      ? entries.length
+      : (view?.entries ?? 0);
   const orderFields = [
     ...new Set([
       ...(view?.by ?? []).filter(({ length }) => length > 1).map((fields) => fields.at(-1)!),
@@ -139,7 +143,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
       <div class="bar">
         <span class="muted">
           {view &&
-            `${list.total === null ? '' : `${countText(list.total)} of `}${countText(count)} ${count === 1 ? 'entry' : 'entries'}`}
+            `${list.total === null || isWithheld ? '' : `${countText(list.total)} of `}${countText(count)} ${count === 1 ? 'entry' : 'entries'}${isWithheld ? ' shown' : ''}`}
         </span>
         {view && kind === 'map' && <AsOf view={view} at={at} />}
         <span class="grow" />

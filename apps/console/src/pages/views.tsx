@@ -50,8 +50,8 @@ export const Views = (): JSX.Element => (
           <td class="wraps">
             <Sources view={view} />
           </td>
-          <td class="number">{countText(view.entries ?? 0)}</td>
-          <td class="number">{sizeText(view.bytes ?? 0)}</td>
+          <td class="number">{view.isWithheld ? '–' : countText(view.entries ?? 0)}</td>
+          <td class="number">{view.isWithheld ? '–' : sizeText(view.bytes ?? 0)}</td>
           {MEMORY_PARTS.map((part) => (
             <td key={part} class="number muted">
               {view.memory ? sizeText(view.memory[part]) : '–'}

@@ -119,6 +119,22 @@ export class User {
     return this.account.rules?.allow('read', topic, key) ?? false;
   }
 
+  /**
+   * Whether a row of this user may name this key as its parent. The answer to such a write tells whether the key exists, so a user with
+   * rights to some keys of the topic may name only those. A user with no right to any of its keys is not confined, and may name them all.
+   */
+  mayNameKey(topic: string, key: Uint8Array): boolean {
+    const { rules } = this.account;
+    const held = (['read', 'write'] as const).filter((action) => rules?.allowSome(action, topic));
+    return rules !== null && (held.length === 0 || held.some((action) => rules.allow(action, topic, key)));
+  }
+
+  /** Whether the user may learn how many entries a view has in all. A user whose rights cover only some keys may not. */
+  mayCount(view: string): boolean {
+    if (this.may('read', view) || this.may('monitor', view)) return true;
+    return this.may('write', view) && this.account.rules?.allowSome('read', view) === false;
+  }
+
   mayWriteAnything(topic: string): boolean {
     return this.may('write', topic) && this.may('read', topic);
   }

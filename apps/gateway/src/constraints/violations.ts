@@ -38,6 +38,12 @@ interface Claim {
   readonly isNew: boolean;
 }
 
+/** A row's field that names a key of a parent topic. */
+interface Naming extends Reference {
+  readonly change: Change;
+  readonly key: string;
+}
+
 const shown = (key: Buffer | string): string => JSON.stringify(key.toString().slice(0, SHOWN_CHARS_MAX));
 const detailOf = (key: Buffer): string => key.toString().slice(0, DETAIL_CHARS_MAX);
 
@@ -66,10 +72,27 @@ const hasParent = async ({ reads, changes }: Judged, topic: string, key: Buffer)
   }
 };
 
-const missingParent = async (judged: Judged, change: Change, { field, parent }: Reference): Promise<Violation[]> => {
-  const key = parentKeyIn(change.row, field);
-  if (key === null || (await hasParent(judged, parent, Buffer.from(key)))) return [];
+const missingParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
+  if (await hasParent(judged, parent, Buffer.from(key))) return [];
   const problem = `${judged.user.mayKnow(parent) ? `topic ${parent}` : 'the parent topic'} has no key ${shown(key)}`;
+  return [violationOf('missing-parent', change, { field, problem })];
+};
+
+/**
+ * Judges a row that names a parent beyond its writer's rights. It never reads that parent, so no answer tells whether the key exists.
+ * The row may only keep the parent that it has already. A deletion of that parent would change the row, so a guard on the row is enough.
+ */
+const foreignParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
+  const { user, topics, reads, changes } = judged;
+  const { topic } = change;
+  // A writer that may not read the row could otherwise guess its parent.
+  const { entry } = user.mayReadKey(topic, change.key) ? await reads.get(topic, change.key) : { entry: null };
+  const stored = entry && rowReaderOf(topics.get(topic)!.declared)(change.key, entry.value.toString());
+  if (parentKeyIn(stored, field) === key && changes.get(entryName(parent, Buffer.from(key)))?.exists !== false) {
+    reads.guardOffset(topic, change.key, entry);
+    return [];
+  }
+  const problem = `user ${user.name} may name only those keys of topic ${parent} that it may read or write, and not ${shown(key)}`;
   return [violationOf('missing-parent', change, { field, problem })];
 };
 
@@ -142,14 +165,23 @@ const duplicates = async (judged: Judged, rows: readonly Change[], unique: Uniqu
 /** Returns the writes whose rows break a constraint when the request has taken effect, in their order. */
 export const violationsOf = async (judged: Judged): Promise<Violation[]> => {
   const rows = [...judged.changes.values()].filter(({ exists }) => exists).sort((a, b) => a.index - b.index);
-  const checks = [...new Set(rows.map(({ topic }) => topic))].flatMap((name) => {
-    const { unique, parents } = judged.topics.get(name)!;
-    const own = rows.filter(({ topic }) => topic === name);
-    return [
-      ...unique.map((each) => duplicates(judged, own, each)),
-      ...parents.flatMap((reference) => own.map((change) => missingParent(judged, change, reference))),
-    ];
-  });
+  const namings = rows.flatMap((change) =>
+    judged.topics.get(change.topic)!.parents.flatMap((reference): Naming[] => {
+      const key = parentKeyIn(change.row, reference.field);
+      return key === null ? [] : [{ ...reference, change, key }];
+    }),
+  );
+  const foreign = new Set(namings.filter(({ parent, key }) => !judged.user.mayNameKey(parent, Buffer.from(key))));
+  // These refusals come first, since `not-unique` in the same field would tell that another row has this parent.
+  const refused = (await Promise.all([...foreign].map((naming) => foreignParent(judged, naming)))).flat();
+  if (refused.length > 0) return refused;
+  const checks = [
+    ...[...new Set(rows.map(({ topic }) => topic))].flatMap((name) => {
+      const own = rows.filter(({ topic }) => topic === name);
+      return judged.topics.get(name)!.unique.map((unique) => duplicates(judged, own, unique));
+    }),
+    ...namings.filter((naming) => !foreign.has(naming)).map((naming) => missingParent(judged, naming)),
+  ];
   const all = (await Promise.all(checks)).flat().sort((a, b) => a.index - b.index);
   const sure = all.filter(({ isWithinRequest }) => !isWithinRequest);
   return sure.length > 0 ? sure : all;

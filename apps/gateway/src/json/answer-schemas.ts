@@ -209,19 +209,31 @@ export const components = {
       configs: Type.Record(Type.String(), string, { description: "The configs that Kafka's clients have set, if any" }),
     },
   ),
-  View: object({
-    ...all(string, 'view', 'topic'),
-    kind: Type.Enum(['map']),
-    ...integers('slots', 'entries', 'bytes', 'lag'),
-    restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
-    settings: orNull(object(viewSettings)),
-    by,
-    indexesStart,
-    memory,
-    partitions: array(
-      object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string, memory }),
-    ),
-  }),
+  View: object(
+    {
+      ...all(string, 'view', 'topic'),
+      kind: Type.Enum(['map']),
+      lag: integer,
+      restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
+      settings: orNull(object(viewSettings)),
+      by,
+      indexesStart,
+      memory,
+      partitions: array(
+        object(
+          { ...place, ...integers('commitOffset', 'lag'), memory },
+          { ...integers('entries', 'bytes'), digest: string },
+        ),
+      ),
+    },
+    {
+      ...integers('slots', 'entries', 'bytes'),
+      isWithheld: {
+        ...boolean,
+        description: 'Present in place of counts, sizes and digests if the user has rights to only some keys',
+      },
+    },
+  ),
   Projection: object(
     {
       ...all(string, 'view', 'topic', 'rejection'),

@@ -165,7 +165,9 @@ const serveUser = (
       holdWrites: (request) => services.transactions.holdWrites(user, request),
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),
-      views: () => reads.stats(user),
+      // An earlier client would take the zeros of withheld counts for true.
+      views: async () =>
+        (await reads.stats(user)).filter(({ isWithheld }) => !isWithheld || level >= LEVEL_OF.withheldCounts),
       projections: () => reads.projections(user),
       lateEvents: ({ view, after, limit, timeoutMs }) =>
         reads.parked(user, view, { after, limit: Math.min(limit, LATE_EVENTS_MAX), isLate: true, timeoutMs }),

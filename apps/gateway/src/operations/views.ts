@@ -14,13 +14,19 @@ import { operation } from './operation.js';
 const ARCHIVE_LIMIT_MAX = 1000;
 const described = Type.Union([ref('View'), ref('Projection')]);
 
+/** JSON leaves out these members. */
+const WITHHELD = { slots: undefined, entries: undefined, bytes: undefined, digest: undefined };
+
 const statsToJson = (stats: ViewStats, health: readonly PartitionHealth[]) => {
+  const withheld = stats.isWithheld === true && WITHHELD;
   const partitions = stats.partitions.map(({ expiryCounts: _forRedis, ...partition }) => ({
     ...partition,
+    ...withheld,
     lag: Math.max(0, partition.commitOffset - partition.offset),
   }));
   return {
     ...stats,
+    ...withheld,
     partitions,
     /** Committed records not applied yet, all partitions together. */
     lag: partitions.reduce((sum, { lag }) => sum + lag, 0),
@@ -76,7 +82,7 @@ export const viewOperations = (services: ProtocolServices) => {
       description:
         "A topic's own view has the `kind` `map`, and every other view the `kind` `projection`. " +
         'A derived view also has `derived`, which lists its sources, each with its `lag` in records and any `problem`. ' +
-        'A stream has `stream`.',
+        'A stream has `stream`. A user with rights to only some keys gets `isWithheld`, and no counts, sizes or digests.',
       answers: { 200: json('The view', described) },
       run: async ({ view: name }, { user }) => {
         user.know(name);

@@ -90,7 +90,11 @@ const viewStats = joined(
   joined(
     joined(memory, optionalField<'by', readonly (readonly string[])[]>(LEVEL_OF.queries, 'by', list(list(text)))),
     // `indexesStart` says that the indexes were resumed from the host's cache, or why they were built.
-    optionalField<'indexesStart', string>(LEVEL_OF.viewCache, 'indexesStart', text),
+    joined(
+      optionalField<'indexesStart', string>(LEVEL_OF.viewCache, 'indexesStart', text),
+      // With `isWithheld`, the user may not learn the counts, sizes and digests, and they are 0 or empty.
+      optionalField<'isWithheld', boolean>(LEVEL_OF.withheldCounts, 'isWithheld', bool),
+    ),
   ),
 );
 export type ViewStatsMessage = Decoded<typeof viewStats>;

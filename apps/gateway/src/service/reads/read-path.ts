@@ -67,6 +67,7 @@ import { shownTo } from './dead-letter-rights.js';
 import { withPartials } from './hidden-projections.js';
 import { checkFields } from './query-fields.js';
 import { shownStream } from './shown-streams.js';
+import { shownStats, withoutKeyCounts } from './withheld-counts.js';
 import { type TopicDirectory } from '../topic-directory.js';
 import { SYSTEM_USER, type User } from '../../access/user.js';
 
@@ -533,10 +534,12 @@ export class ReadPath {
   async stats(user: User): Promise<readonly ViewStats[]> {
     user.enter();
     const stats = await this.parts.views.stats();
-    return stats.filter(
-      ({ view, topic }) =>
-        user.mayKnow(view) && ownerOfPartials(view) === null && this.parts.topics.known(topic) !== null,
-    );
+    return stats
+      .filter(
+        ({ view, topic }) =>
+          user.mayKnow(view) && ownerOfPartials(view) === null && this.parts.topics.known(topic) !== null,
+      )
+      .map((each) => shownStats(user, each));
   }
 
   async projections(user: User): Promise<readonly ProjectionDescription[]> {
@@ -545,7 +548,8 @@ export class ReadPath {
     const mayKnow = (view: string): boolean => user.mayKnow(view);
     return all
       .filter(({ view }) => mayKnow(view))
-      .map((each) => (each.stream ? { ...each, stream: shownStream(each, all, mayKnow) } : each));
+      .map((each) => (each.stream ? { ...each, stream: shownStream(each, all, mayKnow) } : each))
+      .map((each) => withoutKeyCounts(user, each));
   }
 
   /** Describes the projections that apply events for a view, which are hidden ones for a derived view. Nothing in it is withheld. */
