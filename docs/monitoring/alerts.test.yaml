@@ -66,6 +66,7 @@ tests:
       - { series: 'tideline_cluster_problems{job="t", instance="b", code="copy-missing"}', values: '_x10 1x20' }
       - { series: 'tideline_cluster_problems{job="t", instance="b", code="log-held"}', values: '2x30' }
       - { series: 'tideline_cluster_problems{job="t", instance="b", code="disk-full"}', values: '1x30' }
+      - { series: 'tideline_cluster_problems{job="t", instance="b", code="index-missing"}', values: '1x30' }
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing", alertname!="TidelineUnreachable"}'
         eval_time: 20m
@@ -76,6 +77,10 @@ tests:
             }
           - {
               labels: 'ALERTS{alertname="TidelineProblem", alertstate="firing", code="log-held", job="t", severity="warning"}',
+              value: 1,
+            }
+          - {
+              labels: 'ALERTS{alertname="TidelineIndexMissing", alertstate="firing", job="t", severity="info"}',
               value: 1,
             }
           - {

@@ -26,12 +26,19 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-(stopped|skipped|throttled)|slot-large"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-(stopped|skipped|throttled)|slot-large|index-missing"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'The cluster has a problem: {{ $labels.code }}'
           description: '`tideline cluster status` describes the problem and how to fix it.'
+
+      - alert: TidelineIndexMissing
+        expr: max by (job) (tideline_cluster_problems{code="index-missing"}) > 0
+        labels: { severity: info }
+        annotations:
+          summary: A query of the application has no index, and is near its limit or has been refused
+          description: '`tideline cluster status` names the view, and the index that its developers should add.'
 
       - alert: TidelineDiskNearlyFull
         expr: tideline_node_disk_free_bytes < 20 * 2^30 and tideline_node_disk_free_bytes <= 0.2 * tideline_node_disk_bytes

@@ -43,7 +43,7 @@ export const entriesPath = (
   more: Readonly<Record<string, string | null>> = {},
 ): string =>
   find
-    ? `/v1/views/${encodeURIComponent(view)}/find`
+    ? `/v1/views/${encodeURIComponent(view)}/find?adHoc=true`
     : path(`/v1/views/${encodeURIComponent(view)}/entries`, { ...query, values: 'true', ...more });
 
 type Read = (after: string | null, limit: number) => Promise<Page>;

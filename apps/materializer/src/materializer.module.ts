@@ -136,6 +136,8 @@ const makeViewHost = (
     ...(machine.heap && { heap: machine.heap }),
     network: { transport, rng },
   });
+  host.hints.log = (line) => new Logger('Queries').warn(line);
+  if (options.watch) host.hints.warn = host.hints.log;
   if (beats) {
     beats.views = host;
     beats.declared = declared;
@@ -145,6 +147,7 @@ const makeViewHost = (
     );
     beats.problemSources.add(() => host.outlets?.problems ?? []);
     beats.problemSources.add(() => host.intake?.problems ?? []);
+    beats.problemSources.add(() => host.hints.problems);
     if (host.intake !== null) beats.intakes.add(host.intake);
   }
   host.events.subscribe(

@@ -78,6 +78,7 @@ import { SourceHosts, type SourceHostsOptions } from './derived/source-hosts.js'
 import { HostPlacement } from './partition/placement.js';
 import { ViewCache, type ViewCacheOptions } from './partition/view-cache.js';
 import { AnswerPace } from './reads/answer-pace.js';
+import { QueryHints } from './reads/query-hints.js';
 import { LogView } from './reads/log-view.js';
 import { Leftovers } from './snapshots/leftovers.js';
 
@@ -132,6 +133,7 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
 export class ViewHost implements VersionHost, ViewCopies {
   readonly events = new Subject<HostEvent>();
   readonly hosted: HostedViews;
+  readonly hints: QueryHints;
   /** The ViewQuery of this host. */
   readonly reader: ViewReader &
     Pick<ViewHost, 'upkeep' | 'memoryMax'> &
@@ -198,7 +200,8 @@ export class ViewHost implements VersionHost, ViewCopies {
     const backups = new HostBackups(this.upkeep, this.held);
     const pace = new AnswerPace(scheduler);
     const retentions = new WeakMap<MapView, RetentionUpkeep>();
-    this.reading = { views, clock, scheduler, share, pace, retentions, archive: new ArchiveReader(archive) };
+    const hints = (this.hints = new QueryHints(clock));
+    this.reading = { views, clock, scheduler, share, pace, retentions, hints, archive: new ArchiveReader(archive) };
     const hosts = new SourceHosts(options, this);
     const reader = new ViewReader(this.reading);
     const fullHosts = (this.fullHosts = new FullHosts(

@@ -45,6 +45,11 @@ export interface TestNodeOptions {
   readonly views?: readonly unknown[];
   /** More options of `tideline start`, by their names there, e.g. `{ 'kafka-topics': 'orders' }`. */
   readonly options?: Readonly<Record<string, string>>;
+  /**
+   * Gets the warnings about queries, each once: no index serves a query, or the rows of a view without a schema lack its field. By default
+   * they go to `console.warn`. To fail a test run on them, collect them, and expect none at its end.
+   */
+  readonly onQueryWarning?: (text: string) => void;
 }
 
 /** A private node on free ports of this machine. Its data are deleted when it stops. */
@@ -81,11 +86,15 @@ const durationMsOf = (duration: number | string): number => {
   throw new TidelineError('bad-request', `advance takes a whole number of ms, or ${DURATION_SYNTAX}; not ${duration}`);
 };
 
+// oxlint-disable-next-line no-console -- Test runners show the console beside the test that has written to it.
+const printWarning = (text: string): void => console.warn(`tideline: ${text}`);
+
 /** Starts a node and resolves when it accepts requests. Errors: `bad-option`, also for a view that cannot be hosted · `timeout` */
 export const startTestNode = async ({
   topics = [],
   views = [],
   options: more = {},
+  onQueryWarning = printWarning,
 }: TestNodeOptions = {}): Promise<TestNode> => {
   if ('tls-cert' in more)
     throw new TidelineError('bad-option', 'tls-cert: a test node listens on this machine only, and has no TLS');
@@ -112,6 +121,7 @@ export const startTestNode = async ({
     const options = loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' });
     const platform = openPlatform(options, { clock });
     app = await createApp(platform, StandaloneModule.forRoot(platform, { views }));
+    app.get(ViewHost, { strict: false }).hints.warn = onQueryWarning;
     await app.listen(0, '127.0.0.1');
     const url = await app.getUrl();
     const waits = new TestWaits(app);

@@ -23,6 +23,7 @@ const NODE_ID_MAX = 2 ** 31 - 1;
 const WARNINGS: ReadonlySet<string> = new Set([
   'slot-unbounded',
   'postgres-outdated',
+  'index-missing',
   'intake-filter',
   'kafka-no-timestamps',
   'outlet-skipped',

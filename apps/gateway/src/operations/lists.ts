@@ -4,7 +4,7 @@ import { findSelectionOf } from '#view-reads';
 import { QUERY_LIMITS, cursorAfter, findRequestOf } from '#views';
 import { array, dataHeaders, integer, json, pageOf, readHeaders, ref } from '../json/answer-schemas.js';
 import { foundEntriesToJson, matchesToJson, scanToJson } from '../json/answers.js';
-import { parameters, text, wholeNumberOr } from '../json/request-schema.js';
+import { flag, parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { consistencyAsked, consistencyParameters, cursor, scanOf, scanParameters } from '../json/requests.js';
 import { entryFilterOf, entryFilterParameters } from '../json/requests.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
@@ -28,6 +28,10 @@ const stateOf = (positions: readonly ReadPosition[]): Pick<Answer, 'reflects' | 
 
 const anything = (description: string) => Type.Optional(Type.Unknown({ description }));
 
+const adHoc = flag(
+  "The query is a person's and not an application's, so nodes do not report that its index is missing",
+);
+
 /** Operations that list the entries of a view. */
 export const listOperations = (services: ProtocolServices) => {
   const { reads, limits } = services;
@@ -42,7 +46,7 @@ export const listOperations = (services: ProtocolServices) => {
         'The indexes of `by` serve it. A query that would parse more than about 10,000 rows fails with `no-index`, and `details.by` has ' +
         'the index that would serve it. Conditions see a value as typed readers do, with the defaults of its schema; the answer has what is stored.\n\n' +
         'A page also ends at 8 MiB, and its `cursor` then leads to the rest. Each partition is read at its own moment.',
-      query: parameters(consistencyParameters),
+      query: parameters({ ...consistencyParameters, adHoc }),
       body: parameters({
         where: anything(
           'The conditions on fields, as {"author": "ann", "priority": {"gt": 2}}. A list stands for any of its values, and a field that holds a list matches by any element. ' +
@@ -78,10 +82,10 @@ export const listOperations = (services: ProtocolServices) => {
         const { view, timeoutMs } = asked;
         // Like each text parameter, the name of a field may come as a number.
         const orderBy = typeof asked.orderBy === 'number' ? String(asked.orderBy) : asked.orderBy;
-        const request = findRequestOf({ ...asked, orderBy }, ['view', ...Object.keys(consistencyParameters)]);
+        const request = findRequestOf({ ...asked, orderBy }, ['view', 'adHoc', ...Object.keys(consistencyParameters)]);
         const scan = {
           ...request,
-          selection: findSelectionOf(request),
+          selection: { ...findSelectionOf(request), isAdHoc: asked.adHoc },
           values: true,
           partition: null,
           bytesMax: limits.scanBytesMax,

@@ -16,8 +16,12 @@ import {
   StreamDefinition,
   StreamProjection,
   queryOf,
+  readJsonRow,
   type CopiedStates,
   type FindSelection,
+  type IndexedTable,
+  type PartitionSearch,
+  type Query,
   type ViewQuery,
   type WatchChunk,
 } from '#views';
@@ -26,6 +30,7 @@ import type { ArchiveReader } from '../archive/archive-reader.js';
 import { placeOfKey } from '../partition/key-places.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { watchPartition } from './partition-watch.js';
+import type { QueryHints } from './query-hints.js';
 import { answersAt, copiesAt, entryAt, flushAt, foundAt, removedEntryAt, timeAt } from './readable.js';
 import { WatchBacklog } from './watch-backlog.js';
 import type { ReadRequest, ReadablePartition } from '../partition/served-view.js';
@@ -46,6 +51,7 @@ export interface ViewReaderOptions extends LogViewParts {
   /** The share of the event loop that reads may take. */
   readonly share: TurnBudget;
   readonly archive: ArchiveReader;
+  readonly hints: QueryHints;
   readonly retentions: WeakMap<MapView, { untilChanged(atMs: number): Promise<void> }>;
 }
 
@@ -170,11 +176,23 @@ export class ViewReader implements ViewQuery {
         const search = content.search(selection, { ...request, time: timeAt(view, request.at) });
         if (search.lacksIndexes && clock.monotonicMs() < patienceEndMs) return {};
         if (search.needsKeyOrder && !view.prepareScan(SCAN_STEP_KEYS)) return { unsorted: found };
-        return { ...search.page(), position };
+        try {
+          return { ...search.page(), position };
+        } finally {
+          if (selection.isAdHoc !== true) this.noteSearch(request.view, selection.query, search, content);
+        }
       });
       if ('position' in answer) return answer as Awaited<ReturnType<ViewQuery['page']>>;
       await (answer.unsorted ? this.sortKeys(answer.unsorted) : pause(scheduler, INDEX_POLL_MS));
     }
+  }
+
+  private noteSearch(view: string, query: Query, search: PartitionSearch, content: IndexedTable): void {
+    const uncheckedRows = (): IndexedTable[] => {
+      if (content.readRow !== readJsonRow) return [];
+      return this.parts.views.find(view)?.partitions.flatMap((hosted) => hosted?.content ?? []) ?? [content];
+    };
+    this.parts.hints.note({ view, query, search, declared: content.fields?.rule.by ?? [], uncheckedRows });
   }
 
   async checkRanges(request: RequestOf<'checkRanges'>): ReturnType<ViewQuery['checkRanges']> {

@@ -19,6 +19,8 @@ export interface FindSelection {
   readonly offset: number;
   /** The number of partitions that share the query's limits on work. */
   readonly partitions: number;
+  /** Whether the query is a person's or the cluster's own. No application needs its index, so hosts do not report that it is missing. */
+  readonly isAdHoc?: boolean;
 }
 
 /** The entries that a page is taken from. Each kind has the name and the fields of the message that carries it between nodes. */

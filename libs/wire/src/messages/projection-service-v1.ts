@@ -260,7 +260,10 @@ export const projectionServiceV1 = {
   /** Returns one partition's matches of a query, in a view of any kind. Hosts before 0.5.0 do not have this call. */
   find: requestCall(
     0x0323,
-    message({ ...viewRead, ...queryRange, partitions: varint, ...pageRange }),
+    joined(
+      message({ ...viewRead, ...queryRange, partitions: varint, ...pageRange }),
+      optionalField(LEVEL_OF.adHocQueries, 'isAdHoc', bool),
+    ),
     message({ ...foundEntries, more: bool, position }),
   ),
   /** Returns the entries of one projection partition in the order of a sorted index. Hosts before 0.3.0 do not have this call. */

@@ -406,6 +406,8 @@ export class ReadPath {
       if (usesOperators(request.selection.query)) this.parts.level.assert(LEVEL_OF.queryOperators, OPERATORS_FEATURE);
       // A constraint asks for any parent's key, also one that the field cannot hold.
       if (user !== SYSTEM_USER) checkFields(this.parts.declared?.byName.get(viewName), request.selection.query);
+      // A constraint brings its own index, so no developer should be told to add one.
+      else request = { ...request, selection: { ...request.selection, isAdHoc: true } };
     }
     const deadlineMs = this.points.deadlineMs(timeoutMs);
     const readable = await this.parts.topics.readable(viewName);
