@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { call } from '../sim/nodes/rest-calls.js';
 import { askTideline, runTideline } from '../support/command-line.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
@@ -56,6 +57,13 @@ test('a split cluster creates and checks its declared topics, and follows a chan
   declare(FIRST, 'm');
   await untilTrue('the new schema', async () => (await put(gateway.url, '{"m":1}')) === 200);
   expect(await put(gateway.url, '{"n":1}')).toBe(422);
+
+  const rest = { httpAddress: new URL(gateway.url).host };
+  const logs = (): string => cluster.launcher.processes.map(({ logFile }) => readFileSync(logFile, 'utf8')).join();
+  await call(rest, '/v1/views/ended/find?adHoc=true', { body: { orderBy: 'n' } });
+  await call(rest, '/v1/views/usage/find', { body: { orderBy: 'm' } });
+  await untilTrue('the missing index', async () => logs().includes("Add ['m'] to the option by of usage"));
+  expect(logs()).not.toContain('option by of ended');
 
   await gateway.stop();
   Object.assign(gateway, { args: gateway.args.filter((arg) => !/^--(views|watch)=/.test(arg)) });

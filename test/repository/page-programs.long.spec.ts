@@ -8,9 +8,13 @@ import * as views from '#views/package';
 import * as testing from '../../apps/package/src/testing.js';
 import { PROGRAM_PAGES, programOf, promisedLinesOf } from './page-program.js';
 
+const queryWarnings: string[] = [];
+const startTestNode: typeof testing.startTestNode = (options) =>
+  testing.startTestNode({ ...options, onQueryWarning: (text) => queryWarnings.push(text) });
+
 const PACKAGES: Record<string, unknown> = {
   'tideline/views': views,
-  'tideline/testing': testing,
+  'tideline/testing': { startTestNode },
   zod,
   '@opentelemetry/api': api,
   '@opentelemetry/sdk-trace-node': sdk,
@@ -32,4 +36,5 @@ test.each([...PROGRAM_PAGES, 'tracing'])('the examples of docs/%s.md print what 
   await new Function('packages', 'console', `return (async () => {${code}})()`)(PACKAGES, { log });
   expect(printed).not.toEqual([]);
   expect(printed).toEqual(promisedLinesOf(program));
+  expect(queryWarnings.splice(0)).toEqual([]);
 });

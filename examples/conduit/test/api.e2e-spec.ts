@@ -12,15 +12,18 @@ let conduit: Conduit;
 let guest: Conduit['guest'];
 let ann: Agent, bob: Agent;
 let bobId: string;
+/** A list without its index passes with a test's few rows, so the node's warning has to fail the tests. */
+const warnings: string[] = [];
 
 beforeAll(async () => {
-  node = await startTestNode({ views: Object.values(views) });
+  node = await startTestNode({ views: Object.values(views), onQueryWarning: (text) => warnings.push(text) });
   conduit = await startConduit(node.address);
   guest = conduit.guest;
   const ids = await storeUsers(node.client, ['ann', 'bob']);
   [ann, bob] = await Promise.all(ids.map(conduit.as));
   bobId = ids[1];
 });
+afterEach(() => expect(warnings.splice(0)).toEqual([]));
 afterAll(() => conduit.app.close().then(node.stop));
 
 const password = 'correct horse';

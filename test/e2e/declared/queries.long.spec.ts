@@ -41,9 +41,11 @@ let client: TidelineClient;
 const keysOf = ({ entries }: { entries: readonly { key: string }[] }) => entries.map(({ key }) => key);
 
 beforeAll(async () => {
+  // Some topics are not declared, so their queries have no index.
   node = await startTestNode({
     views: [articles, cards, tagged, sized, holds, votes, scores],
     topics: ['plain:2', 'notes'],
+    onQueryWarning: () => undefined,
   });
   ({ client } = node);
   rest = { httpAddress: new URL(node.url).host };

@@ -26,7 +26,9 @@ beforeAll(async () => {
   broker.create('shop.orders', 1)[0].append({ key: Buffer.from('o1'), value: Buffer.from('{"total":7}') });
   for (let n = 0; n < 100; n++) put(`c${n}`, `customer ${n}`);
   const { port } = broker.address;
-  node = await startTestNode({ options: { kafka: `127.0.0.1:${port}`, 'kafka-topics': 'customers,shop.orders' } });
+  const options = { kafka: `127.0.0.1:${port}`, 'kafka-topics': 'customers,shop.orders' };
+  // The topics are not declared, so their queries have no index.
+  node = await startTestNode({ options, onQueryWarning: () => undefined });
 });
 afterAll(async () => {
   await node.stop();

@@ -16,7 +16,12 @@ let node: TestNode;
 let client: TidelineClient;
 let other: TidelineClient;
 beforeAll(async () => {
-  node = await startTestNode({ topics: ['notes', 'requests', 'unindexed'], views: [members, teams] });
+  // Some topics are not declared, so their queries have no index.
+  node = await startTestNode({
+    topics: ['notes', 'requests', 'unindexed'],
+    views: [members, teams],
+    onQueryWarning: () => undefined,
+  });
   ({ client } = node);
   other = await TidelineClient.connect({ addresses: [node.address], clock: node.clock });
 });
