@@ -1,9 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
-import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
+import { asLogTime, asOffset } from '#kernel';
 import { MapView } from '#maps';
-import { CLEAR, encodeOp } from '#wire';
-import { BatchSource } from '../../../maps/src/testing/index.js';
 import { Overrun } from '../boundary/boundary.js';
 import { ProjectionDefinition, RESERVED_KEY_PREFIX, emptyView } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions } from '../projection/indexed-table.js';
@@ -11,197 +9,12 @@ import { rowReaderOf } from '../topics/topic-rows.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { topic } from '../topics/topic.js';
 import { ITEM_BYTES_MAX } from './field-index.js';
-import { readJsonRow, type FieldLists, type RowReader } from './fields.js';
+import { Partition, find, type Row } from '../testing/searched-partition.js';
 import { SEARCH_LIMITS } from './query-plan.js';
 import type { QueryOptions } from './query-types.js';
-import { cursorAfter, findRequestOf } from './query.js';
-
-type Row = Record<string, unknown>;
-
-class Partition {
-  readonly source = new BatchSource();
-  readonly map = new MapView();
-  readonly table = new IndexedTable(this.map);
-  /** The rows that queries and indexes have parsed. */
-  parsed = 0;
-
-  constructor(by: FieldLists = [], read: RowReader = readJsonRow) {
-    this.declare(by, read);
-  }
-
-  declare(by: FieldLists, read: RowReader = readJsonRow): void {
-    this.table.declare(by, (key, text) => (this.parsed++, read(key, text)));
-  }
-
-  put(rows: Iterable<readonly [key: string, row: unknown, ttlMs?: number]>): void {
-    const records = Array.from(rows, ([key, row, ttlMs]) => ({
-      key: Buffer.from(key),
-      value: row === null ? null : Buffer.from(JSON.stringify(row)),
-      ...(ttlMs !== undefined && { ttlMs }),
-    }));
-    for (let at = 0; at < records.length; at += 1000)
-      this.map.applyBatches(this.source.records(records.slice(at, at + 1000)));
-  }
-
-  pass(ms: number): void {
-    this.source.logTime += ms;
-    this.map.applyBatches(this.source.timeRecord());
-  }
-
-  build(steps = Infinity): void {
-    for (let left = steps; left > 0 && this.table.fields?.buildStep() === true; left--);
-  }
-
-  find(options: QueryOptions) {
-    return find(this.table, options);
-  }
-}
-
-const find = (table: IndexedTable, options: QueryOptions) => {
-  const request = findRequestOf(options);
-  const bounds = { ...request, view: 'v', bytesMax: Infinity, values: true, time: table.logTime };
-  const search = table.search({ ...request, kind: 'find', partitions: 1 }, bounds);
-  if (search.needsKeyOrder) table.map.prepareScan(Infinity);
-  const { entries, more, total } = search.page();
-  const cursor = more ? cursorAfter(entries.at(-1)!.place!, request.query) : null;
-  return { keys: entries.map(({ key }) => String(key)), total, cursor };
-};
 
 const many = (count: number, rowOf: (n: number) => Row, ttlMs?: number) =>
   Array.from({ length: count }, (_, n) => [`k${String(n).padStart(6, '0')}`, rowOf(n), ttlMs] as const);
-
-describe('random queries', () => {
-  const VALUES = [
-    null,
-    false,
-    true,
-    -1.5,
-    0,
-    2,
-    255,
-    1e21,
-    '',
-    'a',
-    'a\0',
-    'ab',
-    'é',
-    '\uffff',
-    '😀',
-    'x'.repeat(ITEM_BYTES_MAX),
-  ];
-  const INDEXES = [
-    ['a'],
-    ['b'],
-    ['a', 'b'],
-    ['tags', 'b'],
-    ['a', 'tags', 'b'],
-    ['tags'],
-    ['b', 'a'],
-    ['a', 'b', 'tags'],
-    ['in.c', 'tags'],
-  ];
-  const KEYS = ['a', 'a/1', 'a/2', 'ab', 'b', 'é', '😀', ...Array.from({ length: 30 }, (_, n) => `k${n}`)];
-  const valueIn = (row: Row, field: string) =>
-    (field === 'in.c' ? (row['in'] as Row | undefined)?.['c'] : row[field]) ?? null;
-  const rankOf = (value: unknown) =>
-    value === null ? 0 : ['boolean', 'number', 'string', 'object'].indexOf(typeof value) + 1;
-  const compare = (a: unknown, b: unknown): number => {
-    if (rankOf(a) !== rankOf(b) || typeof a === 'object') return rankOf(a) - rankOf(b);
-    return typeof a === 'string' ? Buffer.compare(Buffer.from(a), Buffer.from(b as string)) : Number(a) - Number(b);
-  };
-  const expected = (rows: [string, Row][], { where = {}, prefix = '', orderBy, order, from, to }: QueryOptions) => {
-    const orderOf = ([key, row]: [string, Row]) => (orderBy === '$key' ? key : valueIn(row, orderBy as string));
-    const isIn = (value: unknown, bound: unknown, holds: (order: number) => boolean) =>
-      bound === undefined || (typeof value === typeof bound && holds(compare(value, bound)));
-    const keys = rows
-      .filter(([key, row]) =>
-        Object.entries(where).every(([field, wanted]) =>
-          [field === '$key' ? key : valueIn(row, field)].flat().some((value) => (wanted as unknown[]).includes(value)),
-        ),
-      )
-      .filter(
-        (row) =>
-          row[0].startsWith(prefix) && isIn(orderOf(row), from, (n) => n >= 0) && isIn(orderOf(row), to, (n) => n < 0),
-      )
-      .sort((a, b) => compare(orderOf(a), orderOf(b)) || compare(a[0], b[0]))
-      .map(([key]) => key);
-    return order === 'desc' ? keys.reverse() : keys;
-  };
-
-  test.each([1, 2, 3])(
-    'agree with a plain filter and sort while rows change and expire, and indexes are built (seed %i)',
-    (seed) => {
-      const rng = new SeededRng(seed);
-      const below = (n: number) => randomBelow(rng, n);
-      const pick = <T>(all: readonly T[]): T => all[below(all.length)];
-      const some = <T>(all: readonly T[], max: number): T[] => Array.from({ length: below(max + 1) }, () => pick(all));
-      const partition = new Partition();
-      const rows = new Map<string, { row: Row; expiresAt: number }>();
-      let values = VALUES;
-      let found = 0;
-      for (let step = 0; step < 400; step++) {
-        if (step % 40 === 0) {
-          values = [pick(VALUES), ...some(VALUES, 5)];
-          partition.declare(some(INDEXES, 4));
-        }
-        for (const key of some(KEYS, 6)) {
-          const b = below(40) === 0 ? some(values, 2) : pick(values);
-          const row = { a: pick([...values, undefined]), b, tags: some(values, 3), in: { c: pick(values) } };
-          const ttlMs = below(6) === 0 ? 1 + below(20) : undefined;
-          const isDeleted = below(6) === 0;
-          partition.put([isDeleted ? [key, null] : [key, row, ttlMs]]);
-          if (isDeleted) rows.delete(key);
-          else rows.set(key, { row, expiresAt: partition.source.logTime + (ttlMs ?? Infinity) });
-        }
-        partition.pass(below(4));
-        partition.build(below(20));
-        if (below(2) === 0) partition.map.expire({ until: partition.map.logTime, max: 100 });
-        if (below(200) === 0) {
-          partition.map.applyBatches(partition.source.records([{ key: null, op: encodeOp(CLEAR, []) }]));
-          rows.clear();
-        }
-        const live = [...rows].filter(([, { expiresAt }]) => expiresAt > partition.source.logTime);
-        for (let n = 0; n < 5; n++) {
-          const fields = some(['a', 'b', 'tags', 'in.c', 'a', 'tags', '$key'], 2);
-          const where = Object.fromEntries(
-            fields.map((field) => [field, field === '$key' ? some(KEYS, 9) : some(values, 3)]),
-          );
-          const orderBy = pick(['$key', 'b', 'b', 'a']);
-          const bounds =
-            orderBy === '$key' ? KEYS : VALUES.filter((value) => typeof value === (n % 2 ? 'string' : 'number'));
-          const [from, to] = [0, 0].map(() => (below(5) === 0 ? (pick(bounds) as string) : undefined));
-          const query = {
-            where,
-            orderBy,
-            order: pick(['asc', 'desc'] as const),
-            from,
-            to,
-            prefix: pick(['', '', '', '', 'a', 'k1']),
-          };
-          const all = expected(
-            live.map(([key, { row }]) => [key, row]),
-            query,
-          );
-          const [offset, limit, total] = [pick([0, 0, 1, 3]), pick([0, 1, 2, 5, 50]), below(3) > 0];
-          const page = partition.find({ ...query, offset, limit, total });
-          const end = offset + limit;
-          expect([query, page.keys, page.total]).toEqual([
-            query,
-            all.slice(offset, end),
-            total ? all.length : undefined,
-          ]);
-          expect(page.cursor !== null).toBe(limit > 0 && all.length > end);
-          found += page.keys.length;
-          if (page.cursor === null) continue;
-          expect(partition.find({ ...query, cursor: page.cursor, offset, limit, total }).keys).toEqual(
-            all.slice(end + offset, 2 * end),
-          );
-        }
-      }
-      expect(found).toBeGreaterThan(500);
-    },
-  );
-});
 
 describe('a large partition', () => {
   const ROWS = 3 * SEARCH_LIMITS.rows;
@@ -279,6 +92,78 @@ describe('a large partition', () => {
     partition.put(many(3000, () => ({ isDraft: true })));
     partition.build();
     expect(partition.find({ where: { isDraft: true } }).total).toBe(ROWS / 3 + 2000);
+  });
+});
+
+describe('operators in a partition beyond the limit on rows', () => {
+  const ROWS = 3 * SEARCH_LIMITS.rows;
+  const partition = new Partition([
+    ['tenant', 'priority', 'due', 'assignee', 'title'],
+    ['author'],
+    ['assignee'],
+    ['labels'],
+    ['due'],
+  ]);
+  const rowOf = (n: number) => ({
+    tenant: 'acme',
+    priority: n % 3,
+    due: n % 10 === 0 ? null : n,
+    author: `u${n % 5}`,
+    assignee: `u${n % 4}`,
+    title: `Issue ${n}`,
+    labels: [`a${n % 2}`, `b${n % 3}`],
+    body: `Text ${n}`,
+    isOpen: n % 2 === 0,
+  });
+  partition.put(many(ROWS, rowOf));
+
+  test.each<[QueryOptions, number, string[]]>([
+    [{ where: { due: { gt: 5, lte: 20_000 } }, orderBy: 'due' }, 17_995, ['k000006', 'k000007']],
+    [{ where: { assignee: { not: 'u0' } } }, 22_500, ['k000001', 'k000002']],
+    [{ where: { author: { startsWith: 'u' } } }, ROWS, ['k000000', 'k000001']],
+    [{ where: { labels: { all: ['a1', 'b0'] } } }, 5000, ['k000003', 'k000009']],
+    [{ where: { labels: { not: 'b0' } } }, 20_000, ['k000001', 'k000002']],
+    [{ where: { or: [{ author: 'u0' }, { assignee: 'u0' }] } }, 12_000, ['k000000', 'k000004']],
+    [{ where: { tenant: 'acme', title: { contains: 'UE 2999', mode: 'insensitive' } } }, 11, ['k002999', 'k029990']],
+    [{ where: { $key: { not: 'k000000' } } }, ROWS - 1, ['k000001', 'k000002']],
+    [{ orderBy: 'due', nulls: 'last' }, ROWS, ['k000001', 'k000002']],
+    [
+      { where: { tenant: 'acme', assignee: { not: 'u2' } }, orderBy: [['priority', 'desc'], 'due'], nulls: 'last' },
+      22_500,
+      ['k000005', 'k000008'],
+    ],
+  ])('indexes answer %j without a row', (query, total, keys) => {
+    partition.parsed = 0;
+    expect(partition.find({ ...query, limit: 2 })).toMatchObject({ total, keys, missingIndex: null });
+    expect(partition.parsed).toBe(0);
+  });
+
+  test('a page in an order of mixed directions ends after its own rows, also behind a cursor', () => {
+    const query: QueryOptions = {
+      where: { tenant: 'acme', body: { contains: 'Text' } },
+      orderBy: [['priority', 'desc'], 'due'],
+      nulls: 'last',
+      total: false,
+      limit: 5000,
+    };
+    const { cursor } = partition.find(query);
+    partition.parsed = 0;
+    expect(partition.find({ ...query, cursor, limit: 2 }).keys).toEqual(['k016667', 'k016673']);
+    expect(partition.parsed).toBeLessThan(10);
+  });
+
+  test.each<[QueryOptions, string[][]]>([
+    [{ where: { isOpen: true, due: { gt: 1 } }, orderBy: ['author', 'title'] }, [['isOpen', 'author', 'title', 'due']]],
+    [{ where: { or: [{ author: 'u0' }, { isOpen: true }] } }, [['isOpen']]],
+    [{ where: { tenant: 'acme', body: { contains: 'x' } } }, [['tenant', 'body']]],
+    [{ where: { isOpen: { not: true }, labels: { all: ['a1', 'b0'], not: 'c' } } }, [['labels', 'isOpen']]],
+  ])('the refusal of %j names indexes that serve it', (query, by) => {
+    const other = new Partition(partition.table.fields!.rule.by.slice(0, 2));
+    other.put(many(SEARCH_LIMITS.rows + 1, rowOf));
+    expect(() => other.find(query)).toThrow(expect.objectContaining({ details: expect.objectContaining({ by }) }));
+    other.declare([['author'], ...by]);
+    other.build();
+    expect(other.find(query).missingIndex).toBeNull();
   });
 });
 
@@ -387,26 +272,4 @@ describe('an index of a declared topic', () => {
     expect(() => topic('t', { events: { a: z.any() }, by: [['a']] } as never)).toThrow('by is for a topic of values');
     expect(() => topic('t', { value: z.any(), view: { kind: 'none' }, by: [['a']] })).toThrow('with a view');
   });
-});
-
-test.each<[unknown, string]>([
-  [{ where: { author: undefined } }, 'where.author is undefined'],
-  [{ where: { author: ['a', undefined] } }, 'where.author is undefined'],
-  [{ where: { at: new Date(NaN) } }, 'where.at is no date'],
-  [{ orderBy: 'at', to: new Date(8.64e15) }, 'the years 0 to 9999'],
-  [{ where: { $key: 1 } }, 'has only texts'],
-  [{ where: { a: Array.from({ length: 10_001 }, () => 1) } }, 'at most 10000 values'],
-  [{ where: [] }, 'where is an object'],
-  [{ where: null }, 'where is an object'],
-  [{ author: 'ann' }, 'author is no option of find'],
-  [{ order: 'DESC' }, 'asc or desc'],
-  [{ from: '2026' }, 'from needs orderBy'],
-  [{ orderBy: '$key', from: 1 }, 'which is a text'],
-  [{ orderBy: 'a', from: 1, to: 'b' }, 'another type'],
-  [{ limit: '20' }, 'limit is a whole number'],
-  [{ offset: 100_001 }, 'from 0 to 100000'],
-  [{ cursor: 'abcdefgh' }, 'cursor is not that of a page'],
-  [{ order: 'desc', cursor: cursorAfter(Buffer.from('a'), findRequestOf({}).query) }, 'with this order'],
-])('a wrong query is refused with its reason (%#)', (options, problem) => {
-  expect(() => findRequestOf(options)).toThrow(problem);
 });

@@ -109,6 +109,8 @@ class WhereCheck {
 
   private values(given: unknown, field: string, path: string): FieldValue[] {
     const all: unknown[] = Array.isArray(given) ? given : [given];
+    if (Array.isArray(given) && all.some(isPlainObject))
+      wrong(path, 'lists an object. Only values can be listed for a field, and alternatives go into a list named or');
     this.use('values', all.length, 'values');
     const values = Array.from(all, (each) => fieldValueOf(each, path));
     if (field === KEY_FIELD && values.some((key) => typeof key !== 'string')) wrong(path, 'has only texts');

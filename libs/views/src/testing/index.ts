@@ -1,0 +1,1 @@
+export { Partition, find, type Row } from './searched-partition.js';
