@@ -1,5 +1,6 @@
 import { cursorAfter, findRequestOf, type FindRequest, type OrderFieldOf, type QueryOptions } from '#views';
 import type { ReadOptions } from './client-requests.js';
+import { warnOfWideQuery } from './query-warnings.js';
 
 /** The options of `find`: a query, and how fresh its answer must be. */
 export interface FindOptions<Row = unknown, Order = OrderFieldOf<Row>> extends QueryOptions<Row, Order>, ReadOptions {}
@@ -23,7 +24,11 @@ export interface FoundPart<Entry> {
 const READ_OPTIONS: readonly (keyof ReadOptions)[] = ['consistency', 'maxLagMs', 'minOffset', 'timeoutMs'];
 
 /** @throws TidelineError `bad-request` */
-export const checkedFind = (options: FindOptions): FindRequest => findRequestOf(options, READ_OPTIONS);
+export const checkedFind = (options: FindOptions): FindRequest => {
+  const request = findRequestOf(options, READ_OPTIONS);
+  warnOfWideQuery(options);
+  return request;
+};
 
 /** Reads a page. A gateway's answer also ends at a limit on bytes, and a short page would make the next offset skip entries. */
 export const findAll = async <Entry>(

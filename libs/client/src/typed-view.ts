@@ -81,9 +81,10 @@ export class TypedView<Value, Input = Value> {
    * partition at its own moment.
    *
    *     find({ where: { author: followed }, orderBy: 'createdAt', order: 'desc', limit: 20 })
+   *     find({ where: { assignee: { not: me }, or: [{ priority: { gt: 2 } }, { labels: 'bug' }] }, orderBy: [['priority', 'desc'], 'due'] })
    *
    * With an index of the fields of `where` and then `orderBy`, it costs one search for each listed value, whatever the number of matches.
-   * Otherwise the node parses the rows that its best index leaves, up to about 10,000.
+   * Otherwise the node checks the other conditions on what its best index leaves: up to about 200,000 items, or 10,000 rows.
    *
    * An entry that does not fit its schema fails the call. With `skipInvalid: true`, the result has it in `invalid` instead of `entries`. It
    * still counts towards `limit` and `total`, since the node compares such an entry as it is stored.

@@ -3,7 +3,7 @@ import { ClientTCP } from '@nestjs/microservices';
 import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { TidelineClient } from '#client';
-import { View, fold, table, topic } from '#views';
+import { View, fold, table, topic, type DecimalText } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ask, call } from '../../sim/nodes/rest-calls.js';
 
@@ -72,6 +72,30 @@ test('the client, REST and Nest TCP answer one query alike, and share its cursor
   expect([wrong.status, wrong.json]).toMatchObject([400, { details: { parameter: 'where.at' } }]);
 });
 
+test('operators, alternatives and several sort keys mean the same to the client, REST and Nest TCP', async () => {
+  const query = {
+    where: {
+      at: { gt: new Date(5000) },
+      $key: { not: 'acme-0' },
+      or: [{ 'author.name': { startsWith: 'B', mode: 'insensitive' } }, { tags: { all: ['a', 'b'] } }],
+    },
+    orderBy: [['author.name', 'desc'], 'body', 'at'],
+    nulls: 'last',
+    limit: 3,
+  } as const;
+  const typed = await client.topic(articles).find(query);
+  expect([keysOf(typed), typed.total]).toEqual([['other-4', 'acme-2', 'other-3'], 4]);
+  const same = { entries: keysOf(typed).map((key) => ({ key })), total: 4, cursor: typed.cursor };
+  expect(await call(rest, '/v1/views/articles/find', { body: query })).toMatchObject(same);
+  const tcp = new ClientTCP({ host: '127.0.0.1', port: node.nestPort });
+  const last = await firstValueFrom(tcp.send({ cmd: 'find' }, { view: 'articles', ...query, cursor: typed.cursor }));
+  tcp.close();
+  expect(last).toMatchObject({ entries: [{ key: 'acme-1' }], total: 4, cursor: null });
+  const { where, orderBy } = query;
+  expect(await client.topic(articles).first(where, { orderBy })).toMatchObject({ key: 'other-4' });
+  expect(await client.transaction((tx) => tx.first(articles, where, { orderBy }))).toMatchObject({ key: 'other-4' });
+});
+
 test('topics, projections and derived views have the last write, and describe their indexes', async () => {
   await client.topic(articles).set('other-6', { author: { name: 'cy' }, tags: [], at: new Date(0) });
   expect(await client.topic(articles).first({ 'author.name': 'cy' })).toMatchObject({ key: 'other-6' });
@@ -129,6 +153,29 @@ test('wrong names and values do not compile, and undefined is refused', async ()
     handle.find({ where: { state: 'gone' } }),
     // @ts-expect-error A list gives no order.
     handle.find({ orderBy: 'tags' }),
+    // @ts-expect-error A list gives no order, also as a later sort key.
+    handle.find({ orderBy: ['at', ['tags', 'desc']] }),
+    // @ts-expect-error A direction belongs into a pair with its field.
+    handle.find({ orderBy: ['at', 'desc'] }),
+    // @ts-expect-error The operator is misspelt.
+    handle.find({ where: { at: { gt: new Date(), lessThan: new Date() } } }),
+    // @ts-expect-error A date is not compared with a number.
+    handle.find({ where: { at: { gt: 5 } } }),
+    // @ts-expect-error A number contains no text.
+    client.view(cards).find({ where: { tagCount: { contains: '1' } } }),
+    // @ts-expect-error The state is none of the schema's.
+    handle.find({ where: { state: { not: 'gone' } } }),
+    // @ts-expect-error The field of an alternative is misspelt.
+    handle.find({ where: { or: [{ tags: 'a' }, { tags: 'b', stat: 'draft' }] } }),
+    // @ts-expect-error The row has no field named or.
+    handle.find({ where: { or: 'a' } }),
+    // @ts-expect-error Null is no value of equals.
+    handle.first({ body: { equals: null } }),
+    // @ts-expect-error Decimal texts would be compared by their characters.
+    client.view<{ total: DecimalText }>('sums').find({ where: { total: { gt: '9' } } }),
+    // These are no mistakes.
+    client.view<{ or: number; n: number }>('v').find({ where: { or: [{ or: [1, 2] }, { or: { gt: 1 }, n: 1 }] } }),
+    client.find('v', { where: { a: { not: null }, or: [{ b: 1 }, { $key: { contains: 'k' } }] }, orderBy: ['a', 'b'] }),
     // @ts-expect-error The bound has another type than the field.
     client.view(cards).find({ orderBy: 'tagCount', from: 'a' }),
     // @ts-expect-error The nested field is misspelt.
@@ -184,7 +231,12 @@ test('a reader of some keys finds and counts only among those', async () => {
   try {
     expect(await handle.find({ prefix: 'acme-', where: { tags: 'b' }, limit: 0 })).toMatchObject({ total: 3 });
     expect(await handle.find({ where: { $key: ['acme-1', 'acme-9'] } })).toMatchObject({ total: 1 });
+    expect(await handle.find({ where: { $key: { startsWith: 'acme-' } } })).toMatchObject({ total: 3 });
+    expect(await handle.find({ prefix: 'acme-', where: { or: [{ $key: 'other-4' }] } })).toMatchObject({ total: 0 });
     for (const query of [
+      { where: { $key: { not: 'acme-1' } } },
+      { where: { $key: { startsWith: 'acme-', mode: 'insensitive' as const } } },
+      { where: { or: [{ $key: 'acme-1' }, { tags: 'b' }] } },
       { where: { tags: 'b' }, limit: 0 },
       { prefix: 'a' },
       { where: { $key: ['acme-1', 'other-4'] } },

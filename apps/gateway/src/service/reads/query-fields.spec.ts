@@ -8,6 +8,7 @@ const booking = z.object({
   start: z.coerce.date(),
   tags: z.array(z.string()),
   room: z.object({ name: z.string() }).optional(),
+  items: z.array(z.object({ sku: z.string() })),
   extra: z.record(z.string(), z.number()),
   code: z.string().transform(Number),
 });
@@ -16,6 +17,7 @@ const check = (value: Schema, query: object) => () => checkFields(topic('t', { v
 test.each([
   { where: { size: ['4', 4], tags: 'a', 'room.name': null, 'extra.any': 1, code: 7, $key: 'k', start: [] } },
   { where: { start: new Date(5) }, orderBy: 'start', from: '2029-01-01T22:00:00.000Z' },
+  { where: { size: { gt: 1, not: null }, or: [{ tags: { all: ['a'] } }, { or: [] }] }, orderBy: ['size', 'start'] },
 ])('a query that may match passes (%#)', (query) => {
   expect(check(booking, query)).not.toThrow();
 });
@@ -28,6 +30,13 @@ test.each<[object, string]>([
   [{ where: { tags: 1 } }, 'has the type string, and not number'],
   [{ orderBy: 'start', to: '2029-01-01T23:00:00+05:00' }, 'in the form 2029-01-01T18:00:00.000Z'],
   [{ orderBy: 'start', from: 1000 }, 'in the form 1970-01-01T00:00:01.000Z'],
+  [{ orderBy: ['size', ['strat', 'desc']] }, 'strat of topic t is not in'],
+  [{ where: { or: [{ size: 1 }, { sise: 1 }] } }, 'sise of topic t is not in'],
+  [{ where: { size: { not: '4' } } }, 'has the type integer or null, and not string'],
+  [{ where: { size: { not: { contains: '4' } } } }, 'has the type integer or null, and not string'],
+  [{ where: { tags: { all: ['a', 1] } } }, 'has the type string, and not number'],
+  [{ where: { start: { lt: '2029-01-01' } } }, 'in the form 2029-01-01T00:00:00.000Z'],
+  [{ where: { 'items.sku': 'tea' } }, 'lies within the list items'],
 ])('a query that cannot match is refused with the reason (%#)', (query, problem) => {
   expect(check(booking, query)).toThrow(problem);
 });
