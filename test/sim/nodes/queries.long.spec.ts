@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { TidelineClient, type FindOptions, type Found } from '#client';
+import { LEVEL_OF, THIS_PROGRAM } from '#kernel';
 import { topic } from '#views';
 import { RandomQueries } from '../../queries/random-queries.js';
 import { SqliteOracle } from '../../queries/sqlite-oracle.js';
@@ -125,3 +126,23 @@ test(
     expect(found).toBeGreaterThan(300);
   }),
 );
+
+test('operators are refused until the last node knows them, and plain queries go on', async () => {
+  const { level } = THIS_PROGRAM;
+  await onSeededNodes(async (cluster) => {
+    let isUpgraded = false;
+    const isOld = () => !isUpgraded && cluster.simulation.current.name.startsWith('node-3');
+    Object.defineProperty(THIS_PROGRAM, 'level', { get: () => (isOld() ? LEVEL_OF.queryOperators - 1 : level) });
+    const nodes = await cluster.start({ views: viewsWith(BY) });
+    const client = await TidelineClient.connect({ addresses: [nodes[0].nativeAddress] });
+    await client.view('posts').set('p', { author: 'ann', at: 1, tags: [] });
+    const totalOf = (query: FindOptions) => client.find('posts', query).then(({ total }) => total, String);
+    expect(await totalOf({ where: { author: 'ann' }, orderBy: ['at'], nulls: 'first' })).toBe(1);
+    const newer: FindOptions[] = [{ where: { at: { gt: 0 } } }, { orderBy: 'at', nulls: 'last' }];
+    for (const query of newer) expect(await totalOf(query)).toMatch(/queries with operators.*upgrade node 3/);
+    await nodes[2].stop();
+    isUpgraded = true;
+    await cluster.ready([cluster.launch('node-3', 2, [], viewsWith(BY))]);
+    for (const query of newer) await untilTrue('the new level', async () => (await totalOf(query)) === 1);
+  })().finally(() => Object.defineProperty(THIS_PROGRAM, 'level', { value: level }));
+});
