@@ -3,7 +3,7 @@ import { INDEX_FIELDS_MAX, isFieldName } from './fields.js';
 import { KEY_FIELD, checkedWhereOf, fieldValueOf, isPlainObject, isValueList, partsOfWhere, wrong } from './where.js';
 import type { CheckedCondition, CheckedWhere } from './where.js';
 
-type Direction = 'asc' | 'desc';
+type OrderDirection = 'asc' | 'desc';
 
 /** A checked query without its paging. It is JSON, and `queryOf` returns it unchanged. */
 export interface Query {
@@ -13,9 +13,9 @@ export interface Query {
    * A field, or `$key`. It is a list if there are several sort keys, and beside `nulls`. A node of 0.5.0 refuses the list, whereas it would
    * overlook `nulls`.
    */
-  readonly orderBy: string | readonly (readonly [field: string, direction: Direction])[];
+  readonly orderBy: string | readonly (readonly [field: string, direction: OrderDirection])[];
   /** The direction of the first sort key. */
-  readonly order: Direction;
+  readonly order: OrderDirection;
   /** Absent if null sorts below all values. */
   readonly nulls?: 'first' | 'last';
   /** The bounds of the first sort key. */
@@ -39,13 +39,13 @@ const LIMIT_DEFAULT = 100;
 const CHECKSUM_BYTES = 4;
 const OPTIONS = 'where prefix orderBy order nulls from to limit offset cursor total'.split(' ');
 
-const isDirection = (given: unknown): given is Direction => given === 'asc' || given === 'desc';
+const isDirection = (given: unknown): given is OrderDirection => given === 'asc' || given === 'desc';
 
-const sortKeysOf = (orderBy: unknown, order: Direction): [field: string, direction: Direction][] => {
+const sortKeysOf = (orderBy: unknown, order: OrderDirection): [field: string, direction: OrderDirection][] => {
   const form = "is a field, or a list of fields with their directions, as [['priority', 'desc'], 'due']";
   const given: unknown[] = Array.isArray(orderBy) ? orderBy : [[orderBy, order]];
   if (given.length > QUERY_LIMITS.sortKeys) wrong('orderBy', `has at most ${QUERY_LIMITS.sortKeys} fields`);
-  const keys = Array.from(given, (each): [string, Direction] => {
+  const keys = Array.from(given, (each): [string, OrderDirection] => {
     // ['priority', 'desc'] would otherwise sort upwards by priority, and then by a field named desc.
     if (isDirection(each)) wrong('orderBy', form);
     const [field, direction, ...rest] = (Array.isArray(each) ? each : [each, order]) as unknown[];
