@@ -51,8 +51,8 @@ export interface TopicSchema {
 
 /** A keyword of our own in a part of a JSON Schema. */
 export interface TextHint {
-  /** The validator gives a text to a function first, takes any text for `true`, or expects a date in it. */
-  readonly 'x-text'?: 'preprocessed' | 'true' | 'date';
+  /** The validator gives a text to a function first, takes any text for `true`, expects a date in it, or makes a `Date` of it. */
+  readonly 'x-text'?: 'preprocessed' | 'true' | 'date' | 'instant';
 }
 
 /** What the deletion of a parent does to a row that names it: it deletes the row, sets the row's field to null, or is refused. */

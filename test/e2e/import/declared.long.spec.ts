@@ -171,6 +171,74 @@ test.each<[z.ZodType, string[], string]>([
   expect((await column(field, cells)).printed).toContain(`column "n": ${note}`);
 });
 
+const DATES: Readonly<Record<string, Schema>> = {
+  'a coerced date': z.object({ at: z.coerce.date().nullable() }),
+  'a text that is transformed': z.object({ at: z.string().transform((text) => new Date(text)) }),
+  'a text with a zone': z.object({ at: z.iso.datetime() }),
+  'zod 3': z3.object({ at: z3.coerce.date() }),
+  valibot: v.object({ at: v.pipe(v.string(), v.toDate()) }),
+  Yup: yup.object({ at: yup.date() }),
+};
+
+test.each(Object.entries(DATES))('a time without a zone needs --timezone in a date field: %s', async (_, schema) => {
+  for (const text of ['id,at\na,2027-01-04 09:30\n', '\n{"id":"a","at":"2027-01-04 09:30"}\n']) {
+    expect(await imported(schema, text)).toEqual({
+      printed: expect.stringMatching(/line 2: field at: .* has no zone; say --timezone[^]*exit 2$/),
+      values: [],
+    });
+    const { values } = await imported(schema, text, '--timezone', 'Asia/Tokyo');
+    expect(values).toEqual([{ id: 'a', at: '2027-01-04T00:30:00.000Z' }]);
+  }
+});
+
+const nestedTime = (at: string) =>
+  imported(
+    z.object({ slots: z.array(z.object({ at: z.array(z.coerce.date()) })) }),
+    JSON.stringify({ id: 'a', slots: [{ at: [at] }] }),
+    '--timezone',
+    'Europe/Berlin',
+  );
+
+test.each([
+  ['2027-01-04T09:30:00+09:00', '2027-01-04T09:30:00+09:00'],
+  ['Mon, 04 Jan 2027 09:30:00 GMT', 'Mon, 04 Jan 2027 09:30:00 GMT'],
+  ['2027-01-04', '2027-01-04'],
+  ['2027/1/4', '2027-01-04'],
+  ['04.01.2027', '2027-01-04'],
+  ['1/25/2027 9:30 PM', '2027-01-25T20:30:00.000Z'],
+  ['2026-10-25 02:30', '2026-10-25T00:30:00.000Z'],
+])('every reader gets the same instant for %s in JSON', async (at, stored) => {
+  const { printed, values } = await nestedTime(at);
+  expect(values).toEqual([{ id: 'a', slots: [{ at: [stored] }] }]);
+  expect(printed.includes('show twice')).toBe(at.startsWith('2026-10-25'));
+});
+
+test.each([
+  ['04/01/2027', 'may begin with its day or its month'],
+  ['04/01/2027 09:30 UTC', 'may begin with its day or its month'],
+  ['4/1/27', 'is no full date'],
+  ['Jan 4, 2027 09:30', 'is no time such as'],
+  ['2027-02-30', 'is no time such as'],
+  ['2026-03-29 02:30', 'does not exist in Europe/Berlin'],
+  ['soon', 'cannot be read as a date\n'],
+])('the date %s in JSON is not guessed', async (at, problem) => {
+  expect(await nestedTime(at)).toEqual({ printed: expect.stringContaining(`"${at}" ${problem}`), values: [] });
+});
+
+test.each<Schema>([
+  z.object({ at: z.union([z.iso.datetime(), z.string()]) }),
+  z3.object({ at: z3.string().datetime({ local: true }) }),
+  mini.object({ at: mini.iso.datetime({ local: true }) }),
+  v.object({ at: v.pipe(v.string(), v.isoDateTime()) }),
+])('a field that keeps the text of a local time needs no zone: %#', async (schema) => {
+  const { values } = await imported(schema, 'id,at\na,2027-01-04T09:30\n');
+  expect(values).toEqual([{ id: 'a', at: '2027-01-04T09:30' }]);
+});
+
+test('the message shows the cell that the schema has refused', async () => {
+  expect((await column(z.number().nullable(), ['1', 'n/a'])).printed).toMatch(/line 4: .*; the file has "n\/a"\n/);
+});
+
 test('in zod 3 too, a preprocessor gets the text, and a coerced boolean no unknown word', async () => {
   const schema = z3.object({ a: z3.preprocess((cell) => cell === 'yes', z3.boolean()), b: z3.coerce.boolean() });
   expect((await imported(schema, 'id,a,b\nk,yes,no\n')).values).toEqual([{ id: 'k', a: 'yes', b: false }]);

@@ -92,7 +92,7 @@ describe('an import with --timestamp', () => {
 
   test('refuses options that would have no effect', async () => {
     expect(await imported(rows, '--view', 'default')).toMatch(/--timestamp is for records.*exit 2$/s);
-    expect(await bench.cli('import', bench.file('clicks.csv'), '--timezone', 'UTC')).toMatch(/need --timestamp/);
+    expect(await bench.cli('import', bench.file('clicks.csv'), '--timezone', 'UTC')).toMatch(/needs --timestamp/);
   });
 });
 

@@ -73,7 +73,10 @@ export const registerImportCommand = (program: Command): void => {
         Object.keys(TIME_UNITS),
       ),
     )
-    .option('--timezone <zone>', 'the zone of the times of --timestamp that name none: UTC, Europe/Berlin, …')
+    .option(
+      '--timezone <zone>',
+      'the zone of the times that name none, for --timestamp and for date fields: UTC, Europe/Berlin, …',
+    )
     .option('--header', 'the first row of a CSV file names the columns, even if it looks like data')
     .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
     .option(
@@ -104,7 +107,10 @@ export const registerImportCommand = (program: Command): void => {
       const stated = columnOptions(options.column ?? []);
       if (view !== undefined && (stated.size > 0 || options.infer))
         throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
-      const time = timeOptions(options);
+      if (view !== undefined && options.timezone !== undefined)
+        throw new UsageError('--timezone is for records; the entries of a view keep their values');
+      const zone = options.timezone === undefined ? undefined : new TimeZone(options.timezone);
+      const time = timeOptions(options, zone);
       let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);
       let sizes = new RecordSizes();
@@ -138,7 +144,9 @@ export const registerImportCommand = (program: Command): void => {
           const declaration = view === undefined ? await topicDeclaration(command, client, topic) : null;
           if (declaration?.schemas.length === 1) onlyEvent = declaration.schemas[0].type ?? undefined;
           const type = options.type ?? onlyEvent;
-          const declared = declaration && declaredRowsOf(declaration, { ...options, type }, types);
+          if (zone !== undefined && time === undefined && declaration === null)
+            throw new UsageError(`--timezone needs --timestamp, since topic ${topic} declares no date fields`);
+          const declared = declaration && declaredRowsOf(declaration, { ...options, type, zone }, types);
           types.settle(declared);
           if (types.infers || declared !== null || time !== undefined) {
             // The types change the records, and decide how dates are read, so the records are checked again.
@@ -207,23 +215,21 @@ const fileOptions = ({ format, key, type, header }: ImportOptions): FileOptions 
 });
 
 /** @throws UsageError */
-const timeOptions = ({
-  timestamp: field,
-  timestampUnit: unit,
-  timezone,
-  view,
-}: ImportOptions): TimeOptions | undefined => {
+const timeOptions = (
+  { timestamp: field, timestampUnit: unit, view }: ImportOptions,
+  zone: TimeZone | undefined,
+): TimeOptions | undefined => {
   if (field === undefined) {
-    if ((unit ?? timezone) === undefined) return undefined;
-    throw new UsageError('--timestamp-unit and --timezone need --timestamp, which names the field with the time');
+    if (unit === undefined) return undefined;
+    throw new UsageError('--timestamp-unit needs --timestamp, which names the field with the time');
   }
   if (view !== undefined) throw new UsageError('--timestamp is for records; the entries of a view have no timestamps');
-  return { field, unit, zone: timezone === undefined ? undefined : new TimeZone(timezone), nowMs: Date.now() };
+  return { field, unit, zone, nowMs: Date.now() };
 };
 
 const declaredRowsOf = (
   { schemas, isChecked }: TopicDeclaration,
-  options: ImportOptions,
+  options: ImportOptions & { readonly zone: TimeZone | undefined },
   types: FileTypes,
 ): DeclaredRows => {
   const own = schemas.find(({ type }) => type === null || type === options.type);
@@ -232,8 +238,8 @@ const declaredRowsOf = (
       'this node of 0.4.0 does not describe the schema, so only a column with its exact name fills an optional field',
     );
   const prefersNull = options.infer === true || options.column !== undefined;
-  const { key, timestamp } = options;
-  return new DeclaredRows(own?.jsonSchema ?? {}, { isChecked, key, timestamp, prefersNull });
+  const { key, timestamp, zone } = options;
+  return new DeclaredRows(own?.jsonSchema ?? {}, { isChecked, key, timestamp, prefersNull, zone });
 };
 
 /** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError */

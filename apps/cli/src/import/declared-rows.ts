@@ -1,7 +1,9 @@
 import { UsageError } from '../exit-code.js';
 import { listOf, shown } from './cell-types.js';
+import { DateFields } from './date-fields.js';
 import { declaredJson, isGap, type NamedCell } from './declared-cells.js';
 import { elementTexts, memberTexts, objectText } from './json-texts.js';
+import type { TimeZone } from './time-zone.js';
 import { ValueShape, looseName, type Field, type JsonSchema } from './value-shape.js';
 
 /** The most unused names that are remembered. */
@@ -16,6 +18,8 @@ export interface DeclaredOptions {
   readonly timestamp?: string | undefined;
   /** Whether an empty cell is null if its field may be both null and left out. */
   readonly prefersNull?: boolean;
+  /** The zone of the times in date fields that name none. */
+  readonly zone?: TimeZone | undefined;
 }
 
 /** Gives the rows of a file the names and types of a topic's schema. Members that the schema does not know stay as they are. */
@@ -25,6 +29,7 @@ export class DeclaredRows {
   private readonly filled = new Set<string>();
   private readonly declared: ValueShape;
   private readonly guesses = new Map<string, JsonSchema>();
+  private readonly dates: DateFields;
   private shape: ValueShape;
 
   constructor(
@@ -32,14 +37,18 @@ export class DeclaredRows {
     private readonly options: DeclaredOptions,
   ) {
     this.shape = this.declared = new ValueShape(schema);
+    this.dates = new DateFields(options.zone);
   }
 
   /** The notes for the user, once all rows have been read. */
   get notes(): string[] {
-    if (this.unused.size === 0) return [];
+    if (this.unused.size === 0) return [...this.dates.notes];
     const unfilled = [...this.declared.names].filter((name) => !this.filled.has(name));
     const more = unfilled.length === 0 ? '' : `; nothing fills ${listOf(unfilled)}`;
-    return [`unused by the schema, and so ignored by views of its fields: ${listOf([...this.unused])}${more}`];
+    return [
+      ...this.dates.notes,
+      `unused by the schema, and so ignored by views of its fields: ${listOf([...this.unused])}${more}`,
+    ];
   }
 
   /** Whether the column is read as it would be without a schema, although the schema may use it. */
@@ -94,9 +103,10 @@ export class DeclaredRows {
     return objectText(members);
   }
 
-  /** Returns JSON text with the schema's names, and without the nulls of optional fields that allow none. @throws UsageError */
+  /** Returns JSON text with the schema's names, with zones in its times, and without the nulls of optional fields that allow none. @throws UsageError */
   jsonOfValue(json: string, union = this.shape, path = ''): string {
-    if (json.startsWith('[') && union.items.types.has('object'))
+    if (json.startsWith('"') && union.isInstant) return this.jsonOfTime(json, path.slice(0, -1));
+    if (json.startsWith('[') && (union.items.types.has('object') || union.items.isInstant))
       return `[${elementTexts(json)
         .map((each) => this.jsonOfValue(each, union.items, path))
         .join(',')}]`;
@@ -116,6 +126,13 @@ export class DeclaredRows {
         return isLeftOut ? [] : [[field.name, this.jsonOfValue(text, field.shape, `${path}${field.name}.`)]];
       }),
     );
+  }
+
+  private jsonOfTime(json: string, field: string): string {
+    const given = JSON.parse(json) as string;
+    const text = this.dates.textOf(given, field);
+    if (typeof text === 'string') return text === given ? json : JSON.stringify(text);
+    throw new UsageError(`${field === '' ? '' : `field ${field}: `}${shown(given)} ${text.problem}`);
   }
 
   /** Returns the field that each name fills. A field's exact name comes before a like one. */

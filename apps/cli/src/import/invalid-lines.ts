@@ -1,7 +1,9 @@
 import type { TidelineClient } from '#client';
 import { UsageError } from '../exit-code.js';
+import { shown } from './cell-types.js';
 import type { DeclaredRows } from './declared-rows.js';
 import type { FileRecord } from './records-in-file.js';
+import { jsonValueOf } from './row-times.js';
 
 /** The most invalid records that are reported. */
 const RECORDS_SHOWN = 10;
@@ -24,6 +26,13 @@ interface CheckedFile {
   read(): AsyncIterable<readonly (FileRecord | null)[]>;
 }
 
+/** Adds the refused text or number to a validator's message, since most validators name only its type. */
+const withValue = (message: string, record: FileRecord, path: readonly string[]): string => {
+  const value = path.reduce((parent, name) => (parent as Record<string, unknown> | null)?.[name], jsonValueOf(record));
+  const text = typeof value === 'string' ? shown(value) : typeof value === 'number' ? String(value) : null;
+  return text === null || message.includes(`: ${text} `) ? message : `${message}; the file has ${text}`;
+};
+
 /** It reads no further if the topic has no schemas, or beyond `lineMax`. */
 const firstInvalid = async (file: CheckedFile, lineMax = Infinity): Promise<InvalidLine[]> => {
   const found: InvalidLine[] = [];
@@ -34,8 +43,9 @@ const firstInvalid = async (file: CheckedFile, lineMax = Infinity): Promise<Inva
     if (errors === null) break;
     for (const [index, { message, details }] of errors) {
       const { line = 0 } = records[index];
-      const problem = line === 0 ? message : `line ${line}: ${message}`;
-      const [field] = ((details['field'] as string | null) ?? '').split('.');
+      const path = ((details['field'] as string | null) ?? '').split('.');
+      const problem = `${line === 0 ? '' : `line ${line}: `}${withValue(message, records[index], path)}`;
+      const [field] = path;
       if (details['parameter'] === 'key')
         return [...found, { line, field, problem: `${problem}; --key names the field or column that has it` }];
       if (found.push({ line, field, problem }) === RECORDS_SHOWN) return found;

@@ -7,7 +7,7 @@ import { plainJson } from './extended-json.js';
 import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
-import type { TimeZone } from './time-zone.js';
+import { NO_ZONE, type TimeZone } from './time-zone.js';
 
 /** The units of `--timestamp-unit`, each with the places by which its decimal point moves to give ms. */
 export const TIME_UNITS = { s: 3, ms: 0, us: -3, ns: -6 } as const;
@@ -42,7 +42,7 @@ interface Written {
 }
 
 /** Rewrites what databases and spreadsheets add to ISO 8601: AM and PM, a decimal comma, and a space before the zone. */
-const plainTime = (text: string): string =>
+export const plainTime = (text: string): string =>
   text
     .replace(TWELVE_HOURS, (whole, hour: string, rest: string, half: string) => {
       const hours = (Number(hour) % 12) + (half.toLowerCase() === 'p' ? 12 : 0);
@@ -52,7 +52,8 @@ const plainTime = (text: string): string =>
     .replace(/ ?(?:UTC|GMT)$/, 'Z')
     .replace(/ (?=[-+]\d\d(?::?\d\d)?$)/, '');
 
-const jsonValueOf = ({ value }: RecordToAppend): unknown => {
+/** Returns undefined for a record whose value is no JSON. */
+export const jsonValueOf = ({ value }: RecordToAppend): unknown => {
   const bytes = value instanceof TypedValue ? value.bytes : value;
   try {
     return JSON.parse(bytes instanceof Uint8Array ? Buffer.from(bytes).toString() : String(bytes));
@@ -134,9 +135,9 @@ export class RowTimes {
 
   private inZone(wallMs: number, text: string): number {
     const { zone, field } = this.options;
-    if (zone === undefined) throw this.wrong(text, 'has no zone; say --timezone UTC, or a name such as Europe/Berlin');
+    if (zone === undefined) throw this.wrong(text, NO_ZONE);
     const [first, second] = zone.instantsOf(wallMs);
-    if (first === undefined) throw this.wrong(text, `does not exist in ${zone.name}, whose clocks skip that time`);
+    if (first === undefined) throw this.wrong(text, zone.skippedProblem);
     if (second === undefined) return first;
     this.remark(
       `${shown(field)} has times that the clocks of ${zone.name} show twice; each is read as the earlier one, unless the row before it is later`,

@@ -2,6 +2,9 @@ import { UsageError } from '../exit-code.js';
 
 const DAY_MS = 86_400_000;
 
+/** The problem of a time that names no zone, in an import without `--timezone`. */
+export const NO_ZONE = 'has no zone; say --timezone UTC, or a name such as Europe/Berlin';
+
 /** Converts the times of a zone's clocks to instants. */
 export class TimeZone {
   private readonly format: Intl.DateTimeFormat;
@@ -15,6 +18,11 @@ export class TimeZone {
     } catch {
       throw new UsageError(`--timezone ${name}: UTC, or a name such as Europe/Berlin or America/New_York`);
     }
+  }
+
+  /** The problem of a time for which `instantsOf` has no instant. */
+  get skippedProblem(): string {
+    return `does not exist in ${this.name}, whose clocks skip that time`;
   }
 
   /**

@@ -51,6 +51,13 @@ const joined = (one: JsonSchema, other: JsonSchema): JsonSchema => ({
 const literalsOf = (schema: JsonSchema): readonly unknown[] | undefined =>
   'const' in schema ? [schema.const] : schema.enum;
 
+/** Nodes of 0.5.0 give no hint `instant`. They describe a coerced date as a time, any text or a number. */
+const hasOnlyZonedTimes = (open: readonly JsonSchema[]): boolean => {
+  const texts = open.filter(({ type }) => type === 'string');
+  const isCoerced = open.some(({ type }) => type === 'number');
+  return texts.some(({ format }) => format === 'date-time') && (isCoerced || texts.every(({ format }) => format));
+};
+
 /** Reduces a name to what `First Name`, `first_name` and `firstName` have in common. */
 export const looseName = (name: string): string =>
   name
@@ -68,6 +75,8 @@ export class ValueShape {
   readonly isUnknown: boolean;
   readonly isNullable: boolean;
   readonly isDate: boolean;
+  /** True if a text stands for an instant, so that a time needs a zone. */
+  readonly isInstant: boolean;
   /** True if the validator would make `true` of any text. */
   readonly takesTextAsTrue: boolean;
   /** True if all the numbers that it allows are whole. */
@@ -94,7 +103,9 @@ export class ValueShape {
     this.isUnknown = all.length === 0 || hints.has('preprocessed') || open.some(({ type }) => type === undefined);
     this.isNullable = this.types.has('null') || this.literals.includes(null);
     this.takesTextAsTrue = hints.has('true');
-    this.isDate = hints.has('date') || open.some(({ format }) => format === 'date' || format === 'date-time');
+    this.isInstant = hints.has('instant') || (!hints.has('date') && hasOnlyZonedTimes(open));
+    this.isDate =
+      this.isInstant || hints.has('date') || open.some(({ format }) => format === 'date' || format === 'date-time');
     this.isWhole = !open.flatMap(({ type = [] }) => type).includes('number');
     this.objects = open.filter(({ type = 'object' }) => type.includes('object'));
     this.isStrict = this.objects.length > 0 && this.objects.every((each) => each.additionalProperties === false);

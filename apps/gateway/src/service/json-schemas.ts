@@ -1,5 +1,5 @@
 import type { TextHint, TopicSchemas } from '#api';
-import type { DeclaredTopic, Schema } from '#views';
+import { validate, type DeclaredTopic, type Schema } from '#views';
 
 interface ZodSchema {
   readonly _zod: {
@@ -17,6 +17,14 @@ interface ZodPart {
   readonly jsonSchema: { readonly type?: unknown };
 }
 
+const SOME_TIME = '2020-02-03T04:05:06.000Z';
+
+/** Whether the schema makes a `Date` of a time's text. A transformation does not say what it returns, so it is tried. */
+export const makesDate = (schema: Schema): boolean => {
+  const result = validate(schema, SOME_TIME);
+  return 'value' in result && result.value instanceof Date && result.value.toJSON() === SOME_TIME;
+};
+
 /** Adds what an import has to know of a part, and zod does not say. */
 const describeText = ({ zodSchema, jsonSchema }: ZodPart): void => {
   const { type, coerce, local, in: input } = zodSchema._zod.def;
@@ -25,7 +33,9 @@ const describeText = ({ zodSchema, jsonSchema }: ZodPart): void => {
   if (type === 'date' && coerce)
     Object.assign(jsonSchema, {
       anyOf: [{ type: 'string', format: 'date-time' }, { type: 'string' }, { type: 'number' }],
+      'x-text': 'instant',
     });
+  else if (type === 'pipe' && makesDate(zodSchema as ZodSchema & Schema)) hint('instant');
   else if (type === 'boolean' && coerce) hint('true');
   else if (type === 'string' && local) hint('date');
   else if (input?._zod.def.type === 'transform' && isConverted(jsonSchema)) hint('preprocessed');

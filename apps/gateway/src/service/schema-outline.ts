@@ -1,5 +1,5 @@
 import { validate, type Schema } from '#views';
-import { isConverted } from './json-schemas.js';
+import { isConverted, makesDate } from './json-schemas.js';
 
 /*
  * The outline of a schema is a JSON Schema with only its fields' names and types, for validators that give none themselves. It is read from
@@ -21,7 +21,8 @@ interface Definition extends Partial<Record<Child, Schema>> {
   readonly format?: string;
   readonly coerce?: boolean;
   readonly effect?: { readonly type: string };
-  readonly checks?: readonly { readonly kind?: string }[];
+  readonly checks?: readonly { readonly kind?: string; readonly local?: boolean }[];
+  readonly local?: boolean;
   readonly pipe?: readonly { readonly type?: string }[];
   readonly getter?: () => Schema;
   readonly describe?: () => { readonly oneOf?: readonly unknown[] };
@@ -65,6 +66,10 @@ const formatOf = ({ format, checks = [], pipe = [] }: Definition): string | unde
   return names.has('datetime') || names.has('iso_timestamp') || names.has('iso_date_time') ? 'date-time' : undefined;
 };
 
+/** Whether a text may be a time without a zone. */
+const isLocalTime = ({ local, checks = [], pipe = [] }: Definition): boolean =>
+  local === true || checks.some((check) => check.local) || pipe.some(({ type }) => type === 'iso_date_time');
+
 const outlineOfKind = (kind: string, own: Definition, inner: (part: unknown) => object): object => {
   const { oneOf = [] } = own.describe?.() ?? {};
   if (oneOf.length > 0 && oneOf.every((each) => each === null || typeof each !== 'object')) return { enum: oneOf };
@@ -92,7 +97,7 @@ const outlineOfKind = (kind: string, own: Definition, inner: (part: unknown) => 
       return { type: kind };
     case 'string':
     case 'templateliteral':
-      return { type: 'string', format: formatOf(own) };
+      return { type: 'string', format: formatOf(own), ...(isLocalTime(own) && { 'x-text': 'date' }) };
     case 'date':
       return { type: 'string', format: 'date-time' };
     case 'literal':
@@ -125,7 +130,8 @@ const outlineWithin = (part: unknown, parents: readonly unknown[]): object => {
   const schema = part as Schema;
   try {
     const inner = (child: unknown): object => outlineWithin(child, [...parents, part]);
-    const outline = outlineOfKind(kindOf(schema), definitionOf(schema), inner);
+    const plain = outlineOfKind(kindOf(schema), definitionOf(schema), inner);
+    const outline = makesDate(schema) ? { ...plain, 'x-text': 'instant' } : plain;
     const ofNull = validate(schema, null);
     return 'value' in ofNull && ofNull.value === null ? { anyOf: [outline, { type: 'null' }] } : outline;
   } catch {
