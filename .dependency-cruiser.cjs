@@ -161,7 +161,7 @@ module.exports = {
         path: '^(apps|libs|test)/',
         pathNot: [
           '^apps/cli/',
-          '^libs/(api|backup|catalog|client|kernel|platform|postgres|storage|view-files)/',
+          '^libs/(api|backup|catalog|client|kernel|platform|postgres|sqlite|storage|view-files)/',
           '^apps/(standalone|raft-log|materializer|gateway)/src/index\\.ts$',
         ],
       },

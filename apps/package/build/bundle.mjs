@@ -44,7 +44,7 @@ export const BUNDLE = {
 };
 
 /** Libraries that few commands need. They stay out of the command line's bundle, which is parsed for every command. */
-export const LIBRARIES_OF_COMMANDS = ['storage', 'backup', 'catalog', 'platform', 'postgres', 'view-files'];
+export const LIBRARIES_OF_COMMANDS = ['storage', 'backup', 'catalog', 'platform', 'postgres', 'sqlite', 'view-files'];
 
 /** Options of esbuild that make a CommonJS bundle export a function, which takes a `require` and returns the exports. */
 export const AS_FUNCTION_OF_REQUIRE = {

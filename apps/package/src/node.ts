@@ -5,6 +5,7 @@ export { startStandalone } from '#apps/standalone';
 export * from '#backup';
 export { openCatalog } from '#catalog';
 export { loadOptions, machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
+export { SqliteDatabase } from '#sqlite';
 export { nodeFileSystem, verifyDataDirectory } from '#storage';
 export { bundleViews, releaseInFiles } from '#view-files';
 export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';

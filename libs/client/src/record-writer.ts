@@ -57,8 +57,9 @@ import {
 } from './producer/idempotent-parts.js';
 import { batchesWithin, contentBytes, headerBytes, recordBytes, recordBytesMaxOf } from './producer/record-limits.js';
 import { recordInput, transactionRecords } from './record-inputs.js';
+import type { RecordNeeds } from './record-needs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
-import type { GatewayRouter } from './routing/gateway-router.js';
+import { attemptMsFor, type GatewayRouter } from './routing/gateway-router.js';
 import { hasRoom, withTrace } from './trace-headers.js';
 import { sendSpan, type SendSpan } from './tracing.js';
 import { WriteLookUps } from './write-look-ups.js';
@@ -194,6 +195,31 @@ export class RecordWriter {
       before += part.length;
     }
     return new Map();
+  }
+
+  async needsOf(topic: string, records: readonly (RecordToAppend | RecordInput)[]): Promise<RecordNeeds[]> {
+    const signed = records.map((record) => this.prepare(recordInput(record)));
+    const needs: RecordNeeds[] = [];
+    for (const part of records.length === 0 ? [] : batchesWithin(REQUEST_BYTES_MAX, signed)) {
+      const batch = encodeBatch(part, { createTime: this.clock.wallMs() });
+      const answer = await this.router.ask(gatewayServiceV1.needs, { topic, batch }, null);
+      needs.push(...(JSON.parse(answer) as RecordNeeds[]));
+    }
+    return needs;
+  }
+
+  async appendAtomically(
+    topic: string,
+    records: readonly (RecordToAppend | RecordInput)[],
+    idempotencyKey: string,
+  ): Promise<void> {
+    const writes = records.map((record) => ({ topic, record: recordInput(record) }));
+    const request = { conditions: [], writes, consumed: null, idempotencyKey, retryForMs: null, joinsRound: true };
+    const bytes = writes.reduce((sum, { record }) => sum + recordBytes(record), 0);
+    const outcome = await this.router.ask(gatewayServiceV1.transact, (timeoutMs) => ({ request, timeoutMs }), null, {
+      attemptTimeoutMs: attemptMsFor(bytes, this.timeoutMs),
+    });
+    for (const write of outcome.writes) this.seen.note(write, write.offset);
   }
 
   private async appendInBatches(

@@ -61,6 +61,7 @@ import type {
   Written,
 } from './client-requests.js';
 import { credentialsOf, transportOf } from './connection-options.js';
+import type { RecordNeeds } from './record-needs.js';
 import { RecordWriter, asCommandResult } from './record-writer.js';
 import type { FindOptions, Found } from './finds.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
@@ -249,6 +250,28 @@ export class TidelineClient {
    */
   validate(topic: string, records: readonly RecordToAppend[]): Promise<ReadonlyMap<number, TidelineError> | null> {
     return this.writer.validate(topic, records);
+  }
+
+  /**
+   * Tells what the `unique` and `belongsTo` of a topic ask of each of up to 4,096 records, and appends nothing. `tideline import` checks and
+   * orders a file by this. It needs the right to write the records.
+   * Errors: `invalid-value` · `forbidden` · `bad-request` for a topic without constraints · `unsupported-version` before 0.6.0
+   */
+  needsOf(topic: string, records: readonly RecordToAppend[]): Promise<readonly RecordNeeds[]> {
+    return this.writer.needsOf(topic, records);
+  }
+
+  /**
+   * Appends up to 4,096 records in one transaction, whatever their partitions, so that constraints judge only their end state. A repeat with
+   * the same key and records gets the first answer, even a refusal. Errors: as `append` · `request-too-large` · `not-unique` · `missing-parent`
+   */
+  async appendAtomically(
+    topic: string,
+    records: readonly (RecordToAppend | RecordInput)[],
+    { idempotencyKey }: { readonly idempotencyKey: string },
+  ): Promise<void> {
+    refuseInLive('write');
+    return this.writer.appendAtomically(topic, records, idempotencyKey);
   }
 
   /** Describes the schemas of a declared topic, or resolves with null. With constraints, `recordsMax` records fit in one `append`.

@@ -139,6 +139,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   append: [WRITE, { ...target, acks: 'quorum', timeoutMs: 1000, batch }],
   declaration: [DESCRIBE, { topic: 'default' }],
   validate: [WRITE, { topic: 'default', batch }],
+  needs: [WRITE, { topic: 'default', batch }],
   transact: [
     WRITE,
     {
@@ -473,7 +474,9 @@ describe('access control of the native protocol', () => {
           [{ key, value: key, headers: [{ name: 'tideline-user', value: Buffer.from(user?.name ?? '') }] }],
           { createTime: 1 },
         );
-        const given = ['append', 'validate'].includes(name) ? { ...(request as object), batch: signed } : request;
+        const given = ['append', 'validate', 'needs'].includes(name)
+          ? { ...(request as object), batch: signed }
+          : request;
         return outcomeOf(await call(connection, name as keyof typeof CALLS, given));
       } catch (error) {
         return outcomeOf(codeOf(error));

@@ -1,9 +1,10 @@
-import { isTidelineError, recordBytesMaxOf, type RecordToAppend } from '#client';
+import { recordBytesMaxOf, type RecordToAppend } from '#client';
 import { LEVEL_OF, assertLevel } from '#kernel';
 import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { RecordSizes } from '../import/record-sizes.js';
-import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
+import { ImportPosition } from '../import/appended-batches.js';
+import { appendFile } from '../import/appended-file.js';
 import { DeclaredRows } from '../import/declared-rows.js';
 import { FileTypes, columnOptions } from '../import/file-types.js';
 import { IMPORT_HELP, IMPORT_SUMMARY } from '../import/import-help.js';
@@ -16,8 +17,7 @@ import { TIME_UNITS, type TimeOptions } from '../import/row-times.js';
 import { TimeZone } from '../import/time-zone.js';
 import { topicDeclaration, type TopicDeclaration } from '../import/topic-declaration.js';
 import { printObject } from '../output.js';
-import { startProgress } from '../progress.js';
-import { asWrite, countOption, withClient } from '../session.js';
+import { countOption, withClient } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
 interface ImportOptions {
@@ -168,17 +168,23 @@ export const registerImportCommand = (program: Command): void => {
               `${source.name}: it does not fit the declaration of ${target}; nothing was appended${hint}`,
             );
           }
-          const { recordsMax = batch } =
-            (view === undefined ? declaration : await topicDeclaration(command, client, view)) ?? {};
-          const batches = new AppendedBatches(client, target, Math.min(batch, recordsMax), position);
           // Events, and the records of a topic without a view, do not replace each other.
           const hasEntries = client.cluster.topics.find(({ name }) => name === topic)?.view.kind !== 'none';
           const areEvents = type !== undefined && declaration?.schemas[0]?.type !== null;
           const repeats = options.key !== undefined && hasEntries && !areEvents ? new RepeatedKeys(total) : null;
-          const left = await appendAll(read(), batches, { total, isRepeatable: view !== undefined, repeats });
+          const { left, replaced } = await appendFile(
+            { read, total, isOfView: view !== undefined, repeats, note, refuse },
+            {
+              client,
+              topic: target,
+              declaration: view === undefined ? declaration : await topicDeclaration(command, client, view),
+              recordsMax: batch,
+              position,
+            },
+          );
           for (const text of repeats?.notes ?? []) note(text);
           const expired = left - large.leftOut.size;
-          let appended = total - left;
+          let appended = total - left - replaced;
           for (const records of large.inRecords.values()) appended -= records - 1;
           const what = view === undefined ? 'records' : 'entries';
           if (format === 'json') {
@@ -247,58 +253,4 @@ const countRecords = async (pieces: AsyncIterable<readonly (RecordToAppend | nul
   let count = 0;
   for await (const records of pieces) count += records.length;
   return count;
-};
-
-/** Returns the number of entries that were left out. On any failure it prints what was appended and how to resume. */
-const appendAll = async (
-  pieces: AsyncIterable<readonly (FileRecord | null)[]>,
-  batches: AppendedBatches,
-  {
-    total,
-    isRepeatable,
-    repeats,
-  }: { readonly total: number; readonly repeats: RepeatedKeys | null; readonly isRepeatable: boolean },
-): Promise<number> => {
-  const { position } = batches;
-  if (position.records > total) throw new UsageError(`--resume ${position}: the file has ${total} records`);
-  const progress = startProgress('importing', total);
-  let isInterrupted = false;
-  const interrupt = (): void => {
-    isInterrupted = true;
-  };
-  process.once('SIGINT', interrupt);
-  let before = position.records;
-  let left = 0;
-  try {
-    for await (const records of pieces) {
-      for (const record of records) {
-        if (typeof record?.key === 'string') repeats?.add(record.key, record.line!);
-        if (before > 0) before--;
-        else if (record === null) left++;
-        else await batches.add(record);
-        if (isInterrupted) throw new Error('interrupted');
-      }
-      progress.update(position.records + left);
-    }
-    await batches.flush();
-    progress.update(position.records + left);
-    progress.finish();
-    return left;
-  } catch (error) {
-    progress.finish();
-    const isInDoubt = isTidelineError(error) && error.outcome === 'unknown';
-    // The schema has changed since the file was checked, or the gateways have different declarations.
-    const isInvalid = isTidelineError(error, 'invalid-value');
-    // A batch is refused partition by partition, so a part of it may have passed.
-    const mayBePartial = isInDoubt || isInvalid || isTidelineError(error, 'storage-full');
-    if (position.records > 0 || mayBePartial) {
-      const limit = mayBePartial ? ' (within 5 minutes; later some may be there twice)' : '';
-      const first = isInvalid ? 'once the record below fits its schema, ' : '';
-      const rest = isRepeatable ? 'importing again is safe' : `--resume ${position} appends the others${limit}`;
-      process.stderr.write(`tideline: the first ${position.records} of ${total} were appended; ${first}${rest}\n`);
-    }
-    return asWrite(Promise.reject(error as Error));
-  } finally {
-    process.off('SIGINT', interrupt);
-  }
 };

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { bytesOfRecord, isTidelineError, type RecordToAppend, type TidelineClient } from '#client';
+import { isViolation } from '#kernel';
 import { UsageError } from '../exit-code.js';
 
-const BATCH_BYTES = 1024 * 1024;
+export const BATCH_BYTES = 1024 * 1024;
 
 /** The position of an import: its id, and the number of appended records. `--resume` takes it as text. */
 export class ImportPosition {
@@ -11,8 +12,8 @@ export class ImportPosition {
     public records: number,
   ) {}
 
-  static start(): ImportPosition {
-    return new ImportPosition(randomUUID().slice(0, 8), 0);
+  static start(records = 0): ImportPosition {
+    return new ImportPosition(randomUUID().slice(0, 8), records);
   }
 
   /** @throws UsageError */
@@ -32,7 +33,7 @@ export class ImportPosition {
   }
 }
 
-/** Appends records in order, one limited batch at a time, so that the appended records are always a prefix of the file. */
+/** Appends records in order, one limited batch at a time, so that only the last batch can be appended in part. */
 export class AppendedBatches {
   private waiting: RecordToAppend[] = [];
   private waitingBytes = 0;
@@ -49,6 +50,32 @@ export class AppendedBatches {
     if (this.waiting.length === this.recordsMax || this.waitingBytes + bytes > BATCH_BYTES) await this.flush();
     this.waiting.push(record);
     this.waitingBytes += bytes;
+  }
+
+  /** Says what is stored after a failure, and how to go on. Returns null if nothing is. `isRepeatable` is true for the export of a view. */
+  reportOf(error: unknown, total: number, isRepeatable: boolean): string | null {
+    const { position, waiting } = this;
+    const code = isTidelineError(error) ? error.code : null;
+    const isInDoubt = isTidelineError(error) && error.outcome === 'unknown';
+    const breaksConstraint = code !== null && isViolation(code);
+    // A batch is refused partition by partition, so a part of it may have passed.
+    const mayBePartial =
+      isInDoubt ||
+      breaksConstraint ||
+      code === 'invalid-value' ||
+      code === 'storage-full' ||
+      code === 'request-too-large';
+    if (position.records === 0 && !mayBePartial) return null;
+    const partly = mayBePartial ? `, and perhaps some of the next ${waiting.length}` : '';
+    const limit = mayBePartial ? ' (within 5 minutes; later some may be there twice)' : '';
+    // The schema has changed since the file was checked, or the gateways have different declarations.
+    const first = code === 'invalid-value' ? 'once the record below fits its schema, ' : '';
+    // The node remembers the refusal of a constraint under the batch's idempotency key, so the next attempt needs other keys.
+    const resume = breaksConstraint
+      ? `--resume ${ImportPosition.start(position.records)} appends the others, and those again`
+      : `--resume ${position} appends the others${limit}`;
+    const rest = isRepeatable ? 'importing again is safe' : resume;
+    return `the first ${position.records} of ${total} were appended${partly}; ${first}${rest}`;
   }
 
   async flush(): Promise<void> {

@@ -6,7 +6,7 @@ import type { FileRecord } from './records-in-file.js';
 import { jsonValueOf } from './row-times.js';
 
 /** The most invalid records that are reported. */
-const RECORDS_SHOWN = 10;
+export const RECORDS_SHOWN = 10;
 /** The types that are tried for a field whose type the schema does not tell. With null, an empty cell is null instead of left out. */
 const GUESSES = [['string'], ['number', 'boolean', 'object', 'array'], ['boolean']].flatMap((types) => [
   types,

@@ -39,6 +39,12 @@ export class RepeatedKeys {
     ];
   }
 
+  /** Forgets the keys, before the file is read again. */
+  clear(): void {
+    if (this.room < this.hashes.length >> 1) this.hashes.fill(0);
+    [this.count, this.room, this.isComplete] = [0, this.hashes.length >> 1, true];
+  }
+
   add(key: string, line: number): void {
     const { hashes } = this;
     const hash = hashOf(key);

@@ -1,3 +1,4 @@
+import type { RecordNeeds } from '#client';
 import { abilitiesOf, type GroupCalls } from '#command-log';
 import {
   COMMANDS_MAX,
@@ -11,6 +12,7 @@ import {
   type Rng,
 } from '#kernel';
 import { InvalidRecords, type DeclaredTopics } from '#views';
+import { recordInputsOf } from '#wire';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayTime } from '../service/gateway-options.js';
@@ -30,6 +32,7 @@ import { cascade } from './cascade.js';
 import { changesOf, type Change } from './end-state.js';
 import { GuardedReads } from './guarded-reads.js';
 import { KeyOrder } from './key-order.js';
+import { needsOf } from './record-needs.js';
 import { violationsOf, type Violation } from './violations.js';
 import { entryName } from '../transactions/request-names.js';
 
@@ -112,6 +115,15 @@ export class ConstrainedCommits implements ConstrainedCommitter {
     return unique.length + parents.length === 0
       ? undefined
       : Math.min(BULK_RECORDS_MAX, Math.floor(COMMANDS_MAX / (parents.length + 1)));
+  }
+
+  /** Tells what the constraints ask of each record of a checked batch. @throws (rejects) TidelineError `bad-request` · `request-too-large` · as `needsOf` */
+  async needsOf(user: User, topic: string, batch: Buffer, timeoutMs: number): Promise<RecordNeeds[]> {
+    const [topics, records] = [this.parts.declared.constrained, recordInputsOf(batch)];
+    if (!topics.has(topic)) throw new TidelineError('bad-request', `this node has no constraints for topic ${topic}`);
+    if (records.length > COMMANDS_MAX) throw tooLarge('writes');
+    const reads = new GuardedReads(this.parts.reads, () => timeoutMs);
+    return needsOf({ user, topics, reads, changes: new Map() }, topic, records);
   }
 
   /** Starts a write that needs no round, behind the earlier ones of its keys that do. */

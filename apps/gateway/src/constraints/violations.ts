@@ -18,7 +18,7 @@ import { isMissingTopic } from './guarded-reads.js';
 import { entryName } from '../transactions/request-names.js';
 
 /** The most other holders of a request's values that one attempt reads. */
-const HOLDERS_MAX = 100;
+export const HOLDERS_MAX = 100;
 const SHOWN_CHARS_MAX = 128;
 const DETAIL_CHARS_MAX = 1024;
 
@@ -72,7 +72,7 @@ const hasParent = async ({ reads, changes }: Judged, topic: string, key: Buffer)
   }
 };
 
-const missingParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
+export const missingParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
   if (await hasParent(judged, parent, Buffer.from(key))) return [];
   const problem = `${judged.user.mayKnow(parent) ? `topic ${parent}` : 'the parent topic'} has no key ${shown(key)}`;
   return [violationOf('missing-parent', change, { field, problem })];
@@ -82,7 +82,7 @@ const missingParent = async (judged: Judged, { change, field, parent, key }: Nam
  * Judges a row that names a parent beyond its writer's rights. It never reads that parent, so no answer tells whether the key exists.
  * The row may only keep the parent that it has already. A deletion of that parent would change the row, so a guard on the row is enough.
  */
-const foreignParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
+export const foreignParent = async (judged: Judged, { change, field, parent, key }: Naming): Promise<Violation[]> => {
   const { user, topics, reads, changes } = judged;
   const { topic } = change;
   // A writer that may not read the row could otherwise guess its parent.
@@ -97,7 +97,7 @@ const foreignParent = async (judged: Judged, { change, field, parent, key }: Nam
 };
 
 /** Returns conditions that select the holders of these values. They are few, since the field with the most different values is a list. */
-const conditionsOf = (unique: Unique, claims: readonly Claim[]): Query['where'][] => {
+export const conditionsOf = (unique: Unique, claims: readonly Pick<Claim, 'values'>[]): Query['where'][] => {
   const { fields } = unique;
   const concerned = Object.entries(concernedValuesOf(unique)).map(([field, value]) => [field, [value]]);
   const counts = fields.map((_, i) => new Set(claims.map(({ values }) => values[i])).size);

@@ -126,6 +126,10 @@ const serveUser = (
         });
       },
       validate: async ({ topic, batch }) => services.admission.checkAhead(user, topic, batch),
+      needs: async ({ topic, batch }) => {
+        services.admission.checkAhead(user, topic, batch);
+        return JSON.stringify(await services.commits.needsOf(user, topic, batch, limits.writeTimeoutMs));
+      },
       declaration: async ({ topic }) => {
         user.know(topic);
         const found = services.declared.byName.get(topic);

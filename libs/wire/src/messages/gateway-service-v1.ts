@@ -149,6 +149,8 @@ export const gatewayServiceV1 = {
   ),
   /** Fails as `append` would for a topic's schemas, and appends nothing. False: the topic is not checked. Gateways before 0.4.0 do not have this call. */
   validate: requestCall(0x0424, message({ topic: text, batch: rest }), bool),
+  /** The answer is the JSON of `TidelineClient.needsOf`. Gateways before 0.6.0 do not have this call. */
+  needs: requestCall(0x0440, message({ topic: text, batch: rest }), text),
   /** The answer is the JSON of `TidelineClient.declaration`. Gateways before 0.5.0 do not have this call. */
   declaration: requestCall(0x0426, message({ topic: text }), text),
   /** Writes to any topics atomically. Gateways before 0.4.0 have neither this call nor `committedOffset`. */

@@ -74,7 +74,13 @@ export class DeclaredWrites {
   /** Checks a well-formed batch that is not to be appended. Returns false if the topic is not checked. @throws TidelineError `invalid-value` */
   checkAhead(topic: string, batch: Buffer): boolean {
     const declared = this.declared.checked(topic);
-    const error = declared && errorOfBatch(batch, (record) => checkRecord(declared, record));
+    const constraints = this.declared.constrained.get(topic);
+    const error =
+      declared &&
+      errorOfBatch(batch, (record) => {
+        if (constraints !== undefined) checkObeys(constraints, record, true);
+        checkRecord(declared, record);
+      });
     if (error) throw error;
     return declared !== undefined;
   }
