@@ -102,3 +102,26 @@ export interface ErasedKey {
   /** The time for which the topic's log keeps records; null if that has no limit. */
   readonly retentionMs: number | null;
 }
+
+/** The rows of one field that a deletion reaches. The rows that the user may not read share an item that has only `onDelete`. */
+export interface DependentRows {
+  readonly topic: string | null;
+  readonly field: string | null;
+  /** The rows are deleted, get null in the field, or refuse the deletion. A row that is deleted counts only once, as deleted. */
+  readonly onDelete: OnDelete;
+  readonly rows: number | null;
+}
+
+/** What the deletion of an entry would do to other rows, through all levels. */
+export interface DeletionPreview {
+  readonly dependents: readonly DependentRows[];
+  /** False if the node has stopped counting, so that there are more rows, perhaps of further topics. */
+  readonly complete: boolean;
+}
+
+/** The result of `deleteMany`. */
+export interface DeletedMany {
+  /** The number of deleted entries that matched the query. */
+  readonly deleted: number;
+  readonly dependents: readonly DependentRows[];
+}

@@ -23,7 +23,7 @@ import {
 } from '#kernel';
 import { isReadCommand } from '#maps';
 import type { ItemStream } from '#net';
-import { RowDates, isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
+import { RowDates, deletionQueryOf, isDeclaredTopic, isDerivedView, isView, nameOfView } from '#views';
 import type { DeclaredTopic, EventSchemas, EventTopic, Fold, OnDelete, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,
@@ -62,6 +62,7 @@ import type {
 } from './client-requests.js';
 import { credentialsOf, transportOf } from './connection-options.js';
 import type { RecordNeeds } from './record-needs.js';
+import { deleteInSteps, type DeleteManyOptions, type DeletedMany } from './delete-many.js';
 import { RecordWriter, asCommandResult } from './record-writer.js';
 import type { FindOptions, Found } from './finds.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
@@ -330,6 +331,17 @@ export class TidelineClient {
     refuseInLive('write');
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
     return this.writer.submit(view, acks, () => deleteRecord(key, options), asWritten).catch(atCallerOf(view, key));
+  }
+
+  /** Deletes the entries that match a query like `TypedValues.deleteMany`, without types. */
+  async deleteMany(topic: string, options: DeleteManyOptions): Promise<DeletedMany> {
+    refuseInLive('write');
+    const { router, writer, clock, rng, timeoutMs } = this;
+    const query = deletionQueryOf(options);
+    if (this.cluster.level < LEVEL_OF.deleteMany) await this.untilLevel(LEVEL_OF.deleteMany, 'deleteMany');
+    const span = sendSpan(topic);
+    const deleted = deleteInSteps({ router, writer, clock, rng, timeoutMs }, { topic, query }, span);
+    return await (span?.until(deleted) ?? deleted).catch(atCaller);
   }
 
   /**

@@ -34,3 +34,9 @@ export const withTrace = (
     return isKept ? record : { ...record, headers: [...headers, ...trace] };
   });
 };
+
+/** Returns a record that the cluster writes because of another one, with that one's trace. */
+export const inTraceOf = ({ headers = [] }: RecordInput, record: RecordInput, recordBytesMax: number): RecordInput => {
+  const trace = headers.filter(isTraceHeader);
+  return trace.length === 0 ? record : withTrace([record], trace, recordBytesMax)[0];
+};

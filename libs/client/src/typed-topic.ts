@@ -3,6 +3,7 @@ import type { ItemStream } from '#net';
 import { parsedValue, schemaOf } from '#views';
 import type { DeclaredTopic, EventTopic, OutputOf, ValueTopic } from '#views';
 import type { AppendOptions, AppendedRange, SetOptions, TransactionResult, Written } from './client-requests.js';
+import type { DeleteManyOptions, DeletedMany } from './delete-many.js';
 import type { ConsumeOptions, ConsumedRecord } from './group-consumer.js';
 import { withoutRetries } from './handler-failures.js';
 import type { TailOptions, TailRecord } from './record-tail.js';
@@ -20,7 +21,9 @@ export interface TypeFilter<Types> {
 
 type TypedTailOptions = Omit<TailOptions, 'raw' | 'effects'>;
 type TypedConsumeOptions = Omit<ConsumeOptions, 'effects'>;
-type TopicClient = ViewClient & Pick<TidelineClient, 'append' | 'transaction' | 'tail' | 'consume'>;
+type TopicClient = ViewClient &
+  Pick<TidelineClient, 'append' | 'transaction' | 'tail' | 'consume'> &
+  Partial<Pick<TidelineClient, 'deleteMany'>>;
 
 /** @throws TidelineError `bad-option` */
 export const checkTypes = (topic: DeclaredTopic, { types }: TypeFilter<string> = {}): void => {
@@ -98,6 +101,28 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
    */
   update(key: string, change: Change<Topic>, options: UpdateOptions = {}): Promise<Updated<Topic>> {
     return update(this.rounds, { topic: this.topic, key }, change, options);
+  }
+
+  /**
+   * Deletes any number of entries that match `where`, and does to the rows below them what their `onDelete` says.
+   *
+   *     const { deleted } = await client.topic(tenants).deleteMany({ where: { $key: 'acme' } });
+   *
+   * - The node works in steps of about 1,000 rows, from the lowest rows up. Each step is a transaction, so no row is ever without its parent.
+   *   The whole is no transaction, and does not join one. After a failure some rows are gone, and the same call deletes the rest.
+   * - A step takes only rows that still match, or still belong to a match. An entry that stops matching stays, without the rows that earlier
+   *   steps have deleted. An entry that begins to match during the call may stay too.
+   * - A row with `onDelete: 'refuse'` that would remain refuses the call before the first step. If it is written later, it ends the call there.
+   * - `where` needs no index. Without one, the node reads the whole topic. A missing or empty `where` is refused; `all: true` deletes everything.
+   * - The user needs the rights to read and write every key that the query could have, which `prefix` or `$key` confine. As for `del`, that
+   *   covers the rows below.
+   * - The call takes as long as it needs, and goes on at another node after a failover. It gives up after `timeoutMs` of failures.
+   *
+   * Errors: `bad-request` · `forbidden` · `missing-parent` (a row refuses) · `request-too-large` (more than 4,096 rows name each other in a
+   * circle, or a chain has more than 20,000) · `unsupported-version` · as a transaction. Once a step has committed, the outcome is `unknown`.
+   */
+  deleteMany(options: DeleteManyOptions<OutputOf<Topic['value']>>): Promise<DeletedMany> {
+    return this.client.deleteMany!(this.name, options as DeleteManyOptions);
   }
 
   /** Applies puts and deletions in one partition atomically, if all conditions hold. Errors: as the client's `transaction` */

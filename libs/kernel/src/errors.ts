@@ -53,7 +53,10 @@ export const ERROR_CODES = {
   'offset-out-of-range': rejected(400, 'the offset is below the log start or beyond the end'),
   'condition-failed': rejected(412, 'the condition of the write did not hold'),
   'not-unique': rejected(409, 'another entry has the value of a field that its topic declares as unique'),
-  'missing-parent': rejected(409, 'the entry that a field of belongsTo names does not exist'),
+  'missing-parent': rejected(
+    409,
+    'the entry that a field of belongsTo names does not exist, or a row refuses its deletion',
+  ),
   'wrong-type': rejected(409, 'the entry holds another data type'),
   'unknown-command': rejected(400, 'the data type has no such command'),
   'not-an-integer': rejected(400, 'an argument or a value is no whole number within the limits'),

@@ -135,6 +135,11 @@ export class User {
     return this.may('write', view) && this.account.rules?.allowSome('read', view) === false;
   }
 
+  /** Whether the user may read or write this key. */
+  mayUseKey(topic: string, key: Uint8Array): boolean {
+    return this.mayReadKey(topic, key) || (this.account.rules?.allow('write', topic, key) ?? false);
+  }
+
   mayWriteAnything(topic: string): boolean {
     return this.may('write', topic) && this.may('read', topic);
   }

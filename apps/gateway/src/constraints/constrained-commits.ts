@@ -1,4 +1,4 @@
-import type { RecordNeeds } from '#client';
+import { inTraceOf, type RecordNeeds } from '#client';
 import { abilitiesOf, type GroupCalls } from '#command-log';
 import {
   COMMANDS_MAX,
@@ -11,11 +11,11 @@ import {
   toTidelineError,
   type Rng,
 } from '#kernel';
-import { InvalidRecords, type DeclaredTopics } from '#views';
-import { recordInputsOf } from '#wire';
+import { InvalidRecords, type DeclaredTopics, type RangeCondition } from '#views';
+import { recordInputsOf, type RecordInput } from '#wire';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
-import type { GatewayTime } from '../service/gateway-options.js';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { ReadPath } from '../service/reads/read-path.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
@@ -28,11 +28,15 @@ import type {
   TransactionRequest,
 } from '../transactions/transaction-request.js';
 import type { ConstrainedCommitter } from '../transactions/transactor.js';
-import { cascade } from './cascade.js';
-import { changesOf, type Change } from './end-state.js';
+import { isOfOwnParents } from './cascade-reads.js';
+import { Cascade, type Reached } from './cascade.js';
+import { refusalFor, type Dependent } from './dependents.js';
+import type { RowName } from './doomed-rows.js';
+import { changesOf } from './end-state.js';
 import { GuardedReads } from './guarded-reads.js';
 import { KeyOrder } from './key-order.js';
 import { needsOf } from './record-needs.js';
+import { RowRewrites } from './nulled-rows.js';
 import { violationsOf, type Violation } from './violations.js';
 import { entryName } from '../transactions/request-names.js';
 
@@ -47,6 +51,7 @@ export interface ConstrainedCommitsParts {
   readonly admission: Admission;
   readonly system: SystemServices;
   readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
   readonly time: GatewayTime;
   readonly rng: Rng;
 }
@@ -63,6 +68,15 @@ export interface Commit extends Pick<RoundTerms, 'partitions'> {
    * that several callers may share, so that its refusal lists the records to blame.
    */
   readonly kind: 'transaction' | 'sequence' | 'batch';
+  /** Present for a step of a larger deletion. */
+  readonly step?: {
+    /** The record that stands for the whole deletion. */
+    readonly cause: RecordInput;
+    /** Rows whose field becomes null ahead of their parent's deletion. The request has a condition on each. */
+    readonly nulled: readonly Dependent[];
+    /** Takes the rows that an attempt deletes or changes beyond the request's own writes. */
+    note(rows: readonly Dependent[]): void;
+  };
 }
 
 type Attempt = { readonly request: TransactionRequest } & RoundTerms;
@@ -88,7 +102,7 @@ const refused = (request: TransactionRequest, { code, message, details }: Tideli
 /**
  * Commits the requests that must obey `unique` and `belongsTo`. Each attempt is one optimistic transaction:
  *
- *     read parents, holders and children ──► a round: the request, the cascade's deletions, and those reads as guards
+ *     read parents, holders and children ──► a round: the request, the cascade's writes, and those reads as guards
  *                   ▲                                       │ a guard has failed
  *                   └─────────── a random pause ◄───────────┘
  *
@@ -107,6 +121,10 @@ export class ConstrainedCommits implements ConstrainedCommitter {
   needRound(writes: readonly TopicWrite[]): boolean {
     const { constrained } = this.parts.declared;
     return constrained.size > 0 && writes.some(({ topic, record }) => needsRound(constrained.get(topic), record));
+  }
+
+  isOfOwnParents(user: User, range: RangeCondition): boolean {
+    return isOfOwnParents(this.parts.declared.constrained, user, range);
   }
 
   /** Returns the number of puts that always fit in one request, or undefined if they need no round. */
@@ -162,7 +180,7 @@ export class ConstrainedCommits implements ConstrainedCommitter {
       }
       await pause(time.scheduler, randomBelow(rng, Math.min(time.clock.monotonicMs() - startMs, PAUSE_MS_MAX) + 1));
     }
-    const message = `other writers have kept changing what the constraints of topic ${request.writes[0].topic} depend on`;
+    const message = `other writers have kept changing what the constraints of topic ${(request.writes.at(0) ?? request.conditions[0]).topic} depend on`;
     throw new TidelineError('timeout', message, { outcome: inDoubt ? 'unknown' : 'rejected' });
   }
 
@@ -177,39 +195,83 @@ export class ConstrainedCommits implements ConstrainedCommitter {
     return this.calls;
   }
 
-  private async attemptOf(user: User, { request, refusal, kind, leftMs }: Commit): Promise<Attempt> {
+  private async attemptOf(user: User, { request, refusal, kind, leftMs, step }: Commit): Promise<Attempt> {
     if (refusal !== undefined) return refused(request, refusal);
     const topics = this.parts.declared.constrained;
     const reads = new GuardedReads(this.parts.reads, leftMs);
     const changes = await changesOf(request.writes, topics, reads);
     const judged = { user, topics, reads, changes };
-    const deleted = [...changes.values()].filter(({ exists, deletedAt }) =>
-      kind === 'transaction' ? !exists : deletedAt !== null,
+    const guarded = (writes: readonly TopicWrite[]): Attempt => ({
+      request: { ...request, writes, ranges: [...(request.ranges ?? []), ...reads.ranges] },
+      guards: reads.guardsBeside(request.conditions),
+    });
+    // The rows were read at several moments, so the refusal counts only if its guards hold.
+    const refusedFor = (rows: readonly Reached[]): Attempt => {
+      const listed = rows
+        .map((row) => ({ index: row.index, error: refusalFor(user, row) }))
+        .sort((a, b) => a.index - b.index);
+      return { ...refused(request, errorOf(listed, kind)), ...guarded(request.writes) };
+    };
+    const cascade = new Cascade(judged, COMMANDS_MAX - request.writes.length);
+    await cascade.deleteBelow(
+      [...changes.values()].filter(({ exists, deletedAt }) => (kind === 'transaction' ? !exists : deletedAt !== null)),
     );
-    const deletions = await cascade(judged, deleted, COMMANDS_MAX - request.writes.length);
-    const violations = await violationsOf(judged);
+    const refusing = await cascade.refusingRows();
+    if (refusing.length > 0) return refusedFor(refusing);
+    const hasDefaultTtl = (topic: string): boolean => this.parts.topics.known(topic)?.view.defaultTtlMs !== null;
+    const nulls = await cascade.setNulls(new RowRewrites(judged, request.writes, hasDefaultTtl), step?.nulled ?? []);
+    if (nulls.unfit.length > 0) return refusedFor(nulls.unfit);
+    const violations = (await violationsOf(judged)).map((violation) =>
+      withoutHiddenRow(user, violation, cascade.nulled),
+    );
     if (violations.length > 0) return refused(request, errorOf(violations, kind));
-    const guards = reads.guardsBeside(request.conditions);
-    if (request.conditions.length + guards.length > COMMANDS_MAX)
+    const causeOf = (index: number): RecordInput => step?.cause ?? request.writes[index].record;
+    const attempt = guarded([
+      ...request.writes,
+      ...(await Promise.all([
+        ...cascade.deleted.map(({ reference, key, index }) =>
+          this.deletionOf(user, { topic: reference.child, key }, causeOf(index)),
+        ),
+        ...nulls.writes.map((write) => this.admitted(user, write, causeOf(write.index))),
+      ])),
+    ]);
+    if (request.conditions.length + attempt.guards!.length > COMMANDS_MAX)
       throw tooLarge('conditions, with one for each parent');
-    const writes = [...request.writes, ...(await Promise.all(deletions.map((row) => this.deletionOf(user, row))))];
-    return { request: { ...request, writes, ranges: [...(request.ranges ?? []), ...reads.ranges] }, guards };
+    step?.note([...cascade.deleted, ...cascade.nulled]);
+    return attempt;
   }
 
-  /** The record bears the name of the user who has deleted the parent. */
-  private async deletionOf(user: User, { topic: name, key }: Change): Promise<TopicWrite> {
-    const { topics, admission } = this.parts;
+  /** Returns the deletion of a row that goes with its parent. `cause` is the record that deletes that parent, or an entry above it. */
+  deletionOf(user: User, { topic, key }: RowName, cause: RecordInput): Promise<TopicWrite> {
+    return this.admitted(user, { topic, record: { key, value: null } }, cause);
+  }
+
+  /** A record of a cascade bears the name of the user who has deleted the parent, and continues the trace of that deletion. */
+  private async admitted(user: User, { topic: name, record }: TopicWrite, cause: RecordInput): Promise<TopicWrite> {
+    const { topics, admission, limits } = this.parts;
     const topic = topics.known(name) ?? (await topics.topic(name));
-    const [allowed] = admission.allow(user, name, [{ key, value: null }], EXCEPTIONS.cascade);
-    return {
-      topic: name,
-      record: admission.into(user, topic, partitionOf(key, topic.partitions), EXCEPTIONS.cascade)(allowed),
-    };
+    const [allowed] = admission.allow(
+      user,
+      name,
+      [inTraceOf(cause, record, limits.recordBytesMax)],
+      EXCEPTIONS.cascade,
+    );
+    const partition = partitionOf(record.key!, topic.partitions);
+    return { topic: name, record: admission.into(user, topic, partition, EXCEPTIONS.cascade)(allowed) };
   }
 }
 
+/** A field that becomes null can bring a row under the condition of a `unique`. That error must not name a row that the user may not read. */
+const withoutHiddenRow = (user: User, violation: Violation, nulled: readonly Reached[]): Violation => {
+  const { topic, key } = violation.error.details;
+  const row = nulled.find((each) => each.reference.child === topic && each.key.toString().startsWith(String(key)));
+  return row === undefined || user.mayReadKey(row.reference.child, row.key)
+    ? violation
+    : { ...violation, error: refusalFor(user, row) };
+};
+
 /** A read that has failed has written nothing, whatever its code says. */
-const rethrowRejected = (thrown: unknown): never => {
+export const rethrowRejected = (thrown: unknown): never => {
   const { code, message, details } = toTidelineError(thrown);
   throw new TidelineError(code, message, { outcome: 'rejected', details, cause: thrown });
 };

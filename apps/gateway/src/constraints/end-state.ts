@@ -27,6 +27,8 @@ export interface Change {
   readonly row: unknown;
   /** The index of the entry's last deletion, or null. */
   readonly deletedAt: number | null;
+  /** True for a stored row that the request does not write, and in which its cascade sets a field to null. `index` is that of the cause. */
+  readonly isOnlyNulled?: boolean;
 }
 
 /** The changes of a request, by the names of their entries. */

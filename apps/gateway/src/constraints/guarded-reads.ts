@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ConcurrencyLimit, TidelineError, isTidelineError } from '#kernel';
-import type { Entry, PagedEntry } from '#maps';
+import { ConcurrencyLimit, TidelineError, assert, isTidelineError } from '#kernel';
+import type { Entry } from '#maps';
 import { LINEARIZABLE, findSelectionOf } from '#view-reads';
-import { findRequestOf, rangeConditionOf, type Query, type RangeCondition } from '#views';
+import { findRequestOf, namingWhere, rangeOfRows, type Query, type RangeCondition, type Reference } from '#views';
 import type { EntryCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryRead, ReadPath, ScanRead } from '../service/reads/read-path.js';
@@ -15,27 +15,59 @@ const PAGE_BYTES = 512 * 1024;
 export const isMissingTopic = (error: unknown): boolean =>
   isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-view');
 
+/** A stored row that names a parent. `parent` is null unless it was asked for. */
+export interface NamingRow extends Pick<Entry, 'key' | 'offset'> {
+  readonly parent: string | null;
+}
+
+const provisionalRange = (topic: string, where: Query['where'], rows: readonly NamingRow[]): RangeCondition => ({
+  ...rangeOfRows(topic, { where }, rows),
+  isProvisional: true,
+});
+
+type ParentReader = (key: Buffer, value: Buffer) => string | null;
+
 /** The reads by which one attempt judges a request, and the conditions that they still hold at its commit. They need no rights. */
 export class GuardedReads {
-  readonly ranges: RangeCondition[] = [];
+  private readonly matched: RangeCondition[] = [];
+  /** The guarded rows of each reference, by their names, and the parents that they were sought for. */
+  private readonly naming = new Map<
+    Reference,
+    { readonly parents: Set<string>; readonly rows: Map<string, NamingRow> }
+  >();
+  /** The guards of `guardedEntry`, and the offsets that they imply. */
+  private readonly versions = new Map<
+    string,
+    { readonly guard: TopicCondition; readonly offset: number | undefined }
+  >();
   private readonly conditions = new Map<string, TopicCondition>();
   private readonly entries = new Map<string, Promise<EntryRead>>();
   private readonly queries = new ConcurrencyLimit(QUERIES_AT_ONCE);
 
   constructor(
-    private readonly reads: Pick<ReadPath, 'get' | 'scan'>,
+    private readonly reads: Pick<ReadPath, 'get' | 'scan' | 'commands'>,
     private readonly leftMs: () => number,
   ) {}
+
+  /** A reference has one range for all levels of a cascade, since every partition checks each range twice. */
+  get ranges(): RangeCondition[] {
+    const ofReferences = Array.from(this.naming, ([{ child, field }, { parents, rows }]) =>
+      provisionalRange(child, namingWhere(field, parents), [...rows.values()]),
+    );
+    return [...this.matched, ...ofReferences];
+  }
 
   /** Returns the guards that the caller's own conditions do not imply. */
   guardsBeside(given: readonly TopicCondition[]): TopicCondition[] {
     const known = new Map(given.map(({ topic, key, condition }) => [entryName(topic, key), condition]));
-    return [...this.conditions].flatMap(([name, guard]) => {
+    const guards = [...this.conditions].flatMap(([name, guard]) => {
       const own = known.get(name);
+      if (guard.condition.kind === 'offset' && guard.condition.offset === this.versions.get(name)?.offset) return [];
       const isImplied =
         guard.condition.kind === 'present' ? own?.kind === 'offset' : isDeepStrictEqual(own, guard.condition);
       return isImplied ? [] : guard;
     });
+    return [...guards, ...Array.from(this.versions.values(), ({ guard }) => guard)];
   }
 
   /** Reads each entry once, and guards nothing. */
@@ -51,27 +83,75 @@ export class GuardedReads {
     if (!this.conditions.has(entryName(topic, key))) this.guard(topic, key, { kind: entry ? 'present' : 'absent' });
   }
 
-  guardOffset(topic: string, key: Buffer, entry: Entry | null): void {
+  guardOffset(topic: string, key: Buffer, entry: Pick<Entry, 'offset'> | null): void {
     this.guard(topic, key, entry ? { kind: 'offset', offset: entry.offset } : { kind: 'absent' });
   }
 
+  /** Reads an entry, and guards it against any change. A new expiry keeps the entry's offset, so the guard is on its version. */
+  async guardedEntry(topic: string, key: Buffer): Promise<Entry | null> {
+    const { reads, leftMs } = this;
+    const { results } = await reads.commands(
+      SYSTEM_USER,
+      topic,
+      [{ key, name: 'version', args: [] }],
+      LINEARIZABLE,
+      leftMs(),
+    );
+    const [{ value: version }] = results;
+    assert(version?.tag === 'integer', 'every entry has a version');
+    const { entry } = await reads.get(SYSTEM_USER, topic, key, LINEARIZABLE, leftMs());
+    const guard: TopicCondition = { topic, key, condition: { kind: 'version', offset: Number(version.value) } };
+    this.versions.set(entryName(topic, key), { guard, offset: entry?.offset });
+    return entry;
+  }
+
   /** Returns the keys of all matches, and guards them. If there are more than `max`, it returns some and guards nothing. */
-  matches(topic: string, where: Query['where'], max: number): Promise<{ keys: Buffer[]; areAll: boolean }> {
+  async matches(topic: string, where: Query['where'], max: number): Promise<{ keys: Buffer[]; areAll: boolean }> {
+    const { rows, areAll, hasTopic } = await this.rowsOf(topic, where, { max, parentIn: null });
+    if (areAll && hasTopic) this.matched.push(provisionalRange(topic, where, rows));
+    return { keys: rows.map(({ key }) => key), areAll };
+  }
+
+  /** Returns the rows that name these parents, or some if there are more than `max`. `guard` adds the condition that they stay the same. */
+  async rowsNaming(
+    reference: Reference,
+    parents: readonly string[],
+    asked: { readonly max: number; readonly parentIn: ParentReader | null },
+  ): Promise<{ rows: NamingRow[]; areAll: boolean; guard(): void }> {
+    const { rows, areAll, hasTopic } = await this.rowsOf(reference.child, namingWhere(reference.field, parents), asked);
+    const guard = (): void => {
+      if (!hasTopic) return;
+      const guarded = this.naming.get(reference) ?? { parents: new Set<string>(), rows: new Map<string, NamingRow>() };
+      this.naming.set(reference, guarded);
+      for (const parent of parents) guarded.parents.add(parent);
+      // A row that has changed between two reads is there twice, and so fails the guard.
+      for (const row of rows) guarded.rows.set(`${row.offset} ${row.key.toString('latin1')}`, row);
+    };
+    return { rows, areAll, guard };
+  }
+
+  private rowsOf(
+    topic: string,
+    where: Query['where'],
+    { max, parentIn }: { readonly max: number; readonly parentIn: ParentReader | null },
+  ): Promise<{ rows: NamingRow[]; areAll: boolean; hasTopic: boolean }> {
     return this.queries.take(async () => {
       const request = findRequestOf({ where, limit: max + 1, total: false });
-      const entries: PagedEntry[] = [];
-      for (let more = true; more && entries.length <= max;) {
-        const page = await this.page(topic, { ...request, after: entries.at(-1)?.place ?? null }).catch(
-          (error: unknown) => this.afterFailure(error, topic, { where, max }),
-        );
-        if (typeof page === 'string') return { keys: [], areAll: page === 'no topic' };
-        entries.push(...page.entries);
+      const rows: NamingRow[] = [];
+      let after: Buffer | null = null;
+      for (let more = true; more && rows.length <= max;) {
+        const page: ScanRead | 'no topic' | 'too many' = await this.page(
+          topic,
+          { ...request, after },
+          parentIn !== null,
+        ).catch((error: unknown) => this.afterFailure(error, topic, { where, max }));
+        if (typeof page === 'string') return { rows: [], areAll: page === 'no topic', hasTopic: page !== 'no topic' };
+        for (const { key, offset, value } of page.entries)
+          rows.push({ key: Buffer.from(key), offset, parent: parentIn && parentIn(key, value) });
+        after = page.entries.at(-1)?.place ?? after;
         ({ more } = page);
       }
-      const areAll = entries.length <= max;
-      if (areAll)
-        this.ranges.push({ ...rangeConditionOf(topic, request, { entries, more: false }), isProvisional: true });
-      return { keys: entries.map(({ key }) => key), areAll };
+      return { rows, areAll: rows.length <= max, hasTopic: true };
     });
   }
 
@@ -79,13 +159,13 @@ export class GuardedReads {
     this.conditions.set(entryName(topic, key), { topic, key, condition });
   }
 
-  private page(topic: string, request: ReturnType<typeof findRequestOf>): Promise<ScanRead> {
+  private page(topic: string, request: ReturnType<typeof findRequestOf>, values = false): Promise<ScanRead> {
     const { after, limit } = request;
     const asked = {
       selection: findSelectionOf(request),
       after,
       limit,
-      values: false,
+      values,
       partition: null,
       bytesMax: PAGE_BYTES,
     };

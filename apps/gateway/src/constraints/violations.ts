@@ -168,7 +168,7 @@ export const violationsOf = async (judged: Judged): Promise<Violation[]> => {
   const namings = rows.flatMap((change) =>
     judged.topics.get(change.topic)!.parents.flatMap((reference): Naming[] => {
       const key = parentKeyIn(change.row, reference.field);
-      return key === null ? [] : [{ ...reference, change, key }];
+      return key === null || change.isOnlyNulled ? [] : [{ ...reference, change, key }];
     }),
   );
   const foreign = new Set(namings.filter(({ parent, key }) => !judged.user.mayNameKey(parent, Buffer.from(key))));

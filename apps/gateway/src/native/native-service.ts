@@ -42,6 +42,7 @@ import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
 import { LATE_EVENTS_MAX, findRequestOf, queryOf } from '#views';
 import { withCheckedQueries } from '../transactions/transaction-request.js';
+import { serveDeletion } from './deletion-stream.js';
 import { ReleasedClients, asInvalidValue, wholeBatchRefusal } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
@@ -149,6 +150,10 @@ const serveUser = (
         for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);
         return inKnownTerms(services.transactor.run(user, withCheckedQueries(request), timeoutMs));
       },
+      deleteMany: (request, producer) => endAfter(serveDeletion(services.deletions, user, request, producer), producer),
+      referencesAbove: async ({ topic }) => services.cascadeReads.referencesAbove(user, topic),
+      namingRows: (request) => services.cascadeReads.namingRows(user, request),
+      readValues: async (request) => services.cascadeReads.readValues(user, request),
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {
         const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);

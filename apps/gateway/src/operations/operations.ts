@@ -2,6 +2,7 @@ import type { UserAdministration } from '../access/user-administration.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { clusterOperations } from './cluster.js';
 import { deadLetterOperations } from './dead-letters.js';
+import { deletionOperations } from './deletions.js';
 import { entryOperations } from './entries.js';
 import { groupOperations } from './groups.js';
 import { historyOperations } from './history.js';
@@ -21,6 +22,7 @@ import { viewOperations } from './views.js';
 export const operationsOf = (services: ProtocolServices, users: UserAdministration): readonly AnyOperation[] => [
   ...entryOperations(services),
   ...listOperations(services),
+  ...deletionOperations(services),
   ...transactionOperations(services),
   ...topicOperations(services),
   ...clusterOperations(services),

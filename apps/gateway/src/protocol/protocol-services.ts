@@ -6,7 +6,9 @@ import type { DeclaredTopics } from '#views';
 import type { IntakeHoldAnswer, IntakeHoldRequest, JsonCheck } from '#wire';
 import type { User } from '../access/user.js';
 import type { HostMemory } from '../cluster-views/host-memory.js';
+import type { CascadeReads } from '../constraints/cascade-reads.js';
 import type { ConstrainedCommits } from '../constraints/constrained-commits.js';
+import type { Deletions } from '../constraints/deletions.js';
 import type { DeadLetterReplays } from '../groups/dead-letter-replays.js';
 import type { GatewayPeers } from '../groups/gateway-peers.js';
 import type { Groups } from '../groups/groups.js';
@@ -72,6 +74,8 @@ export interface ProtocolServices {
   readonly admission: Admission;
   readonly hostMemory: HostMemory;
   readonly commits: ConstrainedCommits;
+  readonly deletions: Deletions;
+  readonly cascadeReads: CascadeReads;
   readonly writes: WritePath;
   /** The path of Redis scripts. Their batches wait behind no other writes of this gateway. */
   readonly scriptWrites: WritePath;

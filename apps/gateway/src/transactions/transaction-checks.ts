@@ -18,7 +18,12 @@ const tooLarge = (what: string, limit: number): TidelineError =>
 const isCount = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0;
 
 /** Checks what needs no knowledge of the topics: limits, commands and read rights. @throws TidelineError `forbidden` · `bad-request` … */
-export const checkTransaction = (user: User, request: TransactionRequest, limits: GatewayLimits): void => {
+export const checkTransaction = (
+  user: User,
+  request: TransactionRequest,
+  limits: GatewayLimits,
+  needsNoRight: (range: RangeCondition) => boolean,
+): void => {
   const { conditions, writes, consumed, ranges = [] } = request;
   if (conditions.length + ranges.length + writes.length === 0 && consumed === null)
     throw new TidelineError('bad-request', 'a transaction needs a condition, a write or a consumed record');
@@ -30,7 +35,7 @@ export const checkTransaction = (user: User, request: TransactionRequest, limits
     checkKey(key, limits);
     user.allow('read', topic, key);
   }
-  for (const { topic, query } of ranges)
+  for (const { topic, query } of ranges.filter((range) => !user.may('read', range.topic) && !needsNoRight(range)))
     allowSelection(user, topic, { kind: 'find', query, counts: false, offset: 0, partitions: 1 });
   for (const { record } of writes) {
     const { key, op, value } = record;

@@ -1,6 +1,6 @@
 import { abilitiesOf, type CommandLog, type GroupCalls, type LogTopic } from '#command-log';
 import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTidelineError, type Rng } from '#kernel';
-import type { ViewQuery } from '#views';
+import type { RangeCondition, ViewQuery } from '#views';
 import { decodeOp, encodeTransactionRequest } from '#wire';
 import type { User } from '../access/user.js';
 import type { Groups } from '../groups/groups.js';
@@ -24,6 +24,8 @@ import { digestOf } from './request-names.js';
 export interface ConstrainedCommitter {
   /** Returns whether a constraint concerns one of the writes, so that the request must go through `commit`. */
   needRound(writes: readonly TopicWrite[]): boolean;
+  /** Returns whether a condition only says which rows name parents of this user, and so needs no right to their whole topic. */
+  isOfOwnParents(user: User, range: RangeCondition): boolean;
   /** Commits the request if it obeys the constraints. */
   commit(
     user: User,
@@ -83,7 +85,7 @@ export class Transactor {
     const allowed = request.writes.map(({ topic, record }) =>
       admission.allow(user, topic, recordsOfCommand(record as EntryCommand), EXCEPTIONS.rounds),
     );
-    checkTransaction(user, request, limits);
+    checkTransaction(user, request, limits, (range) => this.parts.commits.isOfOwnParents(user, range));
     const topics = await this.topicsOf(request);
     if (mayTakeOneBatch(user, request, topics) && !this.parts.commits.needRound(request.writes))
       try {

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
-import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError, asLogTime, asOffset } from '#kernel';
+import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError } from '#kernel';
 import { isReadCommand, otherKeysOf } from '#maps';
-import { QueryMatcher, findRequestOf, isDeclaredTopic, parsedValue, readJsonRow } from '#views';
-import type { DeclaredTopic, FindRequest, RangeCondition, ValueTopic } from '#views';
+import { QueryMatcher, findRequestOf, isDeclaredTopic, keysOfWhere, parsedValue, readJsonRow } from '#views';
+import type { DeclaredTopic, FindRequest, Query, RangeCondition, ValueTopic } from '#views';
 import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
 import { CONDITIONS, wrongKind } from '../argument-checks.js';
 import type { ArgumentInput, RecordToAppend } from '../client-requests.js';
@@ -13,6 +13,7 @@ import { commandError, resultValue } from '../record-writer.js';
 import { encodeRecord, encodeValue } from '../topic-records.js';
 import { EditedValue } from '../unknown-fields.js';
 import { ViewEntry, keyBytes, type KeyInput, type ValueInput } from '../values.js';
+import { OwnCascades, UNWRITTEN, isDeletion, type CascadeReader, type Cascaded } from './own-cascades.js';
 import { findWithOwn, type PlacedPage } from './transaction-find.js';
 import type { PendingCommand, TransactionScope, TransactionSetOptions } from './transaction-scope.js';
 
@@ -38,7 +39,7 @@ export interface Write {
   readonly record: RecordInput;
 }
 
-export interface EntryReader {
+export interface EntryReader extends CascadeReader {
   /** Reads an entry linearizably. */
   read(topic: string, key: Buffer): Promise<ViewEntry | null>;
   /** Reads a page of a query linearizably. */
@@ -46,6 +47,8 @@ export interface EntryReader {
   /** Whether the nodes have a schema of the topic. */
   isDeclared(topic: string): Promise<boolean>;
 }
+
+const NO_ROWS: ReadonlyMap<ViewEntry, unknown> = new Map();
 
 const refused = (message: string): TidelineError => new TidelineError('bad-request', message);
 
@@ -63,6 +66,9 @@ export const describeEntry = (topic: string, key: Uint8Array): string =>
 
 const followsCommand = (method: string, topic: string, key: Buffer): TidelineError =>
   refused(`tx.${method} cannot follow a command on ${describeEntry(topic, key)}, which runs at the commit`);
+
+const followsBinaryKey = (method: string, topic: string): TidelineError =>
+  refused(`tx.${method} cannot follow a write to a key of topic ${topic} that is no text`);
 
 /** @throws TidelineError `bad-request` */
 const nameOf = (topic: GivenTopic, method: string, kind: DeclaredTopic['kind'] | null): string => {
@@ -84,8 +90,7 @@ const entryOf = ({ key, value, headers }: RecordInput): ViewEntry | null => {
   if (!value) return null;
   const type = headers?.findLast(({ name }) => name === CONTENT_TYPE_HEADER)?.value;
   const contentType = type === undefined ? null : toBuffer(type).toString();
-  const unwritten = { offset: asOffset(0), logTime: asLogTime(0), expiresAt: null };
-  return new ViewEntry({ value: Buffer.from(value), contentType, ...unwritten }, Buffer.from(key!));
+  return new ViewEntry({ value: Buffer.from(value), contentType, ...UNWRITTEN }, Buffer.from(key!));
 };
 
 /** One run of a transaction's function: what it has read, and what it wants to write. */
@@ -107,6 +112,8 @@ export class TransactionRun implements TransactionScope {
   /** The values that deletions have removed from `edited`. They return there if a deletion is taken back. */
   private readonly forgotten = new Map<Write, EditedValue>();
   private readonly results = new Map<Write, ApplyResultMessage | null>();
+  /** Null until the run deletes an entry. */
+  private cascades: OwnCascades | null = null;
   private bytes = 0;
   private pendingReads = 0;
   private isEnded = false;
@@ -122,7 +129,7 @@ export class TransactionRun implements TransactionScope {
   async get(topic: GivenTopic, key: KeyInput): Promise<never> {
     this.checkOpen('get');
     const bytes = Buffer.from(keyBytes(key));
-    const found = this.entry(nameOf(topic, 'get', 'values'), bytes);
+    const found = this.entryBehindDeletions(nameOf(topic, 'get', 'values'), bytes);
     this.pendingReads++;
     try {
       const entry = await found;
@@ -148,16 +155,22 @@ export class TransactionRun implements TransactionScope {
     const request = findRequestOf(options);
     const own = this.ownEntries(method, name, new QueryMatcher(request.query));
     const isNamed = typeof topic === 'string';
-    const failed = (error: unknown): never => {
-      this.readErrors.add(error);
-      throw error;
+    const { failed } = this;
+    let nulledRows = NO_ROWS;
+    const rowOf = (entry: ViewEntry): unknown => {
+      const { key, value } = entry;
+      if (nulledRows.has(entry)) return nulledRows.get(entry);
+      return isNamed ? readJsonRow(key, value.toString()) : parsedValue(topic, { key, type: null }, value);
     };
-    const rowOf = ({ key, value }: ViewEntry): unknown =>
-      isNamed ? readJsonRow(key, value.toString()) : parsedValue(topic, { key, type: null }, value);
     const ask = (asked: FindRequest): Promise<PlacedPage> => this.reader.find(name, asked).catch(failed);
     this.pendingReads++;
     try {
-      if (isNamed && [...own.values()].some(Boolean) && (await this.reader.isDeclared(name).catch(failed)))
+      if (this.cascades !== null) nulledRows = await this.addCascaded(method, name, request.query, own).catch(failed);
+      if (
+        isNamed &&
+        [...own.values()].some((entry) => entry && !nulledRows.has(entry)) &&
+        (await this.reader.isDeclared(name).catch(failed))
+      )
         throw refused(
           `only the schema of ${name} tells if the transaction's writes match: give tx.${method} its declaration`,
         );
@@ -182,12 +195,45 @@ export class TransactionRun implements TransactionScope {
       if (!name.startsWith(`${topic}/`) || !matcher.hasKey(key)) continue;
       const bytes = Buffer.from(key, 'latin1');
       if (record.op) throw followsCommand(method, topic, bytes);
-      if (!isUtf8(bytes))
-        throw refused(`tx.${method} cannot follow a write to a key of topic ${topic} that is no text`);
+      if (!isUtf8(bytes)) throw followsBinaryKey(method, topic);
       own.set(key, entryOf(record));
     }
     return own;
   }
+
+  /** Adds the rows that the run's deletions delete or change to its own entries. Returns the changed ones as the node's queries see them. */
+  private async addCascaded(
+    method: string,
+    topic: string,
+    query: Query,
+    own: Map<string, ViewEntry | null>,
+  ): Promise<ReadonlyMap<ViewEntry, unknown>> {
+    const cascades = this.cascades!;
+    const scope = { prefix: query.prefix, keys: keysOfWhere(query.where) };
+    const { deleted, nulled } = await cascades.of(topic, [...this.writes], scope);
+    const matcher = new QueryMatcher(query);
+    const keys = [...deleted, ...nulled.keys()].filter((key) => matcher.hasKey(key));
+    if (!keys.every((key) => isUtf8(Buffer.from(key, 'latin1')))) throw followsBinaryKey(method, topic);
+    // The conditions of `cascades` cover these rows, so reading them adds none.
+    const former = await Promise.all(
+      keys
+        .filter((key) => nulled.has(key))
+        .map(async (key) => own.get(key) ?? (await this.reader.read(topic, Buffer.from(key, 'latin1')))),
+    );
+    for (const key of keys) own.set(key, null);
+    const changed = await cascades.withNulls(
+      topic,
+      former.filter((entry) => entry !== null),
+      nulled,
+    );
+    for (const { entry } of changed) own.set(entry.key.toString('latin1'), entry);
+    return new Map(changed.map(({ entry, row }) => [entry, row]));
+  }
+
+  private readonly failed = (error: unknown): never => {
+    this.readErrors.add(error);
+    throw error;
+  };
 
   private valueOf(topic: DeclaredTopic, key: Buffer, entry: ViewEntry): unknown {
     const edited = new EditedValue(topic as ValueTopic, { key, type: null }, entry.value);
@@ -263,6 +309,7 @@ export class TransactionRun implements TransactionScope {
   /** Refuses further calls. Returns false if a read is still under way. */
   end(): boolean {
     this.isEnded = true;
+    for (const condition of this.cascades?.conditions ?? []) this.ranges.set(JSON.stringify(condition), condition);
     return this.pendingReads === 0;
   }
 
@@ -282,6 +329,26 @@ export class TransactionRun implements TransactionScope {
       outcome: 'unknown',
       details: { committed: true, topic, key: toBuffer(record.key!).toString() },
     });
+  }
+
+  /** Returns an entry as the run's deletions of other entries leave it. */
+  private entryBehindDeletions(topic: string, key: Buffer): Promise<ViewEntry | null> {
+    const { cascades } = this;
+    const found = this.entry(topic, key);
+    const own = this.written.get(entryName(topic, key));
+    if (cascades === null || (own !== undefined && !own.value)) return found;
+    const scope = { prefix: '', keys: isUtf8(key) ? [key.toString()] : null };
+    const behind = async ([entry, { deleted, nulled }]: readonly [
+      ViewEntry | null,
+      Cascaded,
+    ]): Promise<ViewEntry | null> => {
+      const text = key.toString('latin1');
+      if (entry === null || deleted.has(text)) return null;
+      return nulled.has(text) ? (await cascades.withNulls(topic, [entry], nulled))[0].entry : entry;
+    };
+    return Promise.all([found, cascades.of(topic, [...this.writes], scope)])
+      .then(behind)
+      .catch(this.failed);
   }
 
   private entry(topic: string, key: Buffer): Promise<ViewEntry | null> {
@@ -326,6 +393,7 @@ export class TransactionRun implements TransactionScope {
 
   private noteWritten({ topic, record }: Write): void {
     if (!record.key) return;
+    if (isDeletion(record)) this.cascades ??= new OwnCascades(this.reader);
     const op = record.op && decodeOp(record.op);
     for (const key of [record.key, ...(op ? otherKeysOf(op.name, op.args) : [])])
       this.written.set(entryName(topic, key), record);

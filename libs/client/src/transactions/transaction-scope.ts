@@ -30,7 +30,8 @@ export interface PendingCommand<Result = unknown> {
 export interface TransactionScope {
   /**
    * Reads an entry, or null if there is none. The transaction commits only if the entry is unchanged then. A key that the transaction has
-   * set or deleted gives that write, and a key that it has read gives the same entry again.
+   * set or deleted gives that write, and a key that it has read gives the same entry again. It also sees what its deletions do through
+   * `belongsTo`, as `delete` describes.
    */
   get<Topic extends ValueTopic>(topic: Topic, key: string): Promise<OutputOf<Topic['value']> | null>;
   get(topic: string, key: KeyInput): Promise<TransactionEntry | null>;
@@ -73,7 +74,12 @@ export interface TransactionScope {
   ): void;
   set(topic: string, key: KeyInput, value: ValueInput, options?: TransactionSetOptions): void;
 
-  /** Deletes an entry at the commit. */
+  /**
+   * Deletes an entry at the commit. Later reads of the transaction see what that does through `belongsTo`, at any depth: a row that goes
+   * with the entry is missing, and a field with `onDelete: 'null'` is null. The rows below the entry then become conditions of the commit.
+   * Such a read fails with `forbidden` if its answer may depend on rows that the user may not read, with `request-too-large` if the commit
+   * would have more than 4,096 writes, and with `unsupported-version` at a node of 0.5.0.
+   */
   delete(topic: string | ValueTopic, key: KeyInput): void;
 
   /** Appends records, with or without keys, also to a topic without a view. */

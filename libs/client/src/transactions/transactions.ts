@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { LEVEL_OF, TidelineError, isTidelineError, randomBelow, toTidelineError, type Scheduler } from '#kernel';
 import { QueryMatcher, type FindRequest, type RangeCondition } from '#views';
-import { gatewayServiceV1 } from '#wire';
+import { gatewayServiceV1, type NamingRowsAnswer, type NamingRowsRequest } from '#wire';
+import type { ReadValuesAnswer, ReadValuesRequest } from '#wire';
 import { OwnError, atCaller } from '../caller-errors.js';
 import { recordBytes } from '../producer/record-limits.js';
 import type { RecordWriter } from '../record-writer.js';
@@ -12,6 +13,7 @@ import { keyBytes, type KeyInput, type ViewEntry } from '../values.js';
 import type { ViewReader } from '../view-reader.js';
 import { KeyTurns, type Turn } from './key-turns.js';
 import { Level, Nesting } from './nesting.js';
+import type { CascadeReader } from './own-cascades.js';
 import { RoundCompany, type Places } from './round-company.js';
 import type { PlacedPage } from './transaction-find.js';
 import { TransactionRun, describeEntry, entryName, queryName, type Consumed, type Read } from './transaction-run.js';
@@ -60,6 +62,8 @@ const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void =>
       "a transaction's function takes no idempotencyKey: let it get an entry under that key, and set it if it is missing",
     );
 };
+
+const rethrowRejected = (thrown: unknown): Promise<never> => Promise.reject(rejected(thrown));
 
 const queriesOf = ({ ranges }: TransactionRun): Reads =>
   Array.from(ranges.values(), (range) => [queryName(range), range]);
@@ -209,6 +213,38 @@ export class Transactions {
 
   async isDeclared(topic: string): Promise<boolean> {
     return (await this.parts.router.ask(gatewayServiceV1.declaration, { topic }, null)) !== 'null';
+  }
+
+  async referencesAbove(topic: string): ReturnType<CascadeReader['referencesAbove']> {
+    try {
+      return await this.parts.router.ask(gatewayServiceV1.referencesAbove, { topic }, null);
+    } catch (error) {
+      if (isTidelineError(error, 'unsupported-version')) return null;
+      throw rejected(error);
+    }
+  }
+
+  /** A node of 0.5.0 tells only that a topic has constraints, and that another is declared. */
+  async checkUnrelated(topic: string, deletedIn: readonly string[]): Promise<void> {
+    const declarationOf = (name: string): Promise<string> =>
+      this.parts.router.ask(gatewayServiceV1.declaration, { topic: name }, null).catch((error: unknown) => {
+        // A node before 0.5.0 has neither this call nor constraints.
+        if (isTidelineError(error, 'unsupported-version')) return 'null';
+        throw rejected(error);
+      });
+    const own = JSON.parse(await declarationOf(topic)) as { readonly recordsMax?: number } | null;
+    if (own?.recordsMax === undefined) return;
+    if ((await Promise.all(deletedIn.map(declarationOf))).every((each) => each === 'null')) return;
+    const message = `a node before 0.6.0 cannot tell which rows of topic ${topic} the transaction's deletions take along: read before you delete, or upgrade the nodes`;
+    throw new TidelineError('unsupported-version', message);
+  }
+
+  namingRows(request: NamingRowsRequest): Promise<NamingRowsAnswer> {
+    return this.parts.router.ask(gatewayServiceV1.namingRows, request, null).catch(rethrowRejected);
+  }
+
+  readValues(request: ReadValuesRequest): Promise<ReadValuesAnswer> {
+    return this.parts.router.ask(gatewayServiceV1.readValues, request, null).catch(rethrowRejected);
   }
 
   /** Only a topic's own view can decide a condition. @throws (rejects) TidelineError `unknown-topic` · `bad-request` */

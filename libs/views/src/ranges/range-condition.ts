@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { FindRequest, Query } from '../queries/query.js';
+import { queryOf, type FindRequest, type Query } from '../queries/query.js';
 
 /** The matches of a query that a transaction has read: those behind `after`, up to and with `through`. */
 export interface ReadRange {
@@ -58,3 +58,10 @@ export const rangeConditionOf = (
   const checked = limit === 0 ? 0 : entries.length + Number(through === null);
   return { topic, query, after, through, limit: checked, total, digest: digestOfEntries(entries) };
 };
+
+/** Returns the condition that these entries are all the matches of a query, and are unchanged. */
+export const rangeOfRows = (
+  topic: string,
+  selection: Pick<Query, 'where'> & Partial<Pick<Query, 'prefix'>>,
+  entries: readonly ReadEntry[],
+): RangeCondition => rangeConditionOf(topic, { query: queryOf(selection), limit: 1 }, { entries, more: false });

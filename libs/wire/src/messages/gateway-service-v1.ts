@@ -35,6 +35,7 @@ import {
   partitionsChange,
   topicChanges,
 } from './cluster-description-v1.js';
+import { deletionServiceV1 } from './deletion-service-v1.js';
 import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
 import { groupFailuresV1 } from './group-failures-v1.js';
@@ -216,6 +217,7 @@ export const gatewayServiceV1 = {
   /** The offset at which a group continues in a partition; null if it has none. */
   committedOffset: requestCall(0x0434, joined(message(groupPartition), letterLog), optional(u64)),
   ...groupFailuresV1,
+  ...deletionServiceV1,
   /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
   tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),

@@ -1,0 +1,132 @@
+import { isUtf8 } from 'node:buffer';
+import type { DeletedMany, DeletionPreview } from '#api';
+import { ConcurrencyLimit } from '#kernel';
+import { findSelectionOf } from '#view-reads';
+import { KEY_FIELD, keysOfWhere, queryOf, referencesBelow, type Query } from '#views';
+import type { RecordInput } from '#wire';
+import type { User } from '../access/user.js';
+import { checkFields } from '../service/reads/query-fields.js';
+import { allowSelection } from '../service/reads/read-path.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
+import { EXCEPTIONS, type Admission } from '../service/writes/admission.js';
+import { rethrowRejected } from './constrained-commits.js';
+import { DeletionSteps, type DeletionStepsParts, type SteppedDeletion } from './deletion-steps.js';
+import { DeletionWalk, WALKED_ROWS_MAX } from './deletion-walk.js';
+import { DependentCounts, refusalFor } from './dependents.js';
+import type { DeletionTarget } from './doomed-rows.js';
+import { nulledValueOf } from './nulled-rows.js';
+
+/** Further calls wait, since each holds pages of rows. */
+const DELETIONS_AT_ONCE = 16;
+const PREVIEWS_AT_ONCE = 4;
+/** A preview stops counting after so many rows, or after `readTimeoutMs`. */
+export const PREVIEW_ROWS_MAX = WALKED_ROWS_MAX;
+
+export interface DeletionsParts extends DeletionStepsParts {
+  readonly topics: TopicDirectory;
+  readonly admission: Admission;
+}
+
+/** What a protocol may add to `deleteMany`. */
+export interface DeleteManyOptions extends Partial<Pick<SteppedDeletion, 'check' | 'report'>> {
+  /** The headers of the caller's trace. */
+  readonly headers?: RecordInput['headers'];
+}
+
+const targetOfKey = (topic: string, key: Buffer): DeletionTarget => ({
+  topic,
+  query: queryOf({ where: { [KEY_FIELD]: isUtf8(key) ? [key.toString()] : [] } }),
+});
+
+/** A user needs the rights to read and to write every key that the query could have. @throws TidelineError `forbidden` */
+const allowDeletion = (user: User, topic: string, query: Query): void => {
+  const keys = keysOfWhere(query.where);
+  if (keys !== null) for (const key of keys) user.allow('write', topic, Buffer.from(key));
+  else user.allowAll('write', topic, Buffer.from(query.prefix));
+  allowSelection(user, topic, findSelectionOf({ query, counts: false, offset: 0, limit: 0, after: null }));
+};
+
+/** The deletions that may reach more rows than one transaction has, and their preview. */
+export class Deletions {
+  private readonly deletions = new ConcurrencyLimit(DELETIONS_AT_ONCE);
+  private readonly previews = new ConcurrencyLimit(PREVIEWS_AT_ONCE);
+
+  constructor(private readonly parts: DeletionsParts) {}
+
+  /** Counts the rows that the deletion of an entry would reach. @throws (rejects) TidelineError `forbidden` · `unknown-view` … */
+  async preview(user: User, topic: string, key: Buffer): Promise<DeletionPreview> {
+    const { topics, time, limits } = this.parts;
+    user.allow('write', topic, key);
+    await topics.view(topic);
+    const counts = new DependentCounts(user);
+    const stop = new Error('the preview stops counting');
+    try {
+      await this.previews.take(() => {
+        const endMs = time.clock.monotonicMs() + limits.readTimeoutMs;
+        let rows = 0;
+        return new DeletionWalk(this.parts, targetOfKey(topic, key), (group) => {
+          for (const { reference, key: own } of group) {
+            if (reference === null) continue;
+            if (++rows > PREVIEW_ROWS_MAX || time.clock.monotonicMs() > endMs) throw stop;
+            counts.add({ reference, key: own });
+          }
+        }).run();
+      });
+    } catch (error) {
+      if (error !== stop) throw error;
+      return { dependents: counts.list, complete: false };
+    }
+    return { dependents: counts.list, complete: true };
+  }
+
+  /**
+   * Deletes the matches of a query, and does to the rows below them what their `onDelete` says.
+   * @throws (rejects) TidelineError `forbidden` · `missing-parent` · `bad-request` · errors of a transaction
+   */
+  async deleteMany(user: User, target: DeletionTarget, options: DeleteManyOptions = {}): Promise<DeletedMany> {
+    const { topics, declared, admission } = this.parts;
+    const { topic, query } = target;
+    const { headers = [], report } = options;
+    const check = (): void => {
+      allowDeletion(user, topic, query);
+      options.check?.();
+    };
+    check();
+    await topics.view(topic);
+    // No record is given, so this refuses only a topic that takes no writes at all.
+    admission.allow(user, topic, [], EXCEPTIONS.transaction);
+    checkFields(declared.byName.get(topic), query);
+    return await this.inSteps({ ...target, user, cause: { headers }, check, ...(report && { report }) });
+  }
+
+  /**
+   * Deletes the rows below one entry in steps, and leaves the entry. Each deletion is made as that of a cascade whose cause is this record,
+   * which names the entry. The caller checks the user's rights. @throws (rejects) as `deleteMany`
+   */
+  deleteBelow(user: User, topic: string, cause: RecordInput): Promise<DeletedMany> {
+    const target = targetOfKey(topic, Buffer.from(cause.key!));
+    return this.inSteps({ ...target, user, cause, keepsMatches: true, check: () => user.enter() });
+  }
+
+  private inSteps(deletion: SteppedDeletion): Promise<DeletedMany> {
+    return this.deletions.take(async () => {
+      await this.checkNotRefused(deletion).catch(rethrowRejected);
+      return await new DeletionSteps(this.parts, deletion).run();
+    });
+  }
+
+  /** Looks for a row that would refuse a later step, so that the deletion does not stop halfway. */
+  private async checkNotRefused(deletion: SteppedDeletion): Promise<void> {
+    const { constrained } = this.parts.declared;
+    if (referencesBelow(constrained, deletion.topic).every(({ onDelete }) => onDelete === 'delete')) return;
+    await new DeletionWalk(this.parts, deletion, ([{ topic, key, reference, value }]) => {
+      if (reference === null || reference.onDelete === 'delete') return;
+      const { declared } = constrained.get(topic)!;
+      if (
+        reference.onDelete === 'refuse' ||
+        nulledValueOf(declared, { key, value: value! }, [reference.field]) === null
+      )
+        throw refusalFor(deletion.user, { reference, key });
+    }).run();
+  }
+}
