@@ -18,10 +18,25 @@ const members = topic('members', {
   belongsTo: { team: teams },
 });
 
+const account = z.object({
+  email: z.string(),
+  deletedAt: z.coerce.date().nullish(),
+  state: z.string().default('active'),
+  nick: z.string().optional(),
+});
+const accounts = topic('accounts', {
+  value: account,
+  partitions: 2,
+  unique: [
+    { fields: 'email', where: { deletedAt: null } },
+    { fields: ['nick'], where: { or: [{ state: { not: 'closed' } }, { $key: { startsWith: 'staff/' } }] } },
+  ],
+});
+
 let node: TestNode;
 let client: TidelineClient;
 beforeAll(async () => {
-  node = await startTestNode({ topics: ['old:2', 'signups'], views: [members] });
+  node = await startTestNode({ topics: ['old:2', 'signups', 'closed'], views: [members, accounts] });
   ({ client } = node);
 });
 afterAll(() => node.stop());
@@ -40,6 +55,62 @@ test('a dry run checks new constraints against the stored entries, as readers ge
   expect((await tryOnStoredData(client, [teams, old], { scope: 'entries' })).findings).toMatchObject([
     { ...breach, note: 'unique email: keys "m7" and "twin" have the same value' },
     { ...breach, note: 'belongsTo team: key "twin" belongs to "blue", which topic teams lacks' },
+  ]);
+});
+
+test('a softly deleted row frees its value, and its restoration is checked again', async () => {
+  const typed = client.topic(accounts);
+  const taken = { code: 'not-unique', details: { field: 'email', otherKey: 'second' } };
+  await typed.set('first', { email: 'a@x' });
+  await expect(typed.set('second', { email: 'a@x' })).rejects.toMatchObject({ code: 'not-unique' });
+  await client.transaction((tx) => {
+    tx.set(accounts, 'second', { email: 'a@x' });
+    tx.set(accounts, 'first', { email: 'a@x', deletedAt: new Date() });
+  });
+  await expect(typed.update('first', (old) => ({ ...old!, deletedAt: null }))).rejects.toMatchObject(taken);
+  await typed.update('second', (old) => ({ ...old!, state: 'paused' }));
+
+  await typed.set('staff/sue', { email: 's@x', nick: 'sue', state: 'closed' });
+  await typed.set('gone', { email: 'g@x', nick: 'sue', state: 'closed' });
+  await expect(typed.set('gone', { email: 'g@x', nick: 'sue' })).rejects.toMatchObject({
+    details: { field: 'nick', otherKey: 'staff/sue' },
+  });
+  expect(await typed.get('staff/sue')).toStrictEqual({ email: 's@x', nick: 'sue', state: 'closed' });
+});
+
+test('of writers who restore rows at once, one gets the value, even if more rows share it than a query may parse', async () => {
+  const gone = json({ email: 'many@x', nick: 'many', deletedAt: new Date(), state: 'closed' });
+  for (let part = 0; part < 12; part++)
+    await client.append(
+      'accounts',
+      Array.from({ length: 1000 }, (_, n) => ({ key: `old-${part}-${n}`, value: gone })),
+    );
+  for (const restored of [{ email: 'many@x' }, { email: 'many@x', nick: 'many', deletedAt: new Date() }]) {
+    const write = (n: number): Promise<string> =>
+      client
+        .transaction((tx) => tx.set(accounts, `old-${restored.nick ? 1 : 2}-${n}`, restored))
+        .then(
+          () => 'ok',
+          ({ code }) => code,
+        );
+    const ends = await Promise.all([0, 1, 2, 3, 4, 5].map(write));
+    expect(ends.toSorted()).toEqual([...Array.from({ length: 5 }, () => 'not-unique'), 'ok']);
+  }
+});
+
+test('a dry run counts only the stored rows that match the condition of a unique', async () => {
+  const rows = [{ state: 'closed' }, { state: 'closed' }, {}, { state: 'paused' }];
+  await client.append(
+    'closed',
+    rows.map((row, n) => ({ key: `r${n}`, value: json({ email: 'a@x', ...row }) })),
+  );
+  const findingsFor = async (state: string | { not: string }): Promise<unknown> => {
+    const closed = topic('closed', { value: account, unique: [{ fields: 'email', where: { state } }] });
+    return (await tryOnStoredData(client, [closed], { scope: 'entries' })).findings;
+  };
+  expect(await findingsFor('active')).toEqual([]);
+  expect(await findingsFor({ not: 'closed' })).toMatchObject([
+    { count: 1, note: 'unique email where {"state":{"not":"closed"}}: keys "r2" and "r3" have the same value' },
   ]);
 });
 
