@@ -146,6 +146,26 @@ test(
 );
 
 test(
+  'a refusal leaves no key on disk, and a repeat of its request stays refused',
+  onSeededNodes(async (cluster) => {
+    const { node, client, set } = await started(cluster);
+    const write = () =>
+      client.append('articles', { key: 'own-key', value: json({ author: 'gone-user' }) }, { idempotencyKey: 'k' });
+    const whole = {
+      code: 'missing-parent',
+      message: expect.stringContaining('gone-user'),
+      details: { key: 'own-key' },
+    };
+    await expect(write()).rejects.toMatchObject(whole);
+    await expect(write()).rejects.toMatchObject(whole);
+    await expect(set('articles', 'own-key', { author: 'gone-user' })).rejects.toMatchObject(whole);
+    expect(node.disk.files().filter((path) => /gone-user|own-key/.test(String(node.disk.contents(path))))).toEqual([]);
+    await set('users', 'gone-user', {});
+    await expect(write()).rejects.toMatchObject({ code: 'missing-parent', details: { field: 'author' } });
+  }),
+);
+
+test(
   'a parent takes no expiry, while a row may expire and then frees its value',
   onSeededNodes(async (cluster) => {
     const { client, set } = await started(cluster);

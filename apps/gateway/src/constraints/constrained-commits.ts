@@ -37,6 +37,7 @@ import { GuardedReads } from './guarded-reads.js';
 import { KeyOrder } from './key-order.js';
 import { needsOf } from './record-needs.js';
 import { RowRewrites } from './nulled-rows.js';
+import { withKeylessRefusal } from './stored-refusals.js';
 import { violationsOf, type Violation } from './violations.js';
 import { entryName } from '../transactions/request-names.js';
 
@@ -171,7 +172,9 @@ export class ConstrainedCommits implements ConstrainedCommitter {
       const startMs = time.clock.monotonicMs();
       try {
         const attempt = await this.attemptOf(user, commit).catch(rethrowRejected);
-        const outcome = await calls.runInRound({ ...attempt, digest, ...(partitions && { partitions }) });
+        const outcome = await withKeylessRefusal(attempt, (each) =>
+          calls.runInRound({ ...each, digest, ...(partitions && { partitions }) }),
+        );
         return { ...outcome, writes: outcome.writes.slice(0, request.writes.length) };
       } catch (thrown) {
         const error = toTidelineError(thrown);
