@@ -230,7 +230,7 @@ export class RoutingViewQuery implements ViewQuery {
     const { view, key, newestFirst = false, limit } = request;
     const layout = this.hosts.layoutOf(await this.topicOf(view));
     // Rows keep the partition that archived them.
-    const partitions = key === null ? [null] : partitionsOfKey(layout, key);
+    const partitions = key === null ? [request.at ? request.partition! : null] : partitionsOfKey(layout, key);
     const asked = partitions.map((partition) =>
       this.askPartitions('archive', { ...request, newestFirst, partition }, ARCHIVE_TIMEOUT_MS),
     );

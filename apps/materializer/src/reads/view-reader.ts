@@ -44,6 +44,9 @@ const SCAN_STEP_KEYS = 100;
 /** A query waits this long for indexes that are being built. It then goes to another host, or is repeated. */
 const INDEX_WAIT_MS = 1_000;
 const INDEX_POLL_MS = 10;
+/** A query of the archive waits this long for the entries that are on their way there, and then fails. */
+const ARCHIVE_WAIT_MS = 8_000;
+const ARCHIVE_POLL_MS = 20;
 
 type RequestOf<Method extends keyof ViewQuery> = Parameters<Extract<ViewQuery[Method], (request: never) => unknown>>[0];
 
@@ -347,9 +350,25 @@ export class ViewReader implements ViewQuery {
     const served = this.parts.views.served(request.view);
     if (served !== undefined && !(served instanceof LogView)) return { entries: [], cursor: null };
     const { name, topicId, partitions } = this.parts.views.named(request.view);
-    const { partition = null } = request;
+    const { partition = null, at } = request;
+    if (at !== undefined) await this.untilArchived({ view: request.view, partition: partition ?? 0, at });
     const asked = partition === null ? [...partitions.keys()] : [partition];
     const isComplete = asked.every((each) => this.parts.views.partition(name, each).isArchiveComplete);
     return this.parts.archive.page({ view: name, topicId }, request, isComplete);
+  }
+
+  /** Resolves when the archive has followed the expiries and erasures up to a read point. @throws (rejects) TidelineError `not-ready` */
+  private async untilArchived(place: Pick<RequestOf<'get'>, 'view' | 'partition' | 'at'>): Promise<void> {
+    const { clock, scheduler } = this.parts;
+    const endMs = clock.monotonicMs() + ARCHIVE_WAIT_MS;
+    let until: number | undefined;
+    const isBehind = ({ view }: ReadablePartition): boolean =>
+      (view.earliestToArchive() ?? Infinity) <= (until ??= timeAt(view, place.at)) ||
+      [...view.erasures].some(({ offset }) => offset <= place.at.offset);
+    while (await this.read({ ...place, timeoutMs: ARCHIVE_WAIT_MS }, isBehind)) {
+      if (clock.monotonicMs() >= endMs)
+        throw new TidelineError('not-ready', `expired entries of view ${place.view} still wait for the archive`);
+      await pause(scheduler, ARCHIVE_POLL_MS);
+    }
   }
 }

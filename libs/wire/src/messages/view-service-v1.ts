@@ -105,7 +105,7 @@ export type ArchivedEntryMessage = Decoded<typeof archivedEntry>;
 const archivePage = message({ entries: list(archivedEntry), cursor: optional(text) });
 export type ArchiveResponse = Decoded<typeof archivePage>;
 
-const archiveRequest = message({
+const archiveQuery = message({
   view: text,
   /** Null: all partitions. */
   partition: optional(varint),
@@ -120,6 +120,8 @@ const archiveRequest = message({
   /** The cursor of the previous page of the same query. */
   cursor: optional(text),
 });
+/** With `at`, the host of `partition` first waits until its archive has followed all expiries and erasures up to that point. */
+const archiveRequest = joined(archiveQuery, optionalField(LEVEL_OF.archiveBarriers, 'at', viewRead.at));
 export type ArchiveRequestMessage = Decoded<typeof archiveRequest>;
 
 /** A partition of a topic's map view. */

@@ -390,7 +390,7 @@ export class ReadPath {
     if (request.key === null) user.allowAll('read', request.view);
     else user.allow('read', request.view, request.key);
     const { view } = await this.parts.topics.current(request.view);
-    return this.views.archive({ ...request, view });
+    return this.views.archive({ ...request, view, at: undefined });
   }
 
   async scan(
