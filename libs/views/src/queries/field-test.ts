@@ -76,13 +76,19 @@ export class FieldTest {
   holds(row: FieldForms): boolean {
     const { field, ignoresCase, all, negated } = this;
     if (this.asksForElement && !row.formsOf(field, ignoresCase).some((form) => this.passes(form))) return false;
-    if (!all.every((form) => (ignoresCase ? row.formsOf(field, true).includes(form) : row.has(field, form))))
+    if (ignoresCase || all.length > LOOKUPS_MAX ? !this.hasAll(row) : !all.every((form) => row.has(field, form)))
       return false;
     if (negated === null) return true;
     const excluded = negated.onlyValues;
     if (excluded === null || excluded.size > LOOKUPS_MAX) return !negated.holds(row);
     for (const form of excluded) if (row.has(field, form)) return false;
     return true;
+  }
+
+  private hasAll(row: FieldForms): boolean {
+    if (this.all.length === 0) return true;
+    const forms = new Set(row.formsOf(this.field, this.ignoresCase));
+    return this.all.every((form) => forms.has(form));
   }
 
   private passes(form: string): boolean {
@@ -96,16 +102,24 @@ export class FieldTest {
     return this.values !== null || this.span !== null || this.contained !== null;
   }
 
+  /** Whether the condition only excludes values, so that the spans between those are its matches. */
+  get onlyExcludes(): boolean {
+    return !this.asksForElement && this.all.length === 0 && (this.negated?.onlyValues ?? null) !== null;
+  }
+
   /** Whether the condition searches within a text, for which no order of an index helps. */
   get searchesText(): boolean {
     return this.contained !== null || this.negated?.searchesText === true;
   }
 
+  /** The number of other items that the condition looks up for each item, if its field holds lists. */
+  get lookups(): number {
+    return this.all.length + (this.negated === null ? 0 : (this.negated.onlyValues?.size ?? Infinity));
+  }
+
   /** Whether an index's items decide the condition on a field that holds lists: it then holds for a row if it holds for one of its items. */
   get suitsItemsOfLists(): boolean {
-    const { all, negated, ignoresCase } = this;
-    const excluded = negated === null ? 0 : (negated.onlyValues?.size ?? Infinity);
-    return all.length + excluded <= (ignoresCase ? 0 : LOOKUPS_MAX);
+    return this.lookups <= (this.ignoresCase ? 0 : LOOKUPS_MAX);
   }
 
   /** The forms of which every match has at least one; null if the condition names none. */

@@ -11,6 +11,12 @@ export const RANGES_MAX = 10_000;
 /** Counting the items of each value of `all` is worth its cost only for a few values. */
 const COMPARED_VALUES_MAX = 8;
 
+/** A search may check this many conditions on each item, or on each byte of its rows. With more, it may read fewer of those. */
+const FREE_CHECKS = 8;
+const CHECKS_PER_LOOKUP = 3;
+
+export const weightOf = (checks: number): number => Math.max(1, checks / FREE_CHECKS);
+
 /** The items from `low` to before `high`. They all begin with `prefix`, the forms of the fields that the range fixes. */
 export interface ItemRange {
   readonly prefix: string;
@@ -36,6 +42,8 @@ export interface QueryPlan {
   readonly hasTail: boolean;
   /** The conditions that the ranges leave open, and that an item decides without its row; null if there are none. */
   readonly itemFilter: RowFilter | null;
+  /** How many times each item counts against the limit. It is 1 unless `itemFilter` has many conditions, which would keep the node busy. */
+  readonly itemWeight: number;
   /** Whether a row must be parsed to tell if it matches, and where it belongs. */
   readonly needsRows: boolean;
   /** Whether a row may have several items in the ranges. */
@@ -83,12 +91,16 @@ const residueOf = (
   filter: RowFilter,
   settled: readonly FieldTest[],
   isOfItems: (test: FieldTest) => boolean,
-): Pick<QueryPlan, 'itemFilter' | 'needsRows'> => {
+  hasLists: (field: string) => boolean = () => false,
+): Pick<QueryPlan, 'itemFilter' | 'itemWeight' | 'needsRows'> => {
   const open = filter.tests.filter((test) => !settled.includes(test));
   const tests = open.filter(isOfItems);
   const keepsAlternatives = filter.alternatives?.every(({ allTests }) => allTests.every(isOfItems));
+  const left = filter.only(tests, keepsAlternatives === true);
+  const checks = left.allTests.map(({ field, lookups }) => 1 + (hasLists(field) ? CHECKS_PER_LOOKUP * lookups : 0));
   return {
-    itemFilter: tests.length > 0 || keepsAlternatives === true ? filter.only(tests, keepsAlternatives === true) : null,
+    itemFilter: checks.length > 0 ? left : null,
+    itemWeight: weightOf(checks.reduce((sum, each) => sum + each, 0)),
     needsRows: tests.length < open.length || keepsAlternatives === false,
   };
 };
@@ -141,10 +153,11 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
   const seesElement = (test: FieldTest): boolean =>
     asking.every((other) => other === test || other.field !== test.field) &&
     !pinned.some(({ test: { field, anyOf } }) => field === test.field && anyOf === null);
-  const { itemFilter, needsRows } = residueOf(filter, settled, (test) => {
+  const isOfItems = (test: FieldTest): boolean => {
     if (!fields.includes(test.field)) return test.field === KEY_FIELD;
     return !hasLists(test.field) || (test.suitsItemsOfLists && (!test.asksForElement || seesElement(test)));
-  });
+  };
+  const { itemFilter, itemWeight, needsRows } = residueOf(filter, settled, isOfItems, hasLists);
   const hasRepeats = listRows.some((rows, i) => rows > 0 && !(pinned[i]?.forms.length <= 1));
   const isWhole = fixed === 0 && spans.length === 1 && spans[0].low === '' && spans[0].high === null;
   const hasOtherKeys = matcher.prefix !== '';
@@ -157,6 +170,7 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
     isOrdered,
     hasTail,
     itemFilter,
+    itemWeight,
     needsRows: needsRows || !hasPlaces,
     hasRepeats,
     hasOtherKeys,
@@ -175,7 +189,7 @@ export const indexPlansOf = (index: RowIndex, planned: Planned): QueryPlan[] => 
 /** `ranges` is empty until the keys are in order. */
 export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly ItemRange[] = []): QueryPlan => {
   const isOrdered = matcher.order.keys.length === 0;
-  const { itemFilter, needsRows } = residueOf(matcher.filter, [], ({ field }) => field === KEY_FIELD);
+  const { itemFilter, itemWeight, needsRows } = residueOf(matcher.filter, [], ({ field }) => field === KEY_FIELD);
   return {
     index: null,
     fixed: 0,
@@ -185,6 +199,7 @@ export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly 
     isOrdered,
     hasTail: false,
     itemFilter,
+    itemWeight,
     needsRows: needsRows || !isOrdered,
     hasRepeats: false,
     hasOtherKeys: false,

@@ -27,6 +27,7 @@ export class ItemReader implements FieldForms {
   key = '';
   private readonly fields: readonly string[];
   private readonly forms: string[] = [];
+  private folded: Map<string, string> | null = null;
 
   /** Without an index, an item is a key. */
   constructor(private readonly index: RowIndex | null) {
@@ -37,13 +38,17 @@ export class ItemReader implements FieldForms {
     let start = 0;
     for (let i = 0; i < this.fields.length; i++) this.forms[i] = item.slice(start, (start = formEndIn(item, start)));
     this.key = item.slice(start);
+    this.folded = null;
   }
 
   readonly formOf = (field: string): string =>
     field === KEY_FIELD ? formOfKey(this.key) : this.forms[this.fields.indexOf(field)];
 
   formsOf(field: string, ignoresCase: boolean): readonly string[] {
-    return [ignoresCase ? foldedForm(this.formOf(field)) : this.formOf(field)];
+    if (!ignoresCase) return [this.formOf(field)];
+    const folded = (this.folded ??= new Map<string, string>());
+    if (!folded.has(field)) folded.set(field, foldedForm(this.formOf(field)));
+    return [folded.get(field)!];
   }
 
   /** A row has an item for each combination of its lists' elements. So it has an element if the index has this item with that element. */
@@ -109,6 +114,11 @@ export class OrderedWalk {
         let group = '';
         walkRange(items, rest, descending, (item) => ((group = item.slice(0, formEndIn(item, prefix.length))), false));
         if (group === '') break;
+        // If only the place of null has kept the walk from being straight, the values behind the cursor's need no seeks.
+        if (depth + 1 === this.straightFrom && descending === this.straightDown && group !== cursor) {
+          if (walkRange(items, rest, descending, visit)) break;
+          return false;
+        }
         const end = textAbove(group)!;
         if (!this.walkFrom(depth + 1, { prefix: group, low: group, high: end }, group === cursor, visit)) return false;
         rest = descending ? within(rest, '', group) : within(rest, end, rest.high);

@@ -21,14 +21,15 @@ interface Candidate {
   readonly ordered: number;
 }
 
+/** Whether an index is as good as a candidate. Further fields do no harm if the candidate's items have to be checked one by one anyway. */
 const isLike = ({ fields }: RowIndex, { fields: wanted, listed, ordered }: Candidate): boolean =>
-  fields.length === wanted.length &&
-  fields.every((field, i) =>
+  (fields.length === wanted.length || wanted.length > listed + ordered) &&
+  wanted.every((field, i) =>
     i < listed
-      ? wanted.slice(0, listed).includes(field)
+      ? fields.slice(0, listed).includes(field)
       : i < listed + ordered
-        ? wanted[i] === field
-        : wanted.includes(field),
+        ? fields[i] === field
+        : fields.includes(field),
   );
 
 /**
@@ -48,7 +49,8 @@ const candidatesOf = ({ order }: QueryMatcher, filter: RowFilter, isServed: bool
   // An index limits the length of its texts, so a searched text joins it only when a narrower index has not been enough.
   const mayLeaveTexts = !isServed && withValues.length + bounded.length > 0;
   const others = fieldsOf(({ searchesText }) => !searchesText || !mayLeaveTexts);
-  const leading = [sorted.length > 0 ? sorted : bounded.slice(0, 1), ...bounded.slice(0, 1).map((field) => [field])];
+  const sought = [...bounded, ...fieldsOf(({ onlyExcludes, field }) => onlyExcludes && !listed.includes(field))];
+  const leading = [sorted.length > 0 ? sorted : sought.slice(0, 1), ...bounded.slice(0, 1).map((field) => [field])];
   return leading.map((first) => ({
     fields: [...new Set([...listed, ...first, ...sorted, ...bounded, ...others])].slice(0, INDEX_FIELDS_MAX),
     listed: listed.length,

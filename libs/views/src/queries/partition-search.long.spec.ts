@@ -138,6 +138,12 @@ describe('operators in a partition beyond the limit on rows', () => {
     expect(partition.parsed).toBe(0);
   });
 
+  test('many conditions on each item count against its limit, and no index is advised that would not help', () => {
+    const or = Array.from({ length: 99 }, (_, n) => ({ title: { startsWith: `x${n}`, mode: 'insensitive' } }) as const);
+    expect(() => partition.find({ where: { tenant: 'acme', or } })).toThrow('no index can seek these conditions');
+    expect(partition.find({ where: { tenant: 'acme', or: or.slice(0, 8) } }).total).toBe(0);
+  });
+
   test('a page in an order of mixed directions ends after its own rows, also behind a cursor', () => {
     const query: QueryOptions = {
       where: { tenant: 'acme', body: { contains: 'Text' } },

@@ -10,7 +10,7 @@ import {
 } from '#maps';
 import { textAbove, type FieldLists, type RowReader } from './fields.js';
 import { FirstPlaces } from './first-places.js';
-import { RANGES_MAX, indexPlansOf, keyPlanOf, rangeIn, sizeOf, within } from './index-plan.js';
+import { RANGES_MAX, indexPlansOf, keyPlanOf, rangeIn, sizeOf, weightOf, within } from './index-plan.js';
 import type { ItemRange, QueryPlan } from './index-plan.js';
 import { ItemReader, OrderedWalk, walkRange } from './index-walk.js';
 import type { Indexes } from './indexes.js';
@@ -64,6 +64,8 @@ export class PartitionSearch {
   private readonly ofIndexes: readonly QueryPlan[] = [];
   private readonly mayHaveExpired: boolean;
   private readonly left: { -readonly [Name in keyof SearchLimits]: number };
+  /** How many times a row's bytes count. Each alternative of `or` may read the same long text or list again. */
+  private readonly rowWeight: number;
   private isRefused = false;
 
   constructor(
@@ -81,6 +83,7 @@ export class PartitionSearch {
     this.descending = query.order === 'desc';
     this.after = bounds.after && latin1Of(bounds.after);
     this.mayHaveExpired = (rows.map.nextExpiry() ?? Infinity) <= bounds.time;
+    this.rowWeight = weightOf(filter.allTests.length - filter.tests.length);
     if (filter.keys !== null) {
       this.union = { plans: [], keys: filter.keys };
       return;
@@ -299,7 +302,7 @@ export class PartitionSearch {
     const { matcher } = this;
     const { key } = item;
     const isOwn = key.startsWith(matcher.prefix);
-    if (--this.left[isOwn ? 'items' : 'otherItems'] < 0) throw this.refusal();
+    if ((isOwn ? (this.left.items -= plan.itemWeight) : --this.left.otherItems) < 0) throw this.refusal();
     if (!isOwn || plan.itemFilter?.holds(item) === false) return null;
     if (seen !== null && seen.size === seen.add(key).size) return null;
     if (plan.needsRows) return this.placeOfRow(key);
@@ -313,7 +316,7 @@ export class PartitionSearch {
     const bytes = Buffer.from(key, 'latin1');
     const text = rows.textOf(bytes, this.bounds.time);
     if (text === null) return null;
-    if (--left.rows < 0 || (left.rowBytes -= text.length) < 0) throw this.refusal();
+    if (--left.rows < 0 || (left.rowBytes -= text.length * this.rowWeight) < 0) throw this.refusal();
     return matcher.placeOf(key, matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined);
   }
 

@@ -27,7 +27,7 @@ export const costOf = (plan: QueryPlan, { wanted, counts }: PlanNeeds): number =
   const isDense = plan.isExact || (!counts && !plan.needsRows && plan.itemFilter === null && !plan.hasOtherKeys);
   const endsEarly = wanted === 0 ? plan.isExact : plan.isOrdered && isDense;
   if (endsEarly) return Math.min(plan.size, plan.ranges.length + (plan.hasTail ? 2 * wanted : wanted));
-  return plan.size * (plan.needsRows ? ITEMS_PER_ROW : 1);
+  return plan.size * (plan.needsRows ? ITEMS_PER_ROW : plan.itemWeight);
 };
 
 /** Whether a plan stays within the limits, whatever the rows are. */
