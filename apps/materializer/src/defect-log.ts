@@ -1,5 +1,4 @@
-import type { Clock } from '#kernel';
-import { LimitedLines } from './limited-lines.js';
+import { LimitedLines, type Clock } from '#kernel';
 import type { Defect } from './host-events.js';
 
 const MESSAGE_CHARS_MAX = 500;

@@ -1,9 +1,8 @@
 import { Logger } from '@nestjs/common';
-import { LATE_COMPACTION_NOTICE, confidential, shownViewOf, viewNameOf, type Clock } from '#kernel';
+import { LATE_COMPACTION_NOTICE, LimitedLines, confidential, shownViewOf, viewNameOf, type Clock } from '#kernel';
 import { reportOutletMetrics, type GaugeName, type Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import { startText, type DigestMismatch, type HostEvent } from './host-events.js';
-import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './partition/served-view.js';
 import type { ViewHost } from './view-host.js';
 

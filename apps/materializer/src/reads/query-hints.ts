@@ -8,10 +8,9 @@
  * Callers choose the fields of their queries, so all that is remembered here has a limit. No text has a value of a query or of a row.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { confidential, type Clock } from '#kernel';
+import { LimitedLines, confidential, type Clock } from '#kernel';
 import { fieldUsesOf, misuseOf, type FieldLists, type IndexedTable, type PartitionSearch, type Query } from '#views';
 import type { NodeProblem } from '#wire';
-import { LimitedLines } from '../limited-lines.js';
 
 /** A query that uses this part of its limit is reported in the status. */
 const REPORTED_SHARE = 0.5;

@@ -1,4 +1,4 @@
-import type { Clock } from '#kernel';
+import type { Clock } from './clock.js';
 
 const REMEMBERED_MAX = 1000;
 const LINES_PER_MINUTE = 10;
