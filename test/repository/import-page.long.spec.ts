@@ -14,7 +14,7 @@ withShell('the commands of docs/import.md print what the page says', async () =>
   const node = await startNodeProcess([resolve(TIDELINE), 'start', '--data-dir', 'data'], { cwd: folder });
   try {
     const reader = new PageReader(folder, node.basePort);
-    const [file, ...commands] = blocksOf('docs/import.md');
+    const [file, ...commands] = blocksOf('docs/import.md').filter(({ language }) => language !== 'text');
     expect(commands.map(({ language }) => language)).toEqual(['console', 'console']);
     reader.save(file);
     // The checkout's command stands in for that of an installed package.

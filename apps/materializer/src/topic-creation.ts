@@ -13,7 +13,14 @@ import {
   type TopicSettings,
 } from '#kernel';
 import type { TidelineOptions } from '#platform';
-import { constraintsOf, followsPostgres, inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
+import {
+  constraintsOf,
+  followsPostgres,
+  inOrderOfCreation,
+  unknownFieldProblems,
+  type DeclaredTopic,
+  type DeclaredTopics,
+} from '#views';
 import type { NodeProblem } from '#wire';
 import type { KafkaIntake } from './intake/kafka/kafka-intake.js';
 import type { TopicBindings } from './intake/postgres/topic-bindings.js';
@@ -115,6 +122,13 @@ export class TopicCreation {
     ];
   }
 
+  /** Such a declaration has started a node of 0.5.0 with a clean status, so it is only logged. */
+  private get unknownFields(): string[] {
+    return [...this.parts.declared.byName.values()].flatMap((declared) =>
+      unknownFieldProblems(declared).map((problem) => `topic ${declared.name}: ${problem}`),
+    );
+  }
+
   /** The declared topics that are not external. */
   private get own(): DeclaredTopic[] {
     const { declared, options } = this.parts;
@@ -139,7 +153,7 @@ export class TopicCreation {
     );
     if (this.isClosed) return;
     this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
-    this.problemLog.update([...this.problems.map(({ detail }) => detail), ...this.warnings]);
+    this.problemLog.update([...this.problems.map(({ detail }) => detail), ...this.warnings, ...this.unknownFields]);
     this.cancelRound = scheduler.after(this.isStarting ? FIRST_ROUND_MS : ROUND_MS, () => void this.round());
   }
 

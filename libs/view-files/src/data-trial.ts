@@ -1,5 +1,13 @@
 import { isTidelineError, revealed } from '#kernel';
-import { acceptedValue, checkNotGenerated, postgresFieldsOf, withinSchemas, type DeclaredTopic } from '#views';
+import {
+  acceptedValue,
+  checkIndexable,
+  checkNotGenerated,
+  followsPostgres,
+  postgresFieldsOf,
+  withinSchemas,
+  type DeclaredTopic,
+} from '#views';
 import { tryConstraints } from './constraint-trial.js';
 import { rowFilterOf } from './filters/row-filter.js';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
@@ -14,6 +22,7 @@ export interface DataFinding {
     | 'do not fit'
     | 'differ at each read'
     | 'cannot be written back'
+    | 'cannot be updated'
     | 'break a constraint'
     | 'fail in postgres.where'
     | 'are skipped'
@@ -41,6 +50,9 @@ interface TrialOptions {
 type Problem = Pick<DataFinding, 'action' | 'note'>;
 
 const TYPE_CHARS_MAX = 128;
+const KEY_CHARS_MAX = 128;
+/** The most entries that cannot be updated and are named. Each has to be corrected by hand. */
+const KEYS_SHOWN = 10;
 
 const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null => {
   const noteOf = ({ message }: Error): string => message.replace(/^topic [^,:]*[,:] /, '');
@@ -54,6 +66,13 @@ const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null 
   } catch (error) {
     if (!isTidelineError(error, 'invalid-value')) throw error;
     return { action: 'differ at each read', note: noteOf(error) };
+  }
+  try {
+    const isWritten = value.record === null && declared.check === 'node' && !followsPostgres(declared);
+    if (isWritten) checkIndexable(declared, value, value.reading.output);
+  } catch (error) {
+    if (!isTidelineError(error, 'invalid-value')) throw error;
+    return { action: 'cannot be updated', note: noteOf(error) };
   }
   if (declared.upgrade === undefined) return null;
   try {
@@ -89,7 +108,7 @@ export const tryOnStoredData = async (
   for (const declared of topics) {
     const copied = declared.postgres?.table === undefined ? [] : postgresFieldsOf(declared).map(({ name }) => name);
     for (const stored of scope === 'all' ? (['entries', 'records'] as const) : [scope]) {
-      const found = new Map<Problem['action'], { count: number; readonly note: string }>();
+      const found = new Map<Problem['action'], { count: number; note: string }>();
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
         if (isOfEarlierFields(copied, value)) return;
@@ -102,7 +121,9 @@ export const tryOnStoredData = async (
         const place =
           value.record === null ? '' : `partition ${value.record.partition}, offset ${value.record.offset}, `;
         if (!found.has(problem.action)) found.set(problem.action, { count: 0, note: place + problem.note });
-        found.get(problem.action)!.count++;
+        const all = found.get(problem.action)!;
+        if (++all.count > 1 && all.count <= KEYS_SHOWN && problem.action === 'cannot be updated')
+          all.note += `${all.count === 2 ? '; also' : ','} ${JSON.stringify(String(value.key).slice(0, KEY_CHARS_MAX))}`;
       });
       if (unread !== null) found.set('not read', { count: 0, note: unread });
       for (const [action, { count, note }] of found)

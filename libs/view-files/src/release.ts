@@ -8,12 +8,19 @@ import {
   type DeclaredTopic,
 } from '#views';
 import { tryOnStoredData, type DataScope, type DataTrial } from './data-trial.js';
+import { tryDeclaration, type DeclarationFinding } from './declaration-trial.js';
 import { rowFilterOf } from './filters/row-filter.js';
-import type { StoringCluster } from './stored-values.js';
+import { OldInstances, type DeclaringCluster } from './old-instances.js';
+import type { StoringCluster, StoredValue } from './stored-values.js';
 import { watchCalls, type WatchdogUser } from './supervision/watchdog.js';
 import { ViewFiles, type Warnings } from './view-files.js';
 import { viewStepsFor, type ServingCluster, type ViewStep } from './view-forecast.js';
 import { ViewTrial, type ViewFinding } from './view-trial.js';
+
+export interface DryRun extends DataTrial {
+  readonly ofViews: readonly ViewFinding[];
+  readonly ofDeclarations: readonly DeclarationFinding[];
+}
 
 /** `tideline apply` reads a user's files through this interface. It gets no view definitions, because its bundle has its own classes. */
 export interface Release {
@@ -25,11 +32,11 @@ export interface Release {
   /** Returns null for a topic of events, and for one with an `upgrade`. */
   fieldOf(topic: string, field: string): DeclaredField | null;
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
-  tryOnData(
-    cluster: StoringCluster,
-    scope: DataScope,
-  ): Promise<DataTrial & { readonly ofViews: readonly ViewFinding[] }>;
+  /** Tries the declarations on the stored data of `scope`, and compares them with their own schemas and with the running ones. */
+  dryRun(cluster: StoringCluster & DeclaringCluster, scope: DataScope | 'none'): Promise<DryRun>;
 }
+
+const NO_DATA: DataTrial = { findings: [], entries: 0, records: 0 };
 
 const watchdogUser = (warnings: Warnings): WatchdogUser => ({
   timeMaxMs: VIEW_TIME_MAX_MS,
@@ -52,16 +59,26 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
         topics.find((each) => each.name === name),
         field,
       ),
-    tryOnData: async (cluster, scope) => {
-      const views = new ViewTrial(files.definitions);
+    dryRun: async (cluster, scope) => {
+      const views = new ViewTrial(scope === 'none' ? [] : files.definitions);
       const stopWatching = watchCalls(watchdogUser(warnings));
       for (const declared of topics) {
         const problem = rowFilterOf(declared)?.idProblem;
         if (problem !== undefined) warnings.warn(`topic ${declared.name}: ${revealed(problem)}`);
       }
-      const visit = views.take.bind(views);
-      const trial = await tryOnStoredData(cluster, topics, { scope, visit }).finally(stopWatching);
-      return { ...trial, ofViews: views.findings };
+      const old = new OldInstances();
+      const visit = (declared: DeclaredTopic, value: StoredValue): void => {
+        views.take(declared, value);
+        old.take(declared, value);
+      };
+      try {
+        const trial = scope === 'none' ? NO_DATA : await tryOnStoredData(cluster, topics, { scope, visit });
+        const ofDeclarations = topics.flatMap(tryDeclaration);
+        for (const declared of topics) ofDeclarations.push(...(await old.findingsOf(cluster, declared)));
+        return { ...trial, ofViews: views.findings, ofDeclarations };
+      } finally {
+        stopWatching();
+      }
     },
     viewSteps: (cluster) => viewStepsFor(cluster, files.definitions),
   };

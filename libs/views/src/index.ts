@@ -104,6 +104,7 @@ export {
   type Schema,
 } from './topics/schema.js';
 export * from './topics/schema-fields.js';
+export { describedFieldsOf, unknownFieldProblems } from './topics/named-fields.js';
 export { declaredFieldOf } from './topics/declared-field.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
@@ -125,7 +126,7 @@ export { sourcesOf } from './hosts/view-sources.js';
 export { mergeStreamFigures } from './hosts/stream-figures.js';
 export { totalsOf } from './hosts/view-totals.js';
 export { concernedValuesOf, nameOfUnique, uniquesOf, type Unique } from './topics/unique.js';
-export { rowReaderOf } from './topics/topic-rows.js';
+export { checkIndexable, rowReaderOf } from './topics/topic-rows.js';
 export {
   fieldIn,
   formOf,

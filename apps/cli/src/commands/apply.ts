@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { Option, type Command } from 'commander';
 import type { TidelineClient } from '#client';
 import { TidelineError, isTidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
-import type { DataFinding, DataScope, DataTrial, ViewStep } from '#view-files';
+import type { DataFinding, DataScope, DataTrial, DeclarationFinding, ViewStep } from '#view-files';
 import { confirmByTyping } from '../confirmation.js';
 import { databaseTrialOf, failIfStopped, scriptOf, type DatabaseOptions } from '../database-trial.js';
 import { ExitCode, UsageError } from '../exit-code.js';
@@ -31,9 +31,20 @@ const lineOfFinding = ({ topic, stored, action, count, of, note }: DataFinding):
     ? `topic ${topic}: its ${stored} are not read${of > 0 ? ` beyond the first ${of}` : ''}: ${note}`
     : `topic ${topic}: ${count} of ${of} ${stored} ${action}, such as ${note}`;
 
+const lineOfRemark = ({ topic, action, note }: DeclarationFinding): string =>
+  `${action === 'is wrong' ? '' : 'warning: '}topic ${topic}: ${note}`;
+
+/** Fails the command if there are findings, and says what to do about their topics. */
+const failFor = (findings: readonly { readonly topic: string }[], advice: string): void => {
+  if (findings.length === 0) return;
+  process.stderr.write(`tideline: ${advice}: ${[...new Set(findings.map(({ topic }) => topic))].join(', ')}\n`);
+  process.exitCode = ExitCode.Failed;
+};
+
+const isUnindexable = ({ action }: DataFinding): boolean => action === 'cannot be updated';
 const isBreach = ({ action }: DataFinding): boolean => action === 'break a constraint';
 const isHarmful = (finding: DataFinding): boolean =>
-  finding.action !== 'are skipped' && finding.action !== 'not read' && !isBreach(finding);
+  finding.action !== 'are skipped' && finding.action !== 'not read' && !isBreach(finding) && !isUnindexable(finding);
 
 const linesOfTrial = ({ findings, entries, records }: DataTrial): string[] =>
   findings.length === 0 && entries + records > 0
@@ -81,7 +92,7 @@ export const registerApplyCommand = (program: Command): void => {
     .argument('<views>', 'a file or folder of declarations, as `tideline start --views` takes it')
     .option(
       '--dry-run',
-      'only show the changes, and try the schemas and constraints on the stored data; the exit code is 1 if data do not fit, or if a view will or may be rejected',
+      'only show the changes, and try the schemas and constraints on the stored data; the exit code is 1 if data do not fit, if a declaration is wrong, or if a view will or may be rejected',
     )
     .addOption(
       new Option(
@@ -107,8 +118,12 @@ It runs no migration, and does not notice changed code under the same version.
 
 A dry run reads the entries and the retained records of each declared topic, page by page, and parses
 them with the topic's upgrade and schema. A key's earlier values count, since a new consumer group or
-view reads them. The entries are also checked against unique and belongsTo. What the user may not read
-is "not read", and leaves the exit code at 0.
+view reads them. The entries are also checked against unique, belongsTo and the limits of indexes. What
+the user may not read is "not read", and leaves the exit code at 0.
+
+A dry run fails if unique, belongsTo or by names a field that the schema lacks. It only warns of a
+nullable field whose belongsTo deletes the entry without saying so, of a field that the running schema
+has and the new one drops, and of an upgrade by which an old instance's update would be lost or refused.
 
 With a database, a dry run also checks PostgreSQL's version and settings, the role's rights, the
 publication, and the tables' keys and columns. It changes nothing there. It prints what is missing as a
@@ -144,16 +159,20 @@ code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`
         const views = await release.viewSteps(client);
         if (views.length > 0) say('when the nodes restart with these declarations:');
         for (const step of views) say(terminalText(lineOfStep(step)));
-        const trial = dryRun && data !== 'none' ? await release.tryOnData(client, data) : null;
+        const trial = dryRun ? await release.dryRun(client, data) : null;
         const findings = trial?.findings ?? [];
         for (const line of trial === null ? [] : linesOfTrial(trial)) say(terminalText(line));
         const mistakes = trial?.ofViews ?? [];
         for (const { note } of mistakes) say(terminalText(note));
+        const remarks = trial?.ofDeclarations ?? [];
+        for (const finding of remarks) say(terminalText(lineOfRemark(finding)));
         const database = await tryDatabase?.(client);
         if (format === 'json')
           printRows(
             format,
-            [...steps, ...views, ...findings, ...mistakes, ...(database?.findings ?? [])].map((step) => ({ ...step })),
+            [...steps, ...views, ...findings, ...mistakes, ...remarks, ...(database?.findings ?? [])].map((step) => ({
+              ...step,
+            })),
           );
         else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
         else if (!findings.some(isHarmful))
@@ -167,20 +186,19 @@ code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`
           process.stderr.write(`tideline: correct these views before the nodes restart: ${rejected.join(', ')}\n`);
           if (dryRun) process.exitCode = ExitCode.Failed;
         }
-        const unfit = [...new Set(findings.filter(isHarmful).map(({ topic }) => topic))].join(', ');
-        if (unfit !== '') {
-          process.stderr.write(
-            `tideline: give these topics an upgrade for their stored data, or correct their schemas: ${unfit}\n`,
-          );
-          process.exitCode = ExitCode.Failed;
-        }
-        const broken = [...new Set(findings.filter(isBreach).map(({ topic }) => topic))].join(', ');
-        if (broken !== '') {
-          process.stderr.write(
-            `tideline: change or delete the entries that break constraints in these topics: ${broken}\n`,
-          );
-          process.exitCode = ExitCode.Failed;
-        }
+        failFor(
+          findings.filter(isHarmful),
+          'give these topics an upgrade for their stored data, or correct their schemas',
+        );
+        failFor(findings.filter(isBreach), 'change or delete the entries that break constraints in these topics');
+        failFor(
+          findings.filter(isUnindexable),
+          'change the entries that cannot be updated, or take their fields out of the indexes and constraints of these topics',
+        );
+        failFor(
+          remarks.filter(({ action }) => action === 'is wrong'),
+          'correct the declarations of these topics',
+        );
         if (mistakes.some(({ action }) => action === 'will halt')) {
           process.stderr.write('tideline: a view would halt at the stored data, so correct its function first\n');
           process.exitCode = ExitCode.Failed;

@@ -8,6 +8,8 @@ The file may be a pipe, and may be gzipped. Its format is detected: JSON lines, 
 
 The whole file is validated before anything is appended, with errors by line. That includes the schema of a declared topic, unless it has \`check: 'client'\`. A declared topic of values needs --key. An empty file is reported but is no error, since the log of an empty topic is exported as one. If an import is interrupted, the error gives an argument for --resume; resuming within five minutes appends no duplicates.
 
+For a topic with unique or belongsTo, the last row of each key is also checked against the other rows and the stored entries, and a row is appended after those that it needs. Rows that need each other share one transaction of at most 4,096 writes in 64 partitions. This also holds with --view.
+
 Rows that repeat a --key are reported, unless they are events or the topic has no view; the first 4 million keys are remembered. With --json the result is \`{topic, appended, repeatedKeys, unused}\`, or \`{view, appended, expired, leftOut}\`.
 
 With --timestamp, each record gets the time of its row instead of the present. Retention and times to live still count from the import.
