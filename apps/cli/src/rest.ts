@@ -112,8 +112,14 @@ const problemOf = async (response: Response): Promise<TidelineError> => {
   return new TidelineError(code, message, outcome === 'unknown' || outcome === 'rejected' ? { outcome } : {});
 };
 
-export const restJson = async <T>(command: Command, method: RestMethod, path: string, json?: object): Promise<T> => {
-  const response = await askRest(command, method, path, { ...(json && { json }) });
+export const restJson = async <T>(
+  command: Command,
+  method: RestMethod,
+  path: string,
+  json?: object,
+  { untilBody = false } = {},
+): Promise<T> => {
+  const response = await askRest(command, method, path, { untilBody, ...(json && { json }) });
   const text = await response.text().catch((cause: unknown) => {
     throw new TidelineError('connection-lost', `the answer from ${response.url} is incomplete`, { cause });
   });

@@ -1,3 +1,4 @@
+import type { ErasedKey } from '#api';
 import { LEVEL_OF, TidelineError, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type Beats, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
 import { isReadCommand } from '#maps';
@@ -12,6 +13,7 @@ import { CascadeReads } from './constraints/cascade-reads.js';
 import { ConstrainedAppends } from './constraints/constrained-appends.js';
 import { ConstrainedCommits } from './constraints/constrained-commits.js';
 import { Deletions } from './constraints/deletions.js';
+import { Erasure } from './constraints/erasure.js';
 import { DeadLetterReplays } from './groups/dead-letter-replays.js';
 import { GatewayPeers } from './groups/gateway-peers.js';
 import { Groups } from './groups/groups.js';
@@ -96,6 +98,8 @@ export class GatewayServices implements ProtocolServices, OutletServices {
   readonly time: GatewayTime;
   readonly rng: Rng;
   readonly topics: TopicDirectory;
+  /** It checks no rights, so doors use `reads`. */
+  readonly views: Pick<ViewQuery, 'archive'>;
   readonly declared: DeclaredTopics;
   readonly admission: Admission;
   readonly hostMemory: HostMemory;
@@ -158,6 +162,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
     this.time = time;
     this.rng = rng;
     this.declared = declared;
+    this.views = views;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
     this.topics = new TopicDirectory(ports, { views, time: this.time, declared });
     const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
@@ -276,6 +281,10 @@ export class GatewayServices implements ProtocolServices, OutletServices {
         details: { parameter: 'consistency' },
       });
     return this.writes.command(user, view, key, op, idempotencyKey);
+  }
+
+  erase(user: User, topic: string, key: Buffer): Promise<ErasedKey> {
+    return new Erasure(this, user, { topic, key }).run();
   }
 
   tail(user: User, request: TailRequest): Promise<TailStream> {

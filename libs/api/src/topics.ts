@@ -95,12 +95,30 @@ export interface RecordsCheck {
   } | null;
 }
 
+/** What an erasure has done in a topic of rows that belong to its key, or in a topic of their dead letters. */
+export interface ErasedRows {
+  readonly topic: string;
+  /** The number of erased rows. */
+  readonly rows: number;
+  /** The number of further keys whose rows had expired, and were erased in the archive. */
+  readonly archived: number;
+  /** The number of keys whose dead letters were erased. */
+  readonly deadLetters: number;
+  /** The number of fields that became null by `onDelete: 'null'`. Their rows stay. */
+  readonly nulled: number;
+  readonly retentionMs: number | null;
+}
+
 export interface ErasedKey {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
   /** The time for which the topic's log keeps records; null if that has no limit. */
   readonly retentionMs: number | null;
+  /** The further topics that the erasure concerns, and that the user may read. A node of 0.5.0 gives neither this nor `remains`. */
+  readonly dependents?: readonly ErasedRows[];
+  /** A sentence for each thing that is not erased, besides the records in the logs. */
+  readonly remains?: readonly string[];
 }
 
 /** The rows of one field that a deletion reaches. The rows that the user may not read share an item that has only `onDelete`. */

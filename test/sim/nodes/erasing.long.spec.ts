@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { DeadLetterPage } from '#api';
-import { TidelineClient } from '#client';
+import type { DeadLetterPage, ErasedKey } from '#api';
+import { TidelineClient, json } from '#client';
 import { viewOfStream } from '#kernel';
 import { blocksOf } from '../../packages/page-steps.js';
 import { untilTrue } from '../../support/until-true.js';
 import { ask, call } from './rest-calls.js';
-import { onSeededNodes } from './seeded-cluster.js';
+import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 
 const BLOCKS = blocksOf('docs/erasing.md');
@@ -52,6 +52,7 @@ test(
           body: { records: [{ key, type: 'placed', value: { to: email } }] },
         });
         await call(first, '/v1/topics/carts/records', { body: { records: [{ key, value: { email }, ttlMs: 500 }] } });
+        await client.set('comments', `by-${email[0]}`, json({ author: key, editor: 'u17', text: email }));
         await client.set('cache', key, email);
         await client.command('cache', key, 'getdel');
       }
@@ -82,7 +83,7 @@ test(
 
       // One node misses the erasure, and follows when it returns.
       await third.stop('SIGKILL');
-      expect(await run(ERASE[0])).not.toContain('no limit in time');
+      expect(await run(ERASE[0])).toContain(BLOCKS.find(({ language }) => language === 'text')!.code);
       expect(await run(`tideline erase u17 ${OTHER_TOPICS.join(' ')} --yes`)).toContain(
         'the log of topic copies has no limit in time',
       );
@@ -102,6 +103,7 @@ test(
         expect((await archived(node)).match(/\w+@/g)).toEqual(['bob@', 'bob@']);
         for (const view of [
           'users',
+          'comments',
           'addresses',
           'listed',
           'copies',
@@ -168,5 +170,119 @@ test(
     const add = async (name: string, rule: string, token?: string): Promise<string> =>
       (await call<{ token: string }>(node, '/v1/users', { body: { name, allow: [rule], token: true }, token })).token;
     expect((await erase('b', await add('writer', 'read,write *', await add('root', 'admin')))).status).toBe(403);
+  }),
+);
+
+const FAMILY = `
+  import { z } from 'zod';
+  import { Apply, View, topic } from 'tideline/views';
+  const row = z.record(z.string(), z.string().nullable());
+  export const users = topic('users', { value: row });
+  export const devices = topic('devices', { value: row, belongsTo: { user: users, via: 'devices' } });
+  export const lapsed = topic('lapsed', { value: row });
+  export const sessions = topic('sessions', { value: row, partitions: 2, belongsTo: { device: devices }, view: { archive: true }, expiredTo: 'lapsed' });
+  export const notes = topic('notes', { value: row, belongsTo: { device: devices } });
+  export const debts = topic('debts', { value: row, belongsTo: { user: { topic: users, onDelete: 'refuse' } } });
+  @View({ topic: notes, name: 'texts', version: 1 })
+  export class Texts { @Apply() add(all, { value }) { return value === null ? undefined : [...(all ?? []), value.text]; } }`;
+
+const startedFamily = async (cluster: SeededCluster, nodes: number) => {
+  const all = await cluster.start({ nodes, args: ['--topics=failed:1'], views: FAMILY });
+  const client = await TidelineClient.connect({ addresses: all.map(({ nativeAddress }) => nativeAddress) });
+  const set = (topic: string, key: string, row: object, options = {}) => client.set(topic, key, json(row), options);
+  for (const user of ['ann', 'bob']) {
+    await set('users', user, {});
+    await set('devices', `${user}-phone`, { user });
+    await set('devices', `${user}-watch`, { via: `${user}-phone` });
+  }
+  const erase = (node = all[0], token?: string) =>
+    ask<ErasedKey>(node, '/v1/topics/users/erase', { body: { key: 'ann' }, token });
+  return { all, client, set, erase };
+};
+
+test(
+  "an erasure reaches the history, states, archive and dead letters of rows at any depth, and leaves other owners' data",
+  onSeededNodes(async (cluster) => {
+    const { all, client, set, erase } = await startedFamily(cluster, 1);
+    const [node] = all;
+    const [ofAnn, ofBob] = ['ann', 'bob'].map((user) => ({ device: `${user}-watch`, text: `${user}@` }));
+    await set('notes', 'n1', ofAnn);
+    await set('notes', 'n2', ofBob);
+    const stop = new AbortController();
+    const options = { group: 'mail', retries: 0, deadLetterTopic: 'failed', signal: stop.signal };
+    const consuming = client.consume('notes', options, () => Promise.reject(new Error('no')));
+    await untilTrue('the dead letters', async () => (await client.get('failed', 'n2')) !== null);
+    stop.abort();
+    await consuming;
+    await set('sessions', 'live', ofAnn);
+    await set('sessions', 'other', ofBob, { ttlMs: 1 });
+    await set('sessions', 'reused', { ...ofAnn, text: 'shared' }, { ttlMs: 0 });
+    await set('sessions', 'reused', ofBob);
+    const textAt = async (...paths: string[]): Promise<string> =>
+      (await Promise.all(paths.map(async (path) => (await ask(node, `/v1/views/${path}`)).text))).join();
+    const PLACES = ['notes/entries/n1/history', 'texts/entries?values=true', 'failed/entries?values=true'];
+
+    await set('debts', 'd', { user: 'ann' });
+    expect((await erase()).json).toMatchObject({ code: 'missing-parent', outcome: 'rejected' });
+    for (const place of PLACES) expect(await textAt(place)).toContain('ann@');
+    await client.del('debts', 'd');
+
+    // This row has expired, and is not yet in the archive when the erasure begins.
+    await set('sessions', 'expired', ofAnn, { ttlMs: 0 });
+    const { dependents, remains } = (await erase()).json;
+    expect(dependents!.toSorted((a, b) => a.topic.localeCompare(b.topic))).toMatchObject([
+      { topic: 'devices', rows: 2 },
+      { topic: 'failed', deadLetters: 1 },
+      { topic: 'notes', rows: 1 },
+      { topic: 'sessions', rows: 1, archived: 1 },
+    ]);
+    expect(remains!.join('\n')).toMatch(/topic lapsed keeps what it has got from topic sessions/);
+    expect(remains!.join('\n')).toMatch(/topic sessions keeps archived rows under the keys "reused"/);
+    await untilTrue('the archive', async () => !(await textAt('sessions/archive')).includes('ann@'));
+    expect(await textAt(...PLACES, 'sessions/entries/live/history')).not.toContain('ann@');
+    for (const place of [...PLACES.slice(1), 'sessions/archive', 'sessions/entries/reused'])
+      expect(await textAt(place)).toContain('bob@');
+
+    // A client's record of the same type is a plain deletion, also for the rows below it.
+    await client.append('users', [{ key: 'bob', value: null, type: 'tideline.erase' }]);
+    expect(await textAt('notes/entries/n2/history')).toContain('bob@');
+  }),
+);
+
+test(
+  'an erasure of more rows than a transaction has is finished by its repetition after the loss of its node',
+  onSeededNodes(async (cluster) => {
+    const { all, client, erase } = await startedFamily(cluster, 3);
+    const value = json({ device: 'ann-watch', text: 'ann@' });
+    for (const part of ['a', 'b'])
+      await client.append(
+        'notes',
+        Array.from({ length: 2100 }, (_, n) => ({ key: part + n, value })),
+      );
+    const left = async (view: string): Promise<number | null> => (await client.find(view, { limit: 0 })).total;
+    const first = erase().catch(() => 'lost');
+    while ((await left('notes')) === 4200);
+    await all[0].stop('SIGKILL');
+    expect(await first).toBe('lost');
+    expect(await left('notes')).toBeGreaterThan(0);
+    await cluster.ready(all.slice(1));
+    expect((await erase(all[1])).json).toMatchObject({ topic: 'users' });
+    expect([await left('notes'), await left('texts'), await left('devices')]).toEqual([0, 0, 2]);
+    expect((await ask(all[2], '/v1/views/notes/entries/a0/history')).text).not.toContain('ann@');
+  }),
+);
+
+test(
+  "an administrator of only the parent's topic erases its rows, and learns no name of their topics",
+  onSeededNodes(async (cluster) => {
+    const { all, set, erase } = await startedFamily(cluster, 1);
+    await set('notes', 'n1', { device: 'ann-phone', text: 'ann@' });
+    const add = async (name: string, rule: string, token?: string): Promise<string> =>
+      (await call<{ token: string }>(all[0], '/v1/users', { body: { name, allow: [rule], token: true }, token })).token;
+    const root = await add('root', 'admin');
+    const { text, json: answer } = await erase(all[0], await add('clerk', 'admin users', root));
+    expect(answer.dependents).toEqual([]);
+    expect(text).not.toMatch(/devices|notes|sessions|lapsed/);
+    expect((await ask(all[0], '/v1/views/notes/entries/n1/history', { token: root })).text).not.toContain('ann@');
   }),
 );

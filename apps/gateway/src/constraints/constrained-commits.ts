@@ -11,6 +11,7 @@ import {
   toTidelineError,
   type Rng,
 } from '#kernel';
+import { encodeErasure, isErasureIn } from '#maps';
 import { InvalidRecords, type DeclaredTopics, type RangeCondition } from '#views';
 import { recordInputsOf, type RecordInput } from '#wire';
 import type { User } from '../access/user.js';
@@ -19,7 +20,7 @@ import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { ReadPath } from '../service/reads/read-path.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { EXCEPTIONS, type Admission } from '../service/writes/admission.js';
+import { EXCEPTIONS, type Admission, type Exception } from '../service/writes/admission.js';
 import { needsRound } from '../service/writes/constrained-records.js';
 import type {
   RoundTerms,
@@ -228,12 +229,14 @@ export class ConstrainedCommits implements ConstrainedCommitter {
       withoutHiddenRow(user, violation, cascade.nulled),
     );
     if (violations.length > 0) return refused(request, errorOf(violations, kind));
+    // Admission lets only a gateway write an erasure, and the writes of a step are all of one kind.
+    const erases = request.writes.some(({ topic, record }) => isErasureIn(topic, record));
     const causeOf = (index: number): RecordInput => step?.cause ?? request.writes[index].record;
     const attempt = guarded([
       ...request.writes,
       ...(await Promise.all([
         ...cascade.deleted.map(({ reference, key, index }) =>
-          this.deletionOf(user, { topic: reference.child, key }, causeOf(index)),
+          this.deletionOf(user, { topic: reference.child, key }, causeOf(index), erases),
         ),
         ...nulls.writes.map((write) => this.admitted(user, write, causeOf(write.index))),
       ])),
@@ -244,23 +247,27 @@ export class ConstrainedCommits implements ConstrainedCommitter {
     return attempt;
   }
 
-  /** Returns the deletion of a row that goes with its parent. `cause` is the record that deletes that parent, or an entry above it. */
-  deletionOf(user: User, { topic, key }: RowName, cause: RecordInput): Promise<TopicWrite> {
+  /**
+   * Returns the deletion of a row that goes with its parent. `cause` is the record that deletes that parent, or an entry above it. If that
+   * entry is erased, so is the row.
+   */
+  deletionOf(user: User, { topic, key }: RowName, cause: RecordInput, erases = false): Promise<TopicWrite> {
+    if (erases) return this.admitted(user, { topic, record: encodeErasure(topic, key) }, cause, EXCEPTIONS.erasure);
     return this.admitted(user, { topic, record: { key, value: null } }, cause);
   }
 
   /** A record of a cascade bears the name of the user who has deleted the parent, and continues the trace of that deletion. */
-  private async admitted(user: User, { topic: name, record }: TopicWrite, cause: RecordInput): Promise<TopicWrite> {
+  private async admitted(
+    user: User,
+    { topic: name, record }: TopicWrite,
+    cause: RecordInput,
+    except: Exception = EXCEPTIONS.cascade,
+  ): Promise<TopicWrite> {
     const { topics, admission, limits } = this.parts;
     const topic = topics.known(name) ?? (await topics.topic(name));
-    const [allowed] = admission.allow(
-      user,
-      name,
-      [inTraceOf(cause, record, limits.recordBytesMax)],
-      EXCEPTIONS.cascade,
-    );
+    const [allowed] = admission.allow(user, name, [inTraceOf(cause, record, limits.recordBytesMax)], except);
     const partition = partitionOf(record.key!, topic.partitions);
-    return { topic: name, record: admission.into(user, topic, partition, EXCEPTIONS.cascade)(allowed) };
+    return { topic: name, record: admission.into(user, topic, partition, except)(allowed) };
   }
 }
 

@@ -12,7 +12,7 @@ import { DependentCounts, refusalFor, type Dependent } from './dependents.js';
 import { DoomedRows, nameOfRow, type DeletionTarget, type DoomedRow, type ReadRow } from './doomed-rows.js';
 
 /** Reads of a round's partitions wait for it, so a step is well below the limit of a transaction. */
-const STEP_ROWS = 1000;
+export const STEP_ROWS = 1000;
 const RANGE_KEYS_MAX = 4000;
 const PAUSE_MS_MAX = 50;
 
@@ -27,8 +27,10 @@ export interface SteppedDeletion extends DeletionTarget {
   readonly user: User;
   /** The record in whose name the rows are deleted. They get its trace, as the rows of a cascade get that of their parent's deletion. */
   readonly cause: RecordInput;
-  /** Deletes only the rows below the matches. */
-  readonly keepsMatches?: boolean;
+  /** Erases the rows, and does not merely delete them. */
+  readonly erases?: boolean;
+  /** Leaves out the rows of all other topics. */
+  readonly only?: ReadonlySet<string>;
   /** Called before each step. It throws to end the deletion. */
   check(): void;
   /** Called after each step with its writes. */
@@ -100,13 +102,13 @@ export class DeletionSteps {
 
   /** Resolves with an error that another walk may get past, or with null if all is deleted. */
   private async walk(): Promise<TidelineError | null> {
-    const { user, keepsMatches } = this.deletion;
+    const { user, only } = this.deletion;
     let [groups, rows] = [[] as (readonly WalkedRow[])[], 0];
     this.obstacle = null;
     await new DeletionWalk(this.parts, this.deletion, async (group) => {
-      const [{ reference, key }] = group;
+      const [{ reference, topic, key }] = group;
       if (reference?.onDelete === 'refuse') throw refusalFor(user, { reference, key });
-      if (keepsMatches && group.some((row) => row.reference === null)) return;
+      if (only?.has(topic) === false) return;
       groups.push(group.map(({ value: _value, ...row }) => row));
       if ((rows += group.length) < STEP_ROWS) return;
       await this.commitAll(groups);
@@ -141,7 +143,7 @@ export class DeletionSteps {
 
   private async commit(walked: readonly WalkedRow[]): Promise<void> {
     const { commits, limits, time, rng } = this.parts;
-    const { user, cause } = this.deletion;
+    const { user, cause, erases } = this.deletion;
     const { deleted, nulled, guarded, above } = await this.decide(walked);
     if (guarded.length === 0) return;
     const deadlineMs = time.clock.monotonicMs() + limits.writeTimeoutMs;
@@ -154,7 +156,7 @@ export class DeletionSteps {
           condition: { kind: 'offset', offset },
         })),
         ranges: rangesOf(above),
-        writes: await Promise.all(deleted.map((row) => commits.deletionOf(user, row, cause))),
+        writes: await Promise.all(deleted.map((row) => commits.deletionOf(user, row, cause, erases))),
         consumed: null,
         idempotencyKey: randomIdempotencyKey(rng),
         retryForMs: limits.writeTimeoutMs,

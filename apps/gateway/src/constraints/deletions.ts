@@ -33,7 +33,7 @@ export interface DeleteManyOptions extends Partial<Pick<SteppedDeletion, 'check'
   readonly headers?: RecordInput['headers'];
 }
 
-const targetOfKey = (topic: string, key: Buffer): DeletionTarget => ({
+export const targetOfKey = (topic: string, key: Buffer): DeletionTarget => ({
   topic,
   query: queryOf({ where: { [KEY_FIELD]: isUtf8(key) ? [key.toString()] : [] } }),
 });
@@ -99,18 +99,11 @@ export class Deletions {
     return await this.inSteps({ ...target, user, cause: { headers }, check, ...(report && { report }) });
   }
 
-  /**
-   * Deletes the rows below one entry in steps, and leaves the entry. Each deletion is made as that of a cascade whose cause is this record,
-   * which names the entry. The caller checks the user's rights. @throws (rejects) as `deleteMany`
-   */
-  deleteBelow(user: User, topic: string, cause: RecordInput): Promise<DeletedMany> {
-    const target = targetOfKey(topic, Buffer.from(cause.key!));
-    return this.inSteps({ ...target, user, cause, keepsMatches: true, check: () => user.enter() });
-  }
-
-  private inSteps(deletion: SteppedDeletion): Promise<DeletedMany> {
+  /** Runs a deletion whose rights the caller has checked. `prepare` runs first, unless a row refuses. @throws (rejects) as `deleteMany` */
+  inSteps(deletion: SteppedDeletion, prepare?: () => Promise<void>): Promise<DeletedMany> {
     return this.deletions.take(async () => {
       await this.checkNotRefused(deletion).catch(rethrowRejected);
+      await prepare?.();
       return await new DeletionSteps(this.parts, deletion).run();
     });
   }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
-import type { ErasedKey, TopicList } from '#api';
+import type { TopicList } from '#api';
 import {
   CONSISTENCIES,
   PARTITIONS_MAX,
@@ -140,7 +140,8 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-export const topicOperations = ({ topics, records, deletion, intakes, limits }: ProtocolServices) => {
+export const topicOperations = (services: ProtocolServices) => {
+  const { topics, records, deletion, limits } = services;
   const describe = async (user: User, name: string) => {
     user.know(name);
     const [topic] = await topics.describeTopics(user, name);
@@ -249,19 +250,33 @@ export const topicOperations = ({ topics, records, deletion, intakes, limits }: 
         'It needs the right `admin`, and appends a deletion of the type `tideline.erase`, which no handler of a projection gets. ' +
         'A projection that names its own keys loses the state under this key, too. Aggregates of events do not change. ' +
         'In a topic that follows a table of PostgreSQL, the row must have been deleted. ' +
-        "The key's history then begins at that record. Its earlier records stay in the log, and in snapshots, until the topic's retention ends.",
+        "The key's history then begins at that record. Its earlier records stay in the log, and in snapshots, until the topic's retention ends.\n\n" +
+        "The rows that belong to the key by `belongsTo` are erased too, at any depth, with their archived rows and their consumers' dead letters. " +
+        'That takes a transaction for each 1,000 rows, and the answer comes after the last. After a failure, the same request erases the rest. ' +
+        "Rows with `onDelete: 'null'` stay, and a row with `onDelete: 'refuse'` gives `missing-parent` before anything is erased.",
       body: parameters({ key: Type.String({ description: 'The key' }), keyEncoding }),
       answers: {
         200: json(
-          "The deletion's place, and the time for which the log keeps records; null if that has no limit",
-          object({ topic: string, ...integers('partition', 'offset'), retentionMs: orNull(integer) }),
+          "The deletion's place, and the time for which the log keeps records, which is null if it has no limit. " +
+            '`dependents` counts what was erased in each further topic that the user may read, and `remains` says what was not',
+          object({
+            topic: string,
+            ...integers('partition', 'offset'),
+            retentionMs: orNull(integer),
+            dependents: array(
+              object({
+                topic: string,
+                ...integers('rows', 'archived', 'deadLetters', 'nulled'),
+                retentionMs: orNull(integer),
+              }),
+            ),
+            remains: array(string),
+          }),
         ),
       },
-      run: async ({ topic, key, keyEncoding: encoding }, { user }) => {
-        const place = await intakes.erase(user, topic, keyOf(key, encoding, limits));
-        const { retention } = (await topics.describe(user)).topics.find(({ name }) => name === topic)!;
-        return { json: { topic, ...place, retentionMs: retention === 'state' ? 0 : retention.ms } satisfies ErasedKey };
-      },
+      run: async ({ topic, key, keyEncoding: encoding }, { user }) => ({
+        json: await services.erase(user, topic, keyOf(key, encoding, limits)),
+      }),
     }),
     operation({
       id: 'deleteTopic',

@@ -1,3 +1,4 @@
+import type { ErasedKey } from '#api';
 import type { SkippedRecords } from '#api';
 import type { Beats, ChannelCalls, LogPorts } from '#command-log';
 import type { NodeId, Rng } from '#kernel';
@@ -109,6 +110,8 @@ export interface ProtocolServices {
     command: { readonly key: Buffer; readonly op: Buffer },
     options: CommandOptions,
   ): Promise<EntryWrite>;
+  /** Erases a key of a topic, and the rows that belong to it. */
+  erase(user: User, topic: string, key: Buffer): Promise<ErasedKey>;
   /** Starts a tail. @throws (rejects) `forbidden` · `unknown-topic` · `overloaded` … */
   tail(user: User, request: TailRequest): Promise<TailStream>;
   /** Starts a watch. @throws (rejects) `forbidden` · `unknown-view` · `overloaded` … */

@@ -241,14 +241,16 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  *
  * `unique: ['email', ['team', 'name']]` and `belongsTo: { author: users }` are *constraints*. They see values as readers get them, and
  * exempt null and missing fields. Each has an index. A violation is `not-unique` or `missing-parent`, with `topic`, `key` and `field` in its
- * details, and `otherKey` if a stored entry that the writer may read has the value. A row may name any parent, whatever its writer's rights.
+ * details, and `otherKey` if a stored entry that the writer may read has the value. A writer with rights to only some keys of a
+ * parent's topic can name only those, and gets `missing-parent` for all others. A writer with no right to that topic may name any key.
  *
  * - With `unique: [{ fields: ['email'], where: { deletedAt: null } }]` only the entries that match `where` hold their values. A softly deleted
  *   entry then frees its address, and the write that restores it is checked like a new entry. `where` has at most 1,024 characters as JSON.
  * - A write that they concern is a transaction of at most 4,096 writes in 64 partitions, and is judged by its end state. `unique` reads all
  *   partitions of its topic when a value changes. A deletion reads all partitions of the topics below it.
- * - Deleting or erasing a parent deletes its rows, and theirs, at the same moment. The right to write the parent is enough. Above the limit,
+ * - Deleting a parent deletes its rows, and theirs, at the same moment. The right to write the parent is enough. Above the limit,
  *   nothing is deleted, and `details.topic` of `request-too-large` names the topic that has too many rows. `deleteMany` has no such limit.
+ *   Nor has `tideline erase`, which erases the rows too.
  * - With `belongsTo: { assignee: { topic: users, onDelete: 'null' } }` the rows stay, and the deletion sets their field to null. With
  *   `onDelete: 'refuse'` the deletion fails with `missing-parent` if such a row would remain. The short form means `onDelete: 'delete'`.
  * - Kafka and Redis can only put to a topic that is a mere parent, and delete in one that is none. Commands can only delete or set an expiry.
