@@ -16,7 +16,7 @@ import type { Moment } from '../service/history/entry-history.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { parseConditions } from '../service/records/member-conditions.js';
+import { byElements, parseConditions } from '../service/records/member-conditions.js';
 import type { EntryFilter } from '../service/reads/entry-search.js';
 import type { RecordQuery } from '../service/records/record-filter.js';
 import { bytesOfBase64, checkKey, checkTtlMs, recordOfJson } from '../service/records/record-json.js';
@@ -178,10 +178,15 @@ export const scanOf = (
   };
 };
 
-const CONDITIONS = 'e.g. qty>1 to.city="New York"; operators: = != < > <= >=';
+const CONDITIONS =
+  'e.g. qty>1 to.city="New York"; operators: = != < > <= >=, ^= for the beginning of a text and *= for a part of it. ' +
+  'A ~ before = != ^= or *= ignores case. Of conditions that are joined by or, one must hold';
 
 export const entryFilterParameters = {
   where: text(`Only entries whose JSON value meets all these conditions, ${CONDITIONS}`),
+  elements: flag(
+    'Let where compare a list by its elements, as find does; otherwise a list meets only conditions with !=',
+  ),
   contains: text('Only entries that contain this text in the key or value'),
   valuesAt: text(
     'Compare and return the values that the present keys had at this time, ISO 8601 or Unix milliseconds; keys that had none are left out',
@@ -189,10 +194,15 @@ export const entryFilterParameters = {
 };
 
 /** Returns null if nothing is filtered. @throws TidelineError `bad-request` */
-export const entryFilterOf = ({ where, contains, valuesAt }: Given<typeof entryFilterParameters>): EntryFilter | null =>
+export const entryFilterOf = ({
+  where,
+  elements,
+  contains,
+  valuesAt,
+}: Given<typeof entryFilterParameters>): EntryFilter | null =>
   where || contains || valuesAt !== undefined
     ? {
-        where: where ? parseConditions(where) : null,
+        where: where ? (elements ? byElements(parseConditions(where)) : parseConditions(where)) : null,
         contains: contains ? Buffer.from(contains) : null,
         valuesAt: timeOf(valuesAt, 'valuesAt'),
       }

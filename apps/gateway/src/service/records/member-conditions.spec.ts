@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { meetsConditions, parseConditions, textOfConditions } from './member-conditions.js';
+import { byElements, meetsConditions, parseConditions, textOfConditions } from './member-conditions.js';
 
 const VALUE = '{"id":12345678901234567891,"first name":"Ann","a.b":1,"a":{"b":2},"größe":3,"list":[5,6]}';
 
@@ -15,12 +15,36 @@ test.each([
   ['list.length>1', true],
   ['missing>0', false],
   ['missing!=0', true],
+  ['"first name"^=An "first name"*=nn', true],
+  ['"first name"^=nn', false],
+  ['"first name"*=an', false],
+  ['"first name"~*=aN "first name"~^=a "first name"~=ANN', true],
+  ['"first name"~!=ann', false],
+  ['größe^=3', false],
+  ['missing=zzz or größe=3 a.b=2', true],
+  ['missing=zzz OR größe=3 a.b=1', false],
+  ['list=5', false],
+  ['list!=5', true],
 ])('the conditions %s are %s of a value, which has the text that a search looks for first', (line, isMet) => {
   const conditions = parseConditions(line);
   expect(meetsConditions(Buffer.from(VALUE), conditions)).toBe(isMet);
   if (isMet) expect(VALUE).toContain(textOfConditions(conditions) ?? '');
 });
 
-test.each(['qty', 'qty>', '=1', 'a..b=1', 'a"b"=1'])('%s is no condition', (line) => {
-  expect(() => parseConditions(line)).toThrow('where is a list of conditions');
+test.each([
+  ['list=5 list=6', true],
+  ['list=5 list=7', false],
+  ['list!=5', false],
+  ['list!=7 missing!=7', true],
+  ['list>5 list<7', true],
+  ['list>5 list<6', false],
+])('compared by elements, the conditions %s are %s of a value', (line, isMet) => {
+  expect(meetsConditions(Buffer.from(VALUE), byElements(parseConditions(line)))).toBe(isMet);
 });
+
+test.each(['or a=1', 'a=1 or', 'a=1 or or b=1', 'a~>1', 'qty', 'qty>', '=1', 'a..b=1', 'a"b"=1'])(
+  '%s is no condition',
+  (line) => {
+    expect(() => parseConditions(line)).toThrow('where is a list of conditions');
+  },
+);

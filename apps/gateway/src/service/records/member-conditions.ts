@@ -1,20 +1,28 @@
+import { isDeepStrictEqual } from 'node:util';
 import { TidelineError, exactJson, scalarText } from '#kernel';
 
-const OPERATORS = ['!=', '>=', '<=', '=', '>', '<'] as const;
-
-/** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`, `"first name"=Ann`. */
-export interface MemberCondition {
+/** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`, `"first name"=Ann`, `title~*=login`. */
+interface MemberCondition {
   /** The path to the member, such as `['to', 'city']`. An array element is named by its index. */
   readonly path: readonly string[];
-  readonly operator: (typeof OPERATORS)[number];
+  /** `^=` asks for a text with this beginning, and `*=` for a text with this part. */
+  readonly operator: '=' | '!=' | '^=' | '*=' | '>' | '>=' | '<' | '<=';
+  /** It is in capitals if the condition ignores case. */
   readonly wanted: string;
+  /** A `~` stands before the operator. */
+  readonly ignoresCase: boolean;
+  /** Present if a member that holds a list is compared by its elements. One element must meet all these conditions. */
+  readonly ofElement?: readonly MemberCondition[];
 }
+
+/** The terms of a `where`, all of which must hold. A term has several conditions if `or` joins them, and then one of them must hold. */
+export type MemberConditions = readonly (readonly MemberCondition[])[];
 
 const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const PART = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
 /** A name with other characters, such as a space or a dot, is quoted. */
 const NAME = new RegExp(`[\\p{L}\\p{M}\\p{N}_$-]+|${QUOTED.source}`, 'gu');
-const CONDITION = new RegExp(`^((?:[\\p{L}\\p{M}\\p{N}_$.-]|${QUOTED.source})+)(${OPERATORS.join('|')})(.+)$`, 'u');
+const CONDITION = new RegExp(`^((?:[\\p{L}\\p{M}\\p{N}_$.-]|${QUOTED.source})+)(~?[!^*]?=|[<>]=?)(.+)$`, 'u');
 
 /** Decodes quoted text as a JSON string. Text that is not valid JSON only loses its quotes. */
 const unquoted = (text: string): string =>
@@ -26,20 +34,46 @@ const unquoted = (text: string): string =>
     }
   });
 
-/** Parses conditions separated by spaces. Spaces within quotes do not separate. @throws TidelineError `bad-request` */
-export const parseConditions = (line: string): readonly MemberCondition[] =>
-  (line.match(PART) ?? []).map((part) => {
-    const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
-    const names = path?.match(NAME);
-    if (names?.join('.') === path && names)
-      return {
-        path: names.map(unquoted),
-        operator: operator as MemberCondition['operator'],
-        wanted: unquoted(wanted),
-      };
+/** Folds case as `find` does, for which "Straße" and "STRASSE" are equal. */
+const folded = (text: string): string => text.toLowerCase().toUpperCase();
+
+const conditionOf = (part: string): MemberCondition => {
+  const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
+  const names = path?.match(NAME);
+  if (!names || names.join('.') !== path) {
     const message = `where is a list of conditions like qty>1 and to.city="New York", not ${part.slice(0, 80)}`;
     throw new TidelineError('bad-request', message, { details: { parameter: 'where' } });
-  });
+  }
+  const ignoresCase = operator.startsWith('~');
+  return {
+    path: names.map(unquoted),
+    operator: operator.replace('~', '') as MemberCondition['operator'],
+    wanted: ignoresCase ? folded(unquoted(wanted)) : unquoted(wanted),
+    ignoresCase,
+  };
+};
+
+/** Parses conditions separated by spaces or by `or`. Spaces within quotes do not separate. @throws TidelineError `bad-request` */
+export const parseConditions = (line: string): MemberConditions => {
+  const parts = line.match(PART) ?? [];
+  const terms: MemberCondition[][] = [];
+  for (let i = 0; i < parts.length; i++) {
+    if (/^or$/i.test(parts[i]) && i > 0 && i + 1 < parts.length) terms.at(-1)!.push(conditionOf(parts[++i]));
+    else terms.push([conditionOf(parts[i])]);
+  }
+  return terms;
+};
+
+const soleConditionsOf = (terms: MemberConditions): MemberCondition[] =>
+  terms.filter(({ length }) => length === 1).flat();
+
+/** Lets conditions compare lists as `find` does: `tags=a` needs one such element, `tags!=a` none, and `n>1 n<5` one between both bounds. */
+export const byElements = (terms: MemberConditions): MemberConditions => {
+  const bounds = soleConditionsOf(terms).filter(({ operator }) => /[<>]/.test(operator));
+  const ofElement = (own: MemberCondition): MemberCondition[] =>
+    bounds.includes(own) ? bounds.filter(({ path }) => isDeepStrictEqual(path, own.path)) : [own];
+  return terms.map((term) => term.map((each) => ({ ...each, ofElement: ofElement(each) })));
+};
 
 /** Text that JSON does not escape. */
 const PLAIN = /^[\w.:+ -]+$/;
@@ -48,16 +82,19 @@ const PLAIN = /^[\w.:+ -]+$/;
 const isWritten = (name: string): boolean => PLAIN.test(name) && !/^(\d+|length)$/.test(name);
 
 /** Returns a text that every matching value contains, preferably a rare one, or null if none is known. */
-export const textOfConditions = (conditions: readonly MemberCondition[]): string | null => {
-  const equal = conditions.find(({ operator, wanted }) => operator === '=' && PLAIN.test(wanted));
+export const textOfConditions = (terms: MemberConditions): string | null => {
+  const conditions = soleConditionsOf(terms);
+  const equal = conditions.find(
+    ({ operator, wanted, ignoresCase }) => operator === '=' && !ignoresCase && PLAIN.test(wanted),
+  );
   const other = conditions.find(({ operator, path }) => operator !== '!=' && isWritten(path.at(-1)!));
   return equal?.wanted ?? (other ? `"${other.path.at(-1)}"` : null);
 };
 
 /** A value that is not JSON meets only conditions with `!=`. */
-export const meetsConditions = (value: Buffer | null, conditions: readonly MemberCondition[]): boolean => {
+export const meetsConditions = (value: Buffer | null, terms: MemberConditions): boolean => {
   const json = value === null ? undefined : parsed(value);
-  return conditions.every(({ path, operator, wanted }) => holds(memberAt(json, path), operator, wanted));
+  return terms.every((term) => term.some((condition) => holds(memberAt(json, condition.path), condition)));
 };
 
 const parsed = (value: Buffer): unknown => {
@@ -77,11 +114,22 @@ const memberAt = (value: unknown, path: readonly string[]): unknown => {
   return at;
 };
 
-const holds = (found: unknown, operator: MemberCondition['operator'], wanted: string): boolean => {
+const holds = (found: unknown, condition: MemberCondition): boolean => {
+  const { operator, ofElement } = condition;
+  if (ofElement === undefined || !Array.isArray(found)) return holdsForValue(found, condition);
+  const passes = (element: unknown): boolean => ofElement.every((each) => holdsForValue(element, each));
+  return operator === '!=' ? found.every(passes) : found.some(passes);
+};
+
+const holdsForValue = (found: unknown, { operator, wanted, ignoresCase }: MemberCondition): boolean => {
   if (found === undefined || (typeof found === 'object' && found !== null)) return operator === '!=';
-  const text = found === null ? 'null' : scalarText(found as string | number | boolean);
+  const stored = found === null ? 'null' : scalarText(found as string | number | boolean);
+  const text = ignoresCase ? folded(stored) : stored;
   if (operator === '=') return text === wanted;
   if (operator === '!=') return text !== wanted;
+  // Only a text is the same as its own text, even among the numbers that `exactJson` keeps as strings.
+  if (operator === '^=') return found === stored && text.startsWith(wanted);
+  if (operator === '*=') return found === stored && text.includes(wanted);
   const order = compare(text, wanted);
   return found !== null && { '>': order > 0, '<': order < 0, '>=': order >= 0, '<=': order <= 0 }[operator];
 };

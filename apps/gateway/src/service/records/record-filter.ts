@@ -1,5 +1,5 @@
 import type { LogRecord } from '#wire';
-import { meetsConditions, textOfConditions, type MemberCondition } from './member-conditions.js';
+import { meetsConditions, textOfConditions, type MemberConditions } from './member-conditions.js';
 import type { User } from '../../access/user.js';
 
 /** A filter on the records of a topic. A record must match every field that is not null. */
@@ -10,7 +10,7 @@ export interface RecordQuery {
   readonly type: string | null;
   /** Bytes that occur in the key, the value, the type or a header. */
   readonly contains: Buffer | null;
-  readonly where: readonly MemberCondition[] | null;
+  readonly where: MemberConditions | null;
   /** Whether guards and rejected writes may match, too. Default false. */
   readonly raw?: boolean;
 }
