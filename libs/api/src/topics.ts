@@ -73,6 +73,8 @@ export interface TopicConstraints {
   readonly belongsTo: readonly { readonly field: string; readonly topic: string | null; readonly onDelete: OnDelete }[];
   /** The fields that name this topic as their parent, without those of topics that the user may not know. */
   readonly referencedBy: readonly ChildField[];
+  /** Present in the view of a topic that follows PostgreSQL. The node then enforces none of these, and `onDelete` means nothing. */
+  readonly isFollowed?: true;
 }
 
 export interface TopicSchemas {

@@ -1,5 +1,5 @@
 import type { KeyAndValue } from './records.js';
-import type { ViewSettings } from './topics.js';
+import type { TopicConstraints, ViewSettings } from './topics.js';
 
 /** A partition whose view is being built, or cannot be built. */
 export interface Restoring {
@@ -8,6 +8,13 @@ export interface Restoring {
   readonly percent?: number;
   readonly etaSeconds?: number | null;
   readonly problem: string | null;
+}
+
+/** The streams that follow a view's changes at the answering gateway. */
+export interface Followers {
+  /** A client has one stream for all its live queries that read the view. */
+  readonly live: number;
+  readonly watches: number;
 }
 
 export interface View {
@@ -40,6 +47,10 @@ export interface View {
   readonly by?: readonly (readonly string[])[];
   /** Says that the indexes were resumed from a node's cache at its start, or why they were built. */
   readonly indexesStart?: string;
+  /** Present for a topic's own view, if constraints concern the topic. */
+  readonly constraints?: TopicConstraints | undefined;
+  /** Present for a user who may read all keys of the view. */
+  readonly followers?: Followers | undefined;
   readonly indexes?: readonly string[];
   readonly sorted?: readonly string[];
   readonly derived?: {

@@ -30,10 +30,19 @@ export const constraints = Type.Optional({
     unique: array(object({ fields: array(string) }, { where: members })),
     belongsTo: array(object({ field: string, topic: orNull(string), onDelete })),
     referencedBy: array(object({ ...all(string, 'topic', 'field'), onDelete })),
+    isFollowed: Type.Optional({
+      ...boolean,
+      description: 'In a view: its topic follows PostgreSQL, to which it leaves all of these',
+    }),
   }),
   description:
     'Present if the topic has `unique` or `belongsTo`, or is a parent. `referencedBy` has the fields that name it as their parent. ' +
     'A topic that the user may not know is null in `belongsTo`, and is left out of `referencedBy`',
+});
+const followers = Type.Optional({
+  ...object(integers('live', 'watches')),
+  description:
+    'The clients whose live queries read the view at the answering gateway, and its watches there. It needs the right to read all keys',
 });
 const indexesStart = Type.Optional({
   ...string,
@@ -218,6 +227,8 @@ export const components = {
       settings: orNull(object(viewSettings)),
       by,
       indexesStart,
+      constraints,
+      followers,
       memory,
       partitions: array(
         object(
@@ -243,6 +254,7 @@ export const components = {
       indexes: array(string),
       by,
       indexesStart,
+      followers,
       sorted: Type.Optional(array(string)),
       archive: boolean,
       missedOutcomes: {

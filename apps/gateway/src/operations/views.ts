@@ -9,6 +9,7 @@ import { archiveToJson } from '../json/answers.js';
 import { flag, parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { keyEncoding, keyOf, timeOf } from '../json/requests.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
+import { constraintsOfViews } from '../service/described-constraints.js';
 import { operation } from './operation.js';
 
 const ARCHIVE_LIMIT_MAX = 1000;
@@ -47,7 +48,7 @@ const projectionToJson = (
 
 /** Operations that describe views and query their archives. */
 export const viewOperations = (services: ProtocolServices) => {
-  const { reads, topics, administration, limits } = services;
+  const { reads, topics, administration, limits, declared, streams } = services;
 
   const list = async (user: User) => {
     const [stats, projections, health] = await Promise.all([
@@ -56,14 +57,17 @@ export const viewOperations = (services: ProtocolServices) => {
       administration.viewHealth(user),
     ]);
     const maps = stats.filter(({ kind }) => kind === 'map');
+    const constraints = constraintsOfViews(declared, user);
+    const followersOf = (view: string) => (user.may('read', view) ? streams.followersOf(view) : undefined);
     return [
       ...maps.map((map) => {
         const topic = topics.known(map.topic);
-        return { ...statsToJson(map, health), settings: topic && settingsOf(topic) };
+        const related = { constraints: constraints.get(map.topic), followers: followersOf(map.view) };
+        return { ...statsToJson(map, health), settings: topic && settingsOf(topic), ...related };
       }),
       ...projections.map((projection) => {
         const found = stats.find(({ view: name, kind }) => name === projection.view && kind === 'projection');
-        return projectionToJson(projection, found, health);
+        return { ...projectionToJson(projection, found, health), followers: followersOf(projection.view) };
       }),
     ];
   };

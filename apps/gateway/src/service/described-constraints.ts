@@ -1,5 +1,5 @@
 import type { TopicConstraints } from '#api';
-import type { Constraints } from '#views';
+import { constraintsOf, followsPostgres, type Constraints, type DeclaredTopics } from '#views';
 import type { User } from '../access/user.js';
 
 /** Describes a topic's constraints to one user. The description names no topic that the user may not know. */
@@ -15,3 +15,15 @@ export const describedConstraints = (constraints: Constraints | undefined, user:
       .filter(({ child }) => user.mayKnow(child))
       .map(({ child, field, onDelete }) => ({ topic: child, field, onDelete })),
   };
+
+/** Describes the constraints of all topics by their names, also those that a followed topic leaves to its database. */
+export const constraintsOfViews = (declared: DeclaredTopics, user: User): ReadonlyMap<string, TopicConstraints> => {
+  const followed = [...declared.byName.values()].filter(followsPostgres);
+  const unbound = constraintsOf(new Map(followed.map(({ postgres: _source, ...topic }) => [topic.name, topic])));
+  return new Map(
+    [...declared.constrained, ...unbound].map(([name, constraints]) => [
+      name,
+      { ...describedConstraints(constraints, user)!, ...(unbound.has(name) && { isFollowed: true as const }) },
+    ]),
+  );
+};

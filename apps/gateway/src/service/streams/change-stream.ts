@@ -132,7 +132,8 @@ export class ChangeStream extends ReaderStream<WatchChunk, RowChangesItem> {
 
   private subscribe(): void {
     const { view, topic } = this.readable;
-    const { views, memory } = this.parts;
+    const { views, memory, streams } = this.parts;
+    this.whileOpen(new Subscription(streams.addFollower(view, 'live')));
     const asked = { view, partitions: topic.partitions, prefix: NO_PREFIX, current: false, streamId: this.name };
     for (const partition of partitionsOf(topic)) {
       this.unopened.add(partition);

@@ -1,3 +1,4 @@
+import type { Followers } from '#api';
 import { TidelineError, nodeStopping, roughByteSize } from '#kernel';
 import { LiveHeap, type Machine } from '#platform';
 
@@ -18,6 +19,8 @@ export class OpenStreams {
     watches: new Set(),
   };
   private readonly waits = new Set<(error: TidelineError) => void>();
+  /** The number of open watches of each view that has any. */
+  private readonly followers = new Map<string, Followers>();
   private heap: LiveHeap | null = null;
   isClosed = false;
 
@@ -49,6 +52,22 @@ export class OpenStreams {
     if (this.count >= STREAMS_ON_FULL_HEAP) this.assertHeapHasRoom();
     ends.add(end);
     return () => ends.delete(end);
+  }
+
+  followersOf(view: string): Followers {
+    return this.followers.get(view) ?? { live: 0, watches: 0 };
+  }
+
+  /** Counts a watch among the followers of its view, until the returned function is called. */
+  addFollower(view: string, kind: keyof Followers): () => void {
+    const change = (by: number): void => {
+      const before = this.followersOf(view);
+      const after = { ...before, [kind]: before[kind] + by };
+      if (after.live + after.watches === 0) this.followers.delete(view);
+      else this.followers.set(view, after);
+    };
+    change(1);
+    return () => change(-1);
   }
 
   private assertHeapHasRoom(): void {

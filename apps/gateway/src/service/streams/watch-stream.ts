@@ -1,7 +1,7 @@
 import { NO_OFFSET, TidelineError, disclosedError, type Offset } from '#kernel';
 import { checkPartition, partitionsOf, type ReadPoints } from '#view-reads';
 import type { ViewQuery, WatchChunk, WatchEvent } from '#views';
-import { tap } from 'rxjs';
+import { Subscription, tap } from 'rxjs';
 import type { User } from '../../access/user.js';
 import { heldIn } from '../memory/held-chunks.js';
 import { LARGE_CHUNK_BYTES, ReaderStream, type StreamParts } from './reader-stream.js';
@@ -78,7 +78,8 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
     for (const named of after?.keys() ?? []) checkPartition(topic, named);
     if (partition !== null) checkPartition(topic, partition);
     this.partitions = partition === null ? partitionsOf(topic) : [partition];
-    const { points } = this.parts;
+    const { points, streams } = this.parts;
+    this.whileOpen(new Subscription(streams.addFollower(name, 'watches')));
     const deadlineMs = points.deadlineMs(undefined);
     const starts = current
       ? await Promise.all(this.partitions.map((each) => points.watchFrom(topic, each, { kind: 'default' }, deadlineMs)))
