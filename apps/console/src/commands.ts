@@ -1,6 +1,7 @@
 import { user } from './api';
 import { isFiltered, type EntryQuery } from './entry-query';
 import type { RecordFilter } from './filter';
+import { isSameInSearch } from './find-query';
 
 /** Quotes a text as one shell word. */
 const shellWord = (text: string): string =>
@@ -37,18 +38,10 @@ export const entryCommands = (path: string, view: string, key: string | null, at
   typescript: key === null || at !== null ? null : `await client.get(${JSON.stringify(view)}, ${JSON.stringify(key)});`,
 });
 
-/** `path` is the URL of the list's first page, and `query` has its parameters. The client has no filters. */
-export const scanCommands = (path: string, view: string, query: EntryQuery): Commands => {
+/** `path` is the URL of the list's first page, and `query` has its parameters. The client has no filters, and the command does not
+ * compare the elements of lists, so `comparesLists` says whether the filter does. */
+export const scanCommands = (path: string, view: string, query: EntryQuery, comparesLists: boolean): Commands => {
   const { prefix, index, value, from, to, order, where, contains, valuesAt, find } = query;
-  if (find) {
-    const json = JSON.stringify(find);
-    const typescript = `await client.view(${JSON.stringify(view)}).find(${json});`;
-    return {
-      curl: `${curl(path)} -H 'content-type: application/json' -d ${shellWord(json)}`,
-      tideline: null,
-      typescript,
-    };
-  }
   const sorted = value ? null : index;
   const range = sorted ? { index, from: from ?? undefined, to: to ?? undefined, order: order ?? undefined } : undefined;
   const selection = JSON.stringify({
@@ -57,9 +50,18 @@ export const scanCommands = (path: string, view: string, query: EntryQuery): Com
     range,
   });
   const options = { view, prefix, index: value && `${index}=${value}`, sorted, from, to, desc: order === 'desc' };
+  const scan = comparesLists ? null : tideline('scan', [], { ...options, where, contains, 'values-at': valuesAt });
+  if (find) {
+    const json = JSON.stringify(find);
+    return {
+      curl: `${curl(path)} -H 'content-type: application/json' -d ${shellWord(json)}`,
+      tideline: find.orderBy || !isSameInSearch(where ?? null) ? null : scan,
+      typescript: `await client.view(${JSON.stringify(view)}).find(${json});`,
+    };
+  }
   return {
     curl: curl(path),
-    tideline: tideline('scan', [], { ...options, where, contains, 'values-at': valuesAt }),
+    tideline: scan,
     typescript: isFiltered(query)
       ? null
       : `for await (const entry of client.entries(${JSON.stringify(view)}, ${selection})) console.log(entry.keyText(), entry.text());`,

@@ -3,6 +3,7 @@ import type { EntryPage, ListedEntry } from '#api';
 import { Problem, getJson } from './api';
 import { keyAfterFolder, keyOf } from './bytes';
 import { isFiltered, type EntryQuery } from './entry-query';
+import { whereOfTexts } from './find-query';
 import { rowHeight } from './parts/rows';
 import { path } from './record-log';
 
@@ -44,7 +45,30 @@ export const entriesPath = (
 ): string =>
   find
     ? `/v1/views/${encodeURIComponent(view)}/find?adHoc=true`
-    : path(`/v1/views/${encodeURIComponent(view)}/entries`, { ...query, values: 'true', ...more });
+    : path(`/v1/views/${encodeURIComponent(view)}/entries`, {
+        ...query,
+        values: 'true',
+        elements: query.where ? 'true' : null,
+        ...more,
+      });
+
+/** The errors of `find` after which a search can still apply the filter. */
+const REFUSALS = ['no-index', 'bad-request', 'request-too-large', 'unsupported-version'];
+
+/** @throws (rejects) Problem `bad-request` if the filter compares a field with a number, and the field holds a text in some entry */
+const refuseTexts = async (view: string, query: EntryQuery, signal: AbortSignal): Promise<void> => {
+  const where = whereOfTexts(query.where ?? null);
+  if (where === null) return;
+  const asked = { where, prefix: query.find!.prefix, limit: 1, total: false };
+  const found = await getJson<Page>(entriesPath(view, query), signal, asked).catch((error: unknown) => {
+    // The node refuses a text for a field that has only numbers by its schema.
+    if (error instanceof Problem && error.code === 'bad-request') return null;
+    throw error;
+  });
+  if (found === null || found.data.entries.length === 0) return;
+  const why = 'the filter compares a number with a field that holds texts. To compare texts, put the value in quotes';
+  throw new Problem(why, 'bad-request', 400);
+};
 
 type Read = (after: string | null, limit: number) => Promise<Page>;
 
@@ -91,7 +115,12 @@ const ABORTED = new AbortController();
 ABORTED.abort();
 
 /** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. Filters and indexes go only with the order `keys`. */
-export const useEntries = (view: string, query: EntryQuery, order: ListOrder) => {
+export const useEntries = (view: string, wanted: EntryQuery, order: ListOrder) => {
+  const name = JSON.stringify([view, wanted]);
+  const [refused, setRefused] = useState<{ readonly name: string; readonly problem: Problem } | null>(null);
+  const refusal = refused?.name === name ? refused.problem : null;
+  const { find: _refused, ...search } = wanted;
+  const query: EntryQuery = refusal === null ? wanted : search;
   const prefix = query.prefix ?? '';
   /** The number of entries that a filter has examined. */
   const [searched, setSearched] = useState(0);
@@ -133,7 +162,9 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
       await work();
       setProblem(null);
     } catch (error) {
-      if (error instanceof Problem && !signal.aborted) setProblem(error);
+      if (!(error instanceof Problem) || signal.aborted) return;
+      if (query.find && REFUSALS.includes(error.code)) setRefused({ name, problem: error });
+      else setProblem(error);
     } finally {
       // An aborted request belongs to an earlier prefix, and must not clear the flag of the current one.
       if (!signal.aborted) busy.current = false;
@@ -142,11 +173,12 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
   const readMore = (): Promise<void> =>
     guarded(async () => {
       const { signal } = ended.current;
-      const wanted = Math.min(ENTRIES_MAX, shown.current.length + PAGE);
+      const goal = Math.min(ENTRIES_MAX, shown.current.length + PAGE);
       const requests = isFiltered(query) ? SEARCHES_AT_ONCE : 1;
       setReading(true);
       try {
-        for (let sent = 0; sent < requests && cursor.current !== null && shown.current.length < wanted; sent++) {
+        if (query.find && cursor.current === '') await refuseTexts(view, query, signal);
+        for (let sent = 0; sent < requests && cursor.current !== null && shown.current.length < goal; sent++) {
           const page = await read(cursor.current, PAGE);
           cursor.current = page.cursor;
           shown.current = [...shown.current, ...page.entries];
@@ -165,6 +197,7 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
       if (query.index || query.find || isFiltered(query)) {
         // Entries move within an index, and into and out of a filter, so a short list is read again as a whole, and a long one stays as it is.
         if (all.length > SORTED_PAGE || !isRepeated.current) return;
+        if (query.find) await refuseTexts(view, query, ended.current.signal);
         const whole = await read('', Math.max(all.length, PAGE));
         cursor.current = whole.cursor;
         setComplete(whole.cursor === null);
@@ -208,6 +241,7 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
     setComplete(false);
     setSearched(0);
     setTotal(null);
+    setProblem(null);
     shown.current = [];
     void readMore();
     const timer = setInterval(() => {
@@ -220,6 +254,10 @@ export const useEntries = (view: string, query: EntryQuery, order: ListOrder) =>
   }, [view, order, JSON.stringify(query), turn]);
   const restart = (): void => setTurn((old) => old + 1);
   return {
+    /** The query whose entries are listed. It has no `find` once the node has refused that. */
+    query,
+    /** The reason why the node has refused `find`, or null. */
+    refusal,
     entries,
     problem,
     complete,

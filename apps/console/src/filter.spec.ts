@@ -14,6 +14,9 @@ test.each([
   ['key:"\\"a\\"\\n\\\\*" "C:\\dir"', { key: '"a"\n\\*', contains: 'C:\\dir' }],
   ['"first name"=Ann größe>1 "a=b"', { where: '"first name"=Ann größe>1', contains: 'a=b' }],
   ['qty>=2 tea to.city="New York"', { contains: 'tea', where: 'qty>=2 to.city="New York"' }],
+  ['a^=x b~*=y c~!=z HEAD~1 d~>1', { where: 'a^=x b~*=y c~!=z', contains: 'HEAD~1 d~>1' }],
+  ['a=1 OR b=2 or tea or rice', { where: 'a=1 OR b=2', contains: 'or tea or rice' }],
+  ['a=1 "or" b=2 or key:k', { where: 'a=1 b=2', contains: 'or or', key: 'k' }],
 ])('the filter %s is parsed', (line, expected) => {
   expect(parseFilter(line)).toEqual({ ...emptyFilter, ...expected });
 });

@@ -2,7 +2,8 @@ import { ExactNumber } from './exact-json';
 
 /**
  * A parsed filter line such as `key:order-1 type:placed item=tea qty>1 some words`. Fields are named like the routes' parameters.
- * `key:order-*` is a prefix. The plain words form one phrase to search for. A whole term in JSON quotes counts as a plain word.
+ * `key:order-*` is a prefix. The plain words form one phrase to search for. A whole term in JSON quotes counts as a plain word,
+ * and so does `or`, unless it stands between two conditions.
  */
 export interface RecordFilter {
   readonly key: string | null;
@@ -13,12 +14,27 @@ export interface RecordFilter {
   readonly where: string | null;
 }
 
+/** One condition, such as `qty>1` or `title~*=login`. */
+export interface Condition {
+  /** The field as it was typed; see `pathOf`. */
+  readonly field: string;
+  /** The operator without its `~`. */
+  readonly operator: string;
+  readonly ignoresCase: boolean;
+  readonly wanted: string;
+  readonly isQuoted: boolean;
+}
+
+/** The conditions that `or` joins, or a single one. */
+export type Term = readonly Condition[];
+
+const OR = /^or$/i;
 const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const TOKEN = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
 const PLAIN_NAME = /[\p{L}\p{M}\p{N}_$-]+/u;
 const NAME = new RegExp(`${PLAIN_NAME.source}|${QUOTED.source}`, 'gu');
 const FIELD = new RegExp(`^(?:${NAME.source})(?:\\.(?:${NAME.source}))*`, 'u');
-const CONDITION = new RegExp(`${FIELD.source}(!=|[<>]=?|=).`, 'u');
+const CONDITION = new RegExp(`${FIELD.source}(~?[!^*]?=|[<>]=?).`, 'u');
 const COLUMN = new RegExp(`(?:[^,"]|${QUOTED.source})+`, 'g');
 
 const unquoted = (text: string): string =>
@@ -36,24 +52,42 @@ export const parseFilter = (line: string): RecordFilter => {
   let type: string | null = null;
   const conditions: string[] = [];
   const words: string[] = [];
-  for (const token of line.match(TOKEN) ?? []) {
+  const tokens = line.match(TOKEN) ?? [];
+  const isCondition = (at: number): boolean => CONDITION.test(tokens[at] ?? '');
+  for (const [i, token] of tokens.entries()) {
     if (token.startsWith('key:') && token.endsWith('*')) keyPrefix = unquoted(token.slice(4, -1));
     else if (token.startsWith('key:')) key = unquoted(token.slice(4));
     else if (token.startsWith('type:')) type = unquoted(token.slice(5));
-    else if (CONDITION.test(token)) conditions.push(token);
+    else if (isCondition(i) || (OR.test(token) && isCondition(i - 1) && isCondition(i + 1))) conditions.push(token);
     else words.push(unquoted(token));
   }
   return { key, keyPrefix, type, contains: words.join(' ') || null, where: conditions.join(' ') || null };
 };
 
-/** Splits the `where` of a filter into its conditions. */
-export const conditionsOf = (where: string | null) =>
-  (where?.match(TOKEN) ?? []).map((condition) => {
-    const field = FIELD.exec(condition)?.[0] ?? '';
-    const operator = CONDITION.exec(condition)?.[1] ?? '';
-    const rest = condition.slice(field.length + operator.length);
-    return { field, operator, wanted: unquoted(rest), isQuoted: rest.startsWith('"') };
-  });
+const conditionOf = (token: string): Condition => {
+  const field = FIELD.exec(token)?.[0] ?? '';
+  const operator = CONDITION.exec(token)?.[1] ?? '';
+  const rest = token.slice(field.length + operator.length);
+  const ignoresCase = operator.startsWith('~');
+  return {
+    field,
+    operator: operator.replace('~', ''),
+    ignoresCase,
+    wanted: unquoted(rest),
+    isQuoted: rest.startsWith('"'),
+  };
+};
+
+/** Splits the `where` of a filter into its terms. */
+export const termsOf = (where: string | null): Term[] => {
+  const tokens = where?.match(TOKEN) ?? [];
+  const terms: Condition[][] = [];
+  for (let i = 0; i < tokens.length; i++) {
+    if (OR.test(tokens[i])) terms.at(-1)!.push(conditionOf(tokens[++i]));
+    else terms.push([conditionOf(tokens[i])]);
+  }
+  return terms;
+};
 
 /** Splits the name of a field, as conditions and columns have it: `to.city`, `"first name"`. */
 export const pathOf = (field: string): string[] => (field.match(NAME) ?? []).map(unquoted);
@@ -83,6 +117,8 @@ export const unknownFields = (where: string | null, known: readonly string[]): s
   const paths = known.map(pathOf);
   const isKnown = (path: readonly string[]): boolean =>
     paths.some((other) => path.every((name, i) => i >= other.length || name === other[i]));
-  const fields = conditionsOf(where).map(({ field }) => field);
+  const fields = termsOf(where)
+    .flat()
+    .map(({ field }) => field);
   return [...new Set(fields)].filter((field) => !isKnown(pathOf(field)));
 };

@@ -1,22 +1,72 @@
 import { expect, test } from '@jest/globals';
-import { findQueryOf, isIndexed } from './find-query';
+import { findQueryOf, prefersFind, whereOfTexts, type Ordering } from './find-query';
 
-test('equal values become conditions, and bounds of the order become from and to', () => {
-  expect(findQueryOf('tags=a tags="b c" to."zip code"=12 id="7" at>=5 at<9', 'k', 'desc:at')).toEqual({
-    where: { tags: ['a', 'b c'], 'to.zip code': [12, '12'], id: ['7'] },
+const BY_KEY: Ordering = { keys: [], hasNullsLast: false };
+
+test('a query has the prefix and all sort keys', () => {
+  const keys = [
+    ['priority', 'desc'],
+    ['due', 'asc'],
+  ] as const;
+  expect(findQueryOf('a=b', 'k', { keys, hasNullsLast: true })).toEqual({
+    where: { a: ['b'] },
     prefix: 'k',
-    orderBy: 'at',
-    order: 'desc',
-    from: 5,
-    to: 9,
+    orderBy: keys,
+    nulls: 'last',
   });
 });
 
-test.each(['at>5', 'other>=5', 'at!=5'])('%s is no query', (conditions) => {
-  expect(findQueryOf(conditions, '', 'asc:at')).toBeNull();
+test.each([
+  ['to."zip code"=12 id="7" zip=007', { 'to.zip code': [12, '12'], id: ['7'], zip: ['007'] }],
+  ['labels=bug labels="u i" labels=x', { labels: { all: ['bug', 'u i', 'x'] } }],
+  ['ids=1 ids=2', { ids: [1, '1'], or: [{ ids: [2, '2'] }] }],
+  ['who!=me who!=null', { who: { not: ['me', null, 'null'] } }],
+  ['at>=5 at<9 day<=2027-01-04', { at: { gte: 5, lt: 9 }, day: { lte: '2027-01-04' } }],
+  ['at>5 at>7', { at: { gt: 5 }, or: [{ at: { gt: 7 } }] }],
+  ['a^=x b*=12', { a: { startsWith: 'x' }, b: { contains: '12' } }],
+  ['a~=x a~*=y', { a: { equals: 'x', mode: 'insensitive' }, or: [{ a: { contains: 'y', mode: 'insensitive' } }] }],
+  ['a~!=x b~=1', { a: { not: ['x'], mode: 'insensitive' }, b: [1, '1'] }],
+  ['a=x b=y or c=z', { a: ['x'], or: [{ b: ['y'] }, { c: ['z'] }] }],
+  [
+    'a=x or b=x c=x or d=x',
+    {
+      or: [
+        { a: ['x'], or: [{ c: ['x'] }, { d: ['x'] }] },
+        { b: ['x'], or: [{ c: ['x'] }, { d: ['x'] }] },
+      ],
+    },
+  ],
+  ['or=x', { or: ['x'] }],
+])('all terms of %s must match', (conditions, where) => {
+  expect(findQueryOf(conditions, '', BY_KEY)).toEqual({ where });
 });
 
-test('an index serves a filter that has its first field', () => {
-  const by = [['author', 'at']];
-  expect(['author=a', 'at=1'].map((line) => isIndexed(findQueryOf(line, '', null)!, by))).toEqual([true, false]);
+test.each([
+  'lines.0.qty>1',
+  'lines.length=2',
+  'id=12345678901234567891',
+  'n>1e3',
+  '$key=a',
+  'or=x a=1 or b=1',
+  'a*=1 a*=2 a*=3 a*=4 a*=5 a*=6',
+])('%s is no query', (conditions) => {
+  expect(findQueryOf(conditions, '', BY_KEY)).toBeNull();
+});
+
+test.each([
+  [null, false],
+  ['at>1 title*=null', true],
+  ['at=null', false],
+  ['at="7"', false],
+  ['at>007', false],
+  ['author=a at=null', true],
+  ['author=a at!=null', false],
+])('without an order, %s goes to find: %s', (conditions, isFound) => {
+  expect(prefersFind(conditions, [['author', 'at']])).toBe(isFound);
+});
+
+test('a comparison with a number asks whether its field holds texts', () => {
+  expect(whereOfTexts('a=x day>2027-01-04')).toBeNull();
+  expect(whereOfTexts('a=x n>1 n<5')).toEqual({ a: ['x'], n: { gte: '' } });
+  expect(whereOfTexts('n>1 or a=x m<2')).toEqual({ or: [{ n: { gte: '' } }, { m: { gte: '' } }] });
 });

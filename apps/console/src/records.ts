@@ -9,6 +9,19 @@ const WORD_BYTES_MAX = 4096;
 /** The arguments of these commands are encoded conditions, which say nothing as text. */
 const BINARY_COMMANDS: ReadonlySet<string> = new Set(['put-if', 'del-if', 'guard']);
 
+/** These are the only commands that can remove a parent, since the node refuses to let one expire or to rename it. */
+export const isDeletingCommand = (name: unknown): boolean =>
+  typeof name === 'string' && /^(del|getdel|del-if)$/i.test(name);
+
+/** Returns the key that a record in the form of the REST API deletes, in base64url. Returns null for any other record or text. */
+export const deletedKeyOf = (json: string): string | null => {
+  const record = (isJsonText(json) && JSON.parse(json)) || {};
+  const { key, keyBase64, value = null, valueBase64, op } = record as Record<string, unknown>;
+  const deletes = op ? isDeletingCommand((op as { name?: unknown }).name) : value === null && valueBase64 === undefined;
+  if (!deletes) return null;
+  return keyOf(typeof keyBase64 === 'string' ? { keyBase64 } : { key: typeof key === 'string' ? key : null });
+};
+
 /** A row of a log. A streamed record is parsed on first use: thousands arrive each second, and about forty are visible. */
 export class LogRow {
   private known: LogRecord | null = null;

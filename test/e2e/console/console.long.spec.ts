@@ -28,7 +28,7 @@ interface SearchResult {
 const CAPACITY = { free: 2 ** 30, size: 2 ** 34 };
 /** The most Tab presses that any important control may need. */
 const TABS_MAX = 20;
-const FIRST_LOAD_MAX = { js: 80_000, css: 10_000 };
+const FIRST_LOAD_MAX = { js: 88_000, css: 10_000 };
 /** The script that only the page Flow loads. */
 const FLOW_BYTES_MAX = 25_000;
 

@@ -62,7 +62,7 @@ withBrowser("the console's rows and forms", () => {
     await page.keyboard.type('1499');
     await page.keyboard.press('Enter');
     await expectTable(page, ['Key|customer|cents|initial', 'o1499|ann|1499|A']);
-    await page.getByText('Found 1 in all 1,499 entries.').waitFor();
+    await page.getByText('1 of 1,499 entries').waitFor();
     expect(page.url()).toContain('q=cents%3D1499');
     expect((await runCopied(page)).match(/o\d{4}/g)).toEqual(['o1499']);
   });
@@ -77,7 +77,7 @@ withBrowser("the console's rows and forms", () => {
     await page.getByText('2 of 1,499 entries').waitFor();
     const copied = await runCopied(page, 'curl');
     expect(JSON.parse(copied)).toMatchObject({ total: 2, entries: [{ key: 'o1497' }, { key: 'o1495' }] });
-    await page.getByLabel('Filter').fill('cents>1498');
+    await page.getByLabel('Filter').fill('cents>1498 ann');
     await page.keyboard.press('Enter');
     await page.getByText('Not ordered').waitFor();
   });
@@ -104,7 +104,7 @@ withBrowser("the console's rows and forms", () => {
     await page.route('**/entries?*where=*', (route) =>
       ++pages > 3 ? route.continue() : route.fulfill({ json: { entries: [], cursor: inUrl('o1489'), searched: 9000 } }),
     );
-    await page.evaluate("location.hash = '#/views/states?q=cents>1498'");
+    await page.evaluate("location.hash = '#/views/states?q=cents>1498 ann'");
     await page.getByText('Found 0 in the first 27,000 entries.').waitFor();
     await click(page, 'Look further');
     await page.getByText('Found 1 in all 27,010 entries.').waitFor();

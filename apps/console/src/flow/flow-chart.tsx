@@ -2,7 +2,7 @@ import { signal } from '@preact/signals';
 import type { JSX, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { cluster, offsetRates, problems, topics, views } from '../cluster-state';
-import { graphOf, type Box } from './graph';
+import { graphOf, isRelation, type Box } from './graph';
 import { ArrowHead, Boxes, Picture, type RateOf } from './picture';
 import { Rates, positionsOfGroups } from './rates';
 import { RedBoxes } from './red-boxes';
@@ -140,6 +140,11 @@ export const FlowChart = (): JSX.Element => {
                 );
               })}
             </div>
+          )}
+          {!isList && graph.arrows.some(isRelation) && (
+            <p class="muted">
+              A dotted line is a relation, along which no data flows. Its fork is at the rows that name the parent.
+            </p>
           )}
           {alone.boxes.length > 0 && (
             <section aria-label="Without arrows">

@@ -219,6 +219,19 @@ describe('the graph', () => {
   });
 });
 
+test('a relation joins two topics once, and a filter follows it only from the topic that it has found', () => {
+  const child = (name: string, ...parents: (string | null)[]): View => {
+    const belongsTo = parents.map((parent, i) => ({ field: `f${i}`, topic: parent, onDelete: 'delete' as const }));
+    return view(name, name, { constraints: { unique: [], belongsTo, referencedBy: [] } });
+  };
+  const related = graph({
+    topics: ['users', 'issues', 'comments'].map((name) => topic(name)),
+    views: [child('issues', 'users', null, 'users'), child('comments', 'issues'), view('open', 'issues')],
+  });
+  expect(related.arrows.map(({ fields }) => fields)).toEqual([['f0'], undefined, ['f0', 'f2']]);
+  expect(arrowsOf(around(related, 'users'))).toEqual(['topic users > topic issues (belongsTo)']);
+});
+
 test('the layout places any graph without overlap, also with circles, parallel arrows and odd names', () => {
   const NAMES = ['__proto__', 'constructor', '\u0001', '', '1', 'a', 'b', 'c', 'd', 'e'];
   const size = { width: 172, height: 70 };

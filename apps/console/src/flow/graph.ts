@@ -33,8 +33,10 @@ export interface Box {
 export interface Arrow {
   readonly from: string;
   readonly to: string;
-  /** Null where the records or rows simply go on. */
-  readonly label: 'expiredTo' | 'publishTo' | 'lateTo' | 'lookup' | null;
+  /** Null where the records or rows simply go on. Nothing flows along `belongsTo`, which leads from a parent to the topic of its rows. */
+  readonly label: 'expiredTo' | 'publishTo' | 'lateTo' | 'lookup' | 'belongsTo' | null;
+  /** The fields of `belongsTo`. */
+  readonly fields?: readonly string[];
   /** The keys whose changes `publishTo` has not appended yet. */
   readonly lag?: number;
 }
@@ -139,6 +141,19 @@ const arrowsOfView = ({ view, topic, derived, stream }: View, tableId: (name: st
   return arrows;
 };
 
+/** A topic has one line to each of its parents, however many of its fields name that parent. */
+const relationsOf = ({ topic, constraints }: View): Arrow[] => {
+  const { belongsTo = [] } = constraints ?? {};
+  return [...new Set(belongsTo.flatMap((relation) => relation.topic ?? []))].map((parent) => ({
+    from: topicId(parent),
+    to: topicId(topic),
+    label: 'belongsTo',
+    fields: belongsTo.filter((relation) => relation.topic === parent).map(({ field }) => field),
+  }));
+};
+
+export const isRelation = ({ label }: Arrow): boolean => label === 'belongsTo';
+
 export const arrowId = ({ from, to, label }: Arrow): string => JSON.stringify([from, to, label]);
 
 const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
@@ -172,6 +187,7 @@ export const graphOf = (lists: Lists): Graph => {
     ),
     ...outlets.map((outlet): Arrow => ({ from: topicId(outlet.topic), to: outletId(outlet), label: null })),
     ...computed.flatMap((view) => arrowsOfView(view, tableId)),
+    ...[...maps.values()].flatMap(relationsOf),
     ...groups.flatMap(({ group, partitions = [] }) =>
       [...byTopic(partitions).keys()].map((topic): Arrow => ({
         from: topicId(topic),

@@ -31,6 +31,7 @@ const PICTURE_GAP = 40;
 const COLUMN_BOXES_MAX = 6;
 const BOX_WIDTH_MAX = 280;
 const LABEL: Size = { width: 68, height: 30 };
+const LOOP_WIDTH = 130;
 /** Leaves room for the trouble that hangs below a box. */
 const MARGIN = 14;
 
@@ -42,6 +43,12 @@ const pathOf = ([first, ...rest]: readonly Point[]): string => {
     return `C${middleX},${last.y} ${middleX},${y} ${x},${y}`;
   });
   return `M${first.x},${first.y}${curves.join('')}`;
+};
+
+/** Draws a loop from the lower edge of a box through a point below it, and back. */
+const loopOf = ({ x, y }: Point, edgeY: number): string => {
+  const [left, right] = [x - LOOP_WIDTH / 2, x + LOOP_WIDTH / 2];
+  return `M${left},${edgeY}C${left},${y} ${left},${y} ${x},${y}C${right},${y} ${right},${y} ${right},${edgeY}`;
 };
 
 interface Spacing {
@@ -73,6 +80,8 @@ const place = ({ boxes, arrows }: Graph, box: Size, { gap, reach }: Spacing): La
     const { points = [], x, y } = graph.edge(edge);
     const inner = points.slice(1, -1);
     const middle = arrows[i].label === null ? null : { x: x!, y: y! };
+    if (edge.v === edge.w && middle !== null)
+      return [arrowId(arrows[i]), { path: loopOf(middle, centreOf(edge.v).y + box.height / 2), middle }] as const;
     // An arrow to the next column has nothing to go around, and is one curve.
     const bends = inner.length === 1 && middle === null ? [] : [...inner];
     // A longer one bends across the whole first gap too, so that it does not cross those.

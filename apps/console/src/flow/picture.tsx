@@ -4,7 +4,7 @@ import { countText, figureText, sizeText } from '../display';
 import { lagText } from '../intake-texts';
 import { State } from '../parts/basics';
 import { link } from '../route';
-import { arrowId, type Arrow, type Box, type Graph } from './graph';
+import { arrowId, isRelation, type Arrow, type Box, type Graph } from './graph';
 import { layoutOf, type Point, type Room, type Size } from './layout';
 
 /** The least size. No figure and no trouble changes a box's size, so none moves a box. It is also in flow.css. */
@@ -18,18 +18,22 @@ export const elementIdOf = (id: string): string => `box-${encodeURIComponent(id)
 
 const placed = ({ x, y }: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` });
 
-const arrowText = ({ label, lag }: Arrow): string => `${label}${lag === undefined ? '' : `, lag ${countText(lag)}`}`;
+const arrowText = ({ label, lag, fields }: Arrow): string =>
+  fields?.join(', ') ?? `${label}${lag === undefined ? '' : `, lag ${countText(lag)}`}`;
 
 /** Says in words what the arrows of each box show, by the id of the box. */
 const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
   const names = new Map(boxes.map(({ id, kind, name }) => [id, `${kind} ${name}`]));
   const texts = new Map<string, string>();
-  for (const [word, own, other] of [
-    ['From', 'to', 'from'],
-    ['To', 'from', 'to'],
+  const [relations, flows] = [arrows.filter(isRelation), arrows.filter((arrow) => !isRelation(arrow))];
+  for (const [word, own, other, listed] of [
+    ['From', 'to', 'from', flows],
+    ['To', 'from', 'to', flows],
+    ['Belongs to', 'to', 'from', relations],
+    ['Parent of', 'from', 'to', relations],
   ] as const) {
     const lists = new Map<string, string>();
-    for (const arrow of arrows) {
+    for (const arrow of listed) {
       const item = `${names.get(arrow[other])}${arrow.label === null ? '' : ` (${arrowText(arrow)})`}`;
       lists.set(arrow[own], lists.has(arrow[own]) ? `${lists.get(arrow[own])}, ${item}` : item);
     }
@@ -100,11 +104,14 @@ export const Boxes = ({ of: graph, rateOf }: { of: Graph; rateOf: RateOf }): JSX
   );
 };
 
-/** Defines the head of all arrows. */
+/** Defines the head of all arrows, and the fork with which a relation ends at its many rows. */
 export const ArrowHead = (): JSX.Element => (
   <svg class="unseen" aria-hidden="true">
     <marker id="arrow-head" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="6" markerHeight="6" orient="auto">
       <path d="M0,0 8,4 0,8z" />
+    </marker>
+    <marker id="many-rows" viewBox="0 0 8 10" refX="8" refY="5" markerWidth="8" markerHeight="10" orient="auto">
+      <path d="M8,0.5 0,5 8,9.5M0,5H8" />
     </marker>
   </svg>
 );
@@ -129,8 +136,15 @@ export const Picture = ({ of: graph, rateOf, room }: { of: Graph; rateOf: RateOf
         const { middle } = lines.get(arrowId(arrow))!;
         return (
           middle && (
-            <span key={arrowId(arrow)} class="label" aria-hidden="true" style={placed(middle)}>
+            <span
+              key={arrowId(arrow)}
+              class={`label ${arrow.label}`}
+              title={arrow.fields?.join(', ')}
+              aria-hidden="true"
+              style={placed(middle)}
+            >
               {arrow.label}
+              {arrow.fields && `\n${arrow.fields.join(', ')}`}
               {arrow.lag !== undefined && `\nlag ${figureText(arrow.lag)}`}
             </span>
           )

@@ -1,4 +1,4 @@
-import type { Arrow, Graph } from './graph';
+import { isRelation, type Arrow, type Graph } from './graph';
 
 type Step = readonly [from: string, to: string];
 
@@ -21,13 +21,18 @@ const within = ({ boxes, arrows }: Graph, ids: ReadonlySet<string>): Graph => ({
   arrows: arrows.filter(({ from, to }) => ids.has(from) && ids.has(to)),
 });
 
-/** Keeps the boxes whose names contain the text, with all that leads to them and all that follows from them. */
+/** Keeps the boxes whose names contain the text, with all that flows to them and from them, and with their own parents and children. */
 export const around = (graph: Graph, text: string): Graph => {
   const wanted = text.trim().toLowerCase();
   if (wanted === '') return graph;
   const found = graph.boxes.filter(({ name }) => name.toLowerCase().includes(wanted)).map(({ id }) => id);
-  const reached = [along, against].flatMap((step) => [...reachBy(graph.arrows.map(step))(found)]);
-  return within(graph, new Set(reached));
+  const flows = graph.arrows.filter((arrow) => !isRelation(arrow));
+  const reached = [along, against].flatMap((step) => [...reachBy(flows.map(step))(found)]);
+  const related = graph.arrows
+    .filter(isRelation)
+    .map(along)
+    .filter((ends) => ends.some((id) => found.includes(id)));
+  return within(graph, new Set([...reached, ...related.flat()]));
 };
 
 /** Returns the connected parts, the largest first, and the boxes that have no arrow. */

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useState, useRef } from 'preact/hooks';
-import type { TopicSchema } from '#api';
+import type { TopicConstraints, TopicSchema } from '#api';
 import { Problem, request, clockSkewMs, keyPath, send } from '../api';
 import { keyText, plainKey } from '../bytes';
 import { isBound } from '../cluster-state';
@@ -9,6 +9,7 @@ import { entryCommands } from '../commands';
 import { dateText, spanText, timeText } from '../display';
 import { useLoaded } from '../loaded';
 import { CopyAs, Facts, State, ErrorNotice } from '../parts/basics';
+import { useDeletion } from '../parts/deletion';
 import { hasEvents, useSchemaCheck } from '../parts/schema';
 import { Value } from '../parts/value';
 import { useWrite } from '../parts/write';
@@ -19,6 +20,7 @@ import type { ViewKind } from '../view-kind';
 import { CollectionItems } from './collection-items';
 import { CommandForm } from './command-form';
 import { Editor } from './entry-forms';
+import { EntryRelations } from './entry-relations';
 import { HistoryList } from './history-list';
 
 /** Counts down to an entry's expiry by the server's clock. */
@@ -44,6 +46,7 @@ export const EntryPanel = ({
   entryKey,
   kind,
   schemas,
+  constraints,
   onChange,
 }: {
   view: string;
@@ -51,6 +54,7 @@ export const EntryPanel = ({
   kind: ViewKind;
   /** Null while they load. */
   schemas: readonly TopicSchema[] | null;
+  constraints: TopicConstraints | undefined;
   onChange: () => void;
 }): JSX.Element => {
   const { query } = route.value;
@@ -63,6 +67,7 @@ export const EntryPanel = ({
   const [editing, setEditing] = useState(false);
   const [changed, setChanged] = useState(0);
   const write = useWrite();
+  const deletion = useDeletion(view, write);
   const panel = useRef<HTMLElement>(null);
   // Someone who comes by a link to the entry should not have to pass all controls of the list.
   useEffect(() => {
@@ -175,6 +180,9 @@ export const EntryPanel = ({
               ['Type', collection?.name ?? entry.contentType],
             ]}
           />
+          {constraints && (
+            <EntryRelations entry={entry} entryKey={isLive ? entryKey : null} constraints={constraints} />
+          )}
         </>
       )}
       {!editing && isWritable && (
@@ -215,7 +223,7 @@ export const EntryPanel = ({
               onClick={async () => {
                 const headers = { 'if-match': `"${entry.offset}"` };
                 if (
-                  await write.run('deleted', (key) =>
+                  await deletion.run(entryKey, 'deleted', (key) =>
                     send('DELETE', path, undefined, { ...headers, 'idempotency-key': key }),
                   )
                 )
@@ -254,6 +262,7 @@ export const EntryPanel = ({
         </p>
       )}
       {!isLive && check.notice}
+      {deletion.notice}
       {write.outcome}
       {isWritable && takesValues && !editing && at === null && (
         <CommandForm view={view} entryKey={entryKey} onChange={done} />

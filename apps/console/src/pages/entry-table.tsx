@@ -1,11 +1,13 @@
 import type { CSSProperties, ComponentChildren, JSX } from 'preact';
+import type { TopicConstraints } from '#api';
 import { clockSkewMs } from '../api';
 import { keyOf, keyText } from '../bytes';
 import { countText, spanText, valueLine } from '../display';
 import type { Entry, EntryList } from '../entry-list';
 import { cellText, fieldAt, fieldsOf, otherFieldsText, type FieldColumn } from '../fields';
 import { Rows, tabIndexOf, type RowsColumn } from '../parts/rows';
-import { linkWith, route } from '../route';
+import { parentsOf } from '../relations';
+import { link, linkWith, route } from '../route';
 
 const KEY_CHARS = { min: 8, max: 40 };
 
@@ -28,6 +30,7 @@ const wholeValue = (entry: Entry): ComponentChildren => {
 /** Shows entries with a column for each chosen field. A value that is no JSON object takes the place of all of them. */
 export const EntryTable = ({
   list,
+  constraints,
   columns,
   hasOthers,
   hasExpiry,
@@ -35,6 +38,8 @@ export const EntryTable = ({
   children,
 }: {
   list: EntryList;
+  /** The fields of `belongsTo` are links to the parents. */
+  constraints: TopicConstraints | undefined;
   columns: readonly FieldColumn[];
   /** Whether a last column shows the fields that have none of their own. */
   hasOthers: boolean;
@@ -70,6 +75,7 @@ export const EntryTable = ({
         {columns.map((column) => {
           const value = fieldAt(entry, column.path);
           const text = cellText(value);
+          const parent = parentsOf(entry, constraints).find(({ field }) => field === column.path.join('.'));
           return (
             <span
               role="cell"
@@ -78,7 +84,14 @@ export const EntryTable = ({
               style={widthOf(column.chars)}
               title={text.length > column.chars ? text : undefined}
             >
-              {text}
+              {parent ? (
+                // A row has one tab stop. The keyboard finds the same link in the entry's panel.
+                <a tabIndex={-1} href={link(['views', parent.topic], { key: parent.key })}>
+                  {text}
+                </a>
+              ) : (
+                text
+              )}
             </span>
           );
         })}

@@ -8,10 +8,11 @@ import { recordCommands } from '../commands';
 import { dateText, spanText } from '../display';
 import { parseExact, textOf } from '../exact-json';
 import { Copy, CopyAs, Facts } from '../parts/basics';
+import { useDeletion } from '../parts/deletion';
 import { Expected, useSchemaCheck } from '../parts/schema';
 import { Value, prettyText } from '../parts/value';
-import { useWrite } from '../parts/write';
-import { commandOf, isJsonText, type LogRow } from '../records';
+import { useWrite, type Attempt } from '../parts/write';
+import { commandOf, deletedKeyOf, isJsonText, type LogRow } from '../records';
 import { link, linkWith } from '../route';
 
 /** Writes the record in the form that `POST /v1/topics/{t}/records` takes. */
@@ -56,6 +57,7 @@ export const RecordPanel = ({
   const { record, key, position } = row;
   const [draft, setDraft] = useState<string | null>(null);
   const write = useWrite();
+  const deletion = useDeletion(topic, write);
   const check = useSchemaCheck(
     topic,
     schemas.length > 0 && draft !== null && draft !== inputOf(row) ? requestOf(draft) : null,
@@ -63,6 +65,14 @@ export const RecordPanel = ({
   const command = commandOf(record);
   const path = `/v1/topics/${encodeURIComponent(topic)}/records`;
   const plain = key === null ? null : plainKey(key);
+  const append = async (text: string): Promise<void> => {
+    const body = requestOf(text);
+    const attempt: Attempt = (idempotencyKey) =>
+      send('POST', path, body, { 'content-type': 'application/json', 'idempotency-key': idempotencyKey });
+    const deleted = hasView ? deletedKeyOf(text) : null;
+    if (deleted === null) await write.run('a record', attempt, () => check.passes(body));
+    else if (await check.passes(body)) await deletion.run(deleted, 'a record', attempt);
+  };
   return (
     <aside aria-label={`Record ${position}`}>
       <header>
@@ -110,15 +120,7 @@ export const RecordPanel = ({
         <form
           onSubmit={(event) => {
             event.preventDefault();
-            void write.run(
-              'a record',
-              (idempotencyKey) =>
-                send('POST', path, requestOf(draft), {
-                  'content-type': 'application/json',
-                  'idempotency-key': idempotencyKey,
-                }),
-              () => check.passes(requestOf(draft)),
-            );
+            void append(draft);
           }}
         >
           <label>
@@ -134,6 +136,7 @@ export const RecordPanel = ({
           <p class="actions">
             <button disabled={write.busy}>Append</button>
           </p>
+          {deletion.notice}
           {write.outcome}
           <Expected of={schemas.find(({ type }) => type === null || type === record.type)} />
         </form>

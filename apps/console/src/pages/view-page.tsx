@@ -7,12 +7,13 @@ import { scanCommands } from '../commands';
 import { countText } from '../display';
 import { SORTED_MAX, entriesPath, useEntries, type ListOrder } from '../entry-list';
 import { isFiltered, type EntryQuery } from '../entry-query';
-import { DEPTH_MAX, columnOf, commonFields, fieldNames } from '../fields';
-import { columnsOf, parseFilter } from '../filter';
-import { findQueryOf, isIndexed } from '../find-query';
+import { DEPTH_MAX, columnOf, commonFields, fieldAt, fieldNames } from '../fields';
+import { columnsOf, parseFilter, pathOf, termsOf } from '../filter';
+import { findQueryOf, prefersFind } from '../find-query';
 import { declaredFields } from '../json-schema';
 import { CopyAs, ErrorNotice } from '../parts/basics';
 import { hasEvents, useSchemas } from '../parts/schema';
+import { storedFieldsOf } from '../relations';
 import { go, linkWith, route } from '../route';
 import { kindOf } from '../view-kind';
 import { AsOf } from './as-of';
@@ -22,10 +23,20 @@ import { ListEnd, SearchProgress } from './entry-list-end';
 import { EntryPanel } from './entry-panel';
 import { EntryTable } from './entry-table';
 import { IndexFields, indexQueryOf } from './index-fields';
+import { OrderFields, orderingOf } from './order-fields';
 import { UnknownFields } from './unknown-fields';
+import { ViewOutline } from './view-outline';
 import { ViewTabs } from './view-tabs';
 
 const change = (query: Parameters<typeof linkWith>[0]): void => go(linkWith(query), { replace: true });
+
+const entriesText = (count: number): string => `${countText(count)} ${count === 1 ? 'entry' : 'entries'}`;
+
+/** `total` is the number of matches, if it is known. A user with rights to some keys gets no count of all, so `count` is then of the list. */
+const countsText = (total: number | null, count: number, isWithheld: boolean): string => {
+  if (isWithheld) return total === null ? `${entriesText(count)} shown` : `${entriesText(total)} found`;
+  return total === null ? entriesText(count) : `${countText(total)} of ${entriesText(count)}`;
+};
 
 /** `view` is undefined if the list of views lacks it or cannot be read. */
 const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.Element => {
@@ -35,16 +46,19 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const at = kind === 'map' ? query.get('at') : null;
   const byIndex = indexQueryOf(view, query);
   const { where, contains, ...ofRecords } = parseFilter(line);
-  const ordering = /^(asc|desc):./.test(query.get('order') ?? '') ? query.get('order') : null;
+  const ordering = orderingOf(query);
+  const isOrdered = ordering.keys.length > 0;
   const find = byIndex === null && contains === null && at === null ? findQueryOf(where, prefix, ordering) : null;
-  const isQuery = find !== null && (ordering !== null || isIndexed(find, view?.by));
-  const asked: EntryQuery = isQuery
-    ? { find }
-    : { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
-  const hasOrders = byIndex === null && !isQuery && !isFiltered(asked);
-  const orders = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
-  const order = (orders.find((each) => hasOrders && each === query.get('order')) ?? 'keys') as ListOrder;
-  const list = useEntries(name, asked, order);
+  const search: EntryQuery = { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
+  const hasOrders = byIndex === null && !isOrdered && !isFiltered(search);
+  const orders: ListOrder[] = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
+  const order = orders.find((each) => hasOrders && each === query.get('order')) ?? 'keys';
+  const list = useEntries(
+    name,
+    find && (isOrdered || prefersFind(where, view?.by)) ? { ...search, find } : search,
+    order,
+  );
+  const { query: asked, refusal } = list;
   const { entries } = list;
   const schemas = useSchemas(kind === 'map' ? name : null);
   const hasValues = kind === 'map' && schemas !== null && !hasEvents(schemas);
@@ -69,13 +83,19 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
       : (view?.entries ?? 0);
   const orderFields = [
     ...new Set([
-      ...(view?.by ?? []).filter(({ length }) => length > 1).map((fields) => fields.at(-1)!),
+      ...(view?.by ?? [])
+        .map(storedFieldsOf)
+        .filter(({ length }) => length > 1)
+        .map((fields) => fields.at(-1)!),
       ...columns.filter(({ hasLists }) => !hasLists).map(({ path }) => path.join('.')),
-      ...(ordering === null ? [] : [ordering.slice(ordering.indexOf(':') + 1)]),
     ]),
   ];
+  const comparesLists = termsOf(where)
+    .flat()
+    .some(({ field }) => entries.some((entry) => Array.isArray(fieldAt(entry, pathOf(field)))));
   return (
     <>
+      {view && <ViewOutline view={view} />}
       <div class="bar">
         <input
           type="search"
@@ -83,7 +103,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
           data-filter
           class="wide"
           aria-label="Filter"
-          placeholder="Filter: qty>1  to.city=Oslo  any words"
+          placeholder="Filter: qty>1  to.city=Oslo  title~*=tea  any words"
           defaultValue={line}
           key={`filter ${line}`}
           onChange={({ currentTarget }) => change({ q: currentTarget.value })}
@@ -112,39 +132,18 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
             placeholder={`Open a key${kind === 'map' ? ', also a deleted one' : ''}`}
           />
         </form>
-        <select
-          aria-label="Order"
-          disabled={find === null && ordering === null}
-          value={ordering ?? order}
-          onChange={({ currentTarget }) =>
-            change({ order: currentTarget.value === 'keys' ? null : currentTarget.value })
-          }
-        >
-          <option value="keys">by key</option>
-          <option value="tree" disabled={where !== null}>
-            as a tree
-          </option>
-          {orders.includes('expiry') && (
-            <option value="expiry" disabled={where !== null}>
-              expiring first
-            </option>
-          )}
-          {orderFields.flatMap((field) => [
-            <option key={`asc:${field}`} value={`asc:${field}`}>
-              {field}, least first
-            </option>,
-            <option key={`desc:${field}`} value={`desc:${field}`}>
-              {field}, greatest first
-            </option>,
-          ])}
-        </select>
+        <OrderFields
+          ordering={ordering}
+          order={order}
+          others={orders}
+          fields={orderFields}
+          isFiltered={where !== null}
+          takesFields={find !== null}
+        />
         {view && <IndexFields view={view} query={query} />}
       </div>
       <div class="bar">
-        <span class="muted">
-          {view &&
-            `${list.total === null || isWithheld ? '' : `${countText(list.total)} of `}${countText(count)} ${count === 1 ? 'entry' : 'entries'}${isWithheld ? ' shown' : ''}`}
-        </span>
+        <span class="muted">{view && countsText(list.total, count, isWithheld)}</span>
         {view && kind === 'map' && <AsOf view={view} at={at} />}
         <span class="grow" />
         {isWritable && (
@@ -153,7 +152,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
           </button>
         )}
         {all.length + columns.length > 0 && <ColumnChoice all={all} shown={columns.map((column) => column.name)} />}
-        <CopyAs of={scanCommands(entriesPath(name, asked), name, asked)} />
+        <CopyAs of={scanCommands(entriesPath(name, asked), name, asked, comparesLists)} />
       </div>
       {isAdding && <NewEntry view={name} schema={schemas?.[0]} onChange={changed} onClose={() => setAdding(false)} />}
       {Object.values(ofRecords).some((given) => given !== null) && (
@@ -162,14 +161,15 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
           with”, or <code>type=…</code> for a field.
         </p>
       )}
-      {ordering !== null && !isQuery && (
+      {isOrdered && !asked.find && (
         <p class="notice bad" role="alert">
-          <b>Not ordered</b> An order by a field goes with conditions such as <code>author=ann</code>, and with{' '}
-          <code>&gt;=</code> and <code>&lt;</code> on that field.
+          <b>Not ordered</b>{' '}
+          {refusal?.message ??
+            'An order by a field goes with conditions on fields, but not with plain words, a past time, a named index, a position in a list or a very long number.'}
         </p>
       )}
       {isFiltered(asked) && list.problem === null && <SearchProgress list={list} query={asked} />}
-      {where !== null && entries.length === 0 && list.searched > 0 && (
+      {where !== null && entries.length === 0 && (list.searched > 0 || list.total === 0) && (
         <UnknownFields view={name} where={where} declared={all} />
       )}
       {order === 'expiry' && entries.length >= SORTED_MAX && (
@@ -187,6 +187,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
       <div class="split">
         <EntryTable
           list={list}
+          constraints={view?.constraints}
           columns={columns}
           hasOthers={chosen === null && all.length > columns.length}
           hasExpiry={at === null && entries.some(({ expiresAt }) => expiresAt !== undefined)}
@@ -204,7 +205,17 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
             takesAnyValue={isWritable && schemas.length === 0}
           />
         </EntryTable>
-        {open && <EntryPanel key={open} view={name} entryKey={open} kind={kind} schemas={schemas} onChange={changed} />}
+        {open && (
+          <EntryPanel
+            key={open}
+            view={name}
+            entryKey={open}
+            kind={kind}
+            schemas={schemas}
+            constraints={view?.constraints}
+            onChange={changed}
+          />
+        )}
       </div>
     </>
   );

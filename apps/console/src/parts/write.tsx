@@ -10,7 +10,7 @@ interface Written {
   readonly lastOffset?: number;
 }
 
-type Attempt = (idempotencyKey: string) => Promise<Written | null>;
+export type Attempt = (idempotencyKey: string) => Promise<Written | null>;
 
 export interface Write {
   readonly busy: boolean;

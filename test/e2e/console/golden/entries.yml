@@ -12,6 +12,7 @@
       - /url: "#/views/orders/snapshots"
     - link "Archive":
       - /url: "#/archive?view=orders"
+  - group: No indexes
   - searchbox "Filter"
   - searchbox "Keys that begin with": order-#
   - textbox "Open a key":
