@@ -18,6 +18,11 @@ import { events, fold, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 
 const notes = topic('notes', { value: z.string() });
+const teams = topic('teams', { value: z.object({}) });
+const seats = topic('seats', {
+  value: z.object({ of: z.string().nullable(), for: z.string().nullable() }),
+  belongsTo: { of: teams, for: { topic: teams, onDelete: 'null' } },
+});
 const visits = topic('visits', { events: { came: z.string() } });
 const names = fold(visits, { name: 'names', version: 1, initial: '', on: { came: (_, name) => name } });
 const greetings = topic('greetings', { events: { sent: z.string() } });
@@ -33,7 +38,7 @@ const unregister = (): void => [trace, context, propagation].forEach((api) => ap
 let node: TestNode;
 let client: TidelineClient;
 beforeAll(async () => {
-  node = await startTestNode({ views: [notes, visits, names, greetings, greeter], topics: ['failed'] });
+  node = await startTestNode({ views: [notes, seats, visits, names, greetings, greeter], topics: ['failed'] });
   ({ client } = node);
   await client.append('default', { value: 'before the SDK' }, { idempotencyKey: 'early' });
   provider.register();
@@ -249,6 +254,19 @@ test("a user's headers win, a trace's state and sampling pass, and an invalid he
   expect((await recordsOf(name)).slice(0, 4).map((record) => headerOf(record, 'traceparent'))).toEqual(
     given.map((text) => [text]),
   );
+});
+
+test("the records of a cascade and of deleteMany are in their cause's trace", async () => {
+  for (const remove of [() => client.del('teams', 'red'), () => client.deleteMany('teams', { all: true })]) {
+    await client.topic(teams).set('red', {});
+    await client.topic(seats).set('gone', { of: 'red', for: null });
+    await client.topic(seats).set('kept', { of: null, for: 'red' });
+    const traceId = await request(remove);
+    const traces = (await recordsOf('seats'))
+      .slice(-2)
+      .map((record) => headerOf(record, 'traceparent').join().split('-')[1]);
+    expect(traces).toEqual([traceId, traceId]);
+  }
 });
 
 test('a record at its limit is written without a trace', async () => {

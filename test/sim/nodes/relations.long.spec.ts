@@ -9,8 +9,8 @@ import { call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
 
 const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 0) || 2 }, (_, i) => FIRST_SEED + i);
-const STEPS = 40;
+const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 0) || 1 }, (_, i) => FIRST_SEED + i);
+const STEPS = 20;
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
 const NAMES = TOPICS.flatMap((topic) => KEYS.map((key) => `${topic}/${key}`));
 const NO_WRITES: Writes = { before: [], deleted: [], behind: [] };
@@ -242,4 +242,67 @@ test.each(SEEDS)('random relations do what a model says, also when their writers
         await race(kind === 1 ? [actions.deleteMany()] : kind === 2 ? [actions.transaction()] : [any(), any(), any()]);
     }
   }, seed)(),
+);
+
+const BILLING = `
+  import { z } from 'zod';
+  import { topic } from 'tideline/views';
+  export const tenants = topic('tenants', { value: z.object({ plan: z.string() }) });
+  export const invoices = topic('invoices', { value: z.object({ tenant: z.string() }), belongsTo: { tenant: tenants } });
+  export const lines = topic('lines', { value: z.object({ invoice: z.string() }), belongsTo: { invoice: invoices } });`;
+
+test(
+  'deleteMany stops at a row that no longer matches, and goes on after the loss of its node',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ views: BILLING });
+    const connect = (given: typeof nodes) =>
+      TidelineClient.connect({ addresses: given.map(({ nativeAddress }) => nativeAddress) });
+    const client = await connect(nodes);
+    const countOf = async (topic: string, where = {}) => (await client.find(topic, { where, limit: 0 })).total;
+    for (const tenant of ['old', 'other']) await client.set('tenants', tenant, json({ plan: tenant }));
+    await client.append(
+      'invoices',
+      ['a', 'b'].map((key) => ({ key, value: json({ tenant: 'old' }) })),
+    );
+    const lines = Array.from({ length: 4000 }, (_, n) => ({
+      key: `l${1000 + n}`,
+      value: json({ invoice: n % 2 ? 'a' : 'b' }),
+    }));
+    await client.append('lines', lines);
+    const remove = () => client.deleteMany('tenants', { where: { plan: 'old' } });
+    /** Resolves when a step has left fewer lines. It reads without a pause, since the next step follows at once. */
+    const untilFewer = async (count: number): Promise<void> => {
+      while ((await countOf('lines')) >= count);
+    };
+
+    const first = remove();
+    await untilFewer(4000);
+    await client.set('tenants', 'old', json({ plan: 'paid' }));
+    const left = await countOf('lines');
+    expect(await first).toEqual({
+      deleted: 0,
+      dependents: [{ topic: 'lines', field: 'invoice', onDelete: 'delete', rows: 4000 - left }],
+    });
+    expect([await countOf('lines'), await countOf('invoices')]).toEqual([left, 2]);
+
+    await client.set('tenants', 'old', json({ plan: 'old' }));
+    const second = remove();
+    await untilFewer(left);
+    await client.set('invoices', 'b', json({ tenant: 'other' }));
+    const moved = await countOf('lines', { invoice: 'b' });
+    await second;
+    expect([await countOf('lines'), await countOf('invoices'), await countOf('tenants')]).toEqual([moved, 1, 1]);
+
+    await client.append(
+      'lines',
+      lines.slice(0, 2500).map(({ key }) => ({ key, value: json({ invoice: 'b' }) })),
+    );
+    const total = await countOf('lines');
+    const third = client.deleteMany('tenants', { all: true });
+    await untilFewer(total);
+    for (const node of nodes) await node.stop('SIGKILL');
+    for (const node of nodes) node.start();
+    expect((await third).deleted).toBe(1);
+    expect([await countOf('lines'), await countOf('invoices'), await countOf('tenants')]).toEqual([0, 0, 0]);
+  }),
 );

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import { COMMANDS_MAX, ConcurrencyLimit, REQUEST_BYTES_MAX, TidelineError } from '#kernel';
+import { COMMANDS_MAX, ConcurrencyLimit, REQUEST_BYTES_MAX, TidelineError, type Offset } from '#kernel';
 import { parentKeyIn, referencesBelow, rowReaderOf, type ConstrainedTopics, type Reference } from '#views';
 import type { User } from '../access/user.js';
 import { entryName } from '../transactions/request-names.js';
 import type { TopicWrite } from '../transactions/transaction-request.js';
 import { refusalFor, type Dependent } from './dependents.js';
 import type { Change, Changes } from './end-state.js';
-import type { GuardedReads, NamingRow } from './guarded-reads.js';
+import type { GuardedReads } from './guarded-reads.js';
 import { nulledValueOf, type RowRewrites } from './nulled-rows.js';
 
 /** The most refused deletions that one attempt reports. The other calls of a batch are sent again. */
@@ -29,7 +29,7 @@ export interface Reached extends Dependent {
 
 interface Found extends Reached {
   /** The offset of a stored row. A row that the request writes has none. */
-  readonly offset?: NamingRow['offset'];
+  readonly offset?: Offset;
 }
 
 /** The deleted keys of each topic, each with the index of the write that causes its deletion. */

@@ -8,17 +8,13 @@ import { SYSTEM_USER } from '../access/user.js';
 import type { EntryRead, ReadPath, ScanRead } from '../service/reads/read-path.js';
 import type { TopicCondition } from '../transactions/transaction-request.js';
 import { entryName } from '../transactions/request-names.js';
+import { ReferenceListing, type NamingRow } from './reference-listing.js';
 
 const QUERIES_AT_ONCE = 16;
 const PAGE_BYTES = 512 * 1024;
 
 export const isMissingTopic = (error: unknown): boolean =>
   isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-view');
-
-/** A stored row that names a parent. `parent` is null unless it was asked for. */
-export interface NamingRow extends Pick<Entry, 'key' | 'offset'> {
-  readonly parent: string | null;
-}
 
 const provisionalRange = (topic: string, where: Query['where'], rows: readonly NamingRow[]): RangeCondition => ({
   ...rangeOfRows(topic, { where }, rows),
@@ -42,6 +38,7 @@ export class GuardedReads {
   >();
   private readonly conditions = new Map<string, TopicCondition>();
   private readonly entries = new Map<string, Promise<EntryRead>>();
+  private readonly listings = new Map<Reference, ReferenceListing>();
   private readonly queries = new ConcurrencyLimit(QUERIES_AT_ONCE);
 
   constructor(
@@ -118,7 +115,14 @@ export class GuardedReads {
     parents: readonly string[],
     asked: { readonly max: number; readonly parentIn: ParentReader | null },
   ): Promise<{ rows: NamingRow[]; areAll: boolean; guard(): void }> {
-    const { rows, areAll, hasTopic } = await this.rowsOf(reference.child, namingWhere(reference.field, parents), asked);
+    const { child, field } = reference;
+    const listing = this.listings.get(reference) ?? new ReferenceListing(field, (request) => this.page(child, request));
+    this.listings.set(reference, listing);
+    const listed = child === reference.parent ? await listing.rowsNaming(parents) : null;
+    const { rows, areAll, hasTopic } =
+      listed === null
+        ? await this.rowsOf(child, namingWhere(field, parents), asked)
+        : { rows: listed, areAll: listed.length <= asked.max, hasTopic: true };
     const guard = (): void => {
       if (!hasTopic) return;
       const guarded = this.naming.get(reference) ?? { parents: new Set<string>(), rows: new Map<string, NamingRow>() };

@@ -6,7 +6,9 @@ import { SYSTEM_USER } from '../access/user.js';
 import type { ReadPath, ScanRead } from '../service/reads/read-path.js';
 import type { DeletionTarget } from './doomed-rows.js';
 
-const PAGE = { limit: 1000, bytesMax: 1024 * 1024, partition: null };
+/** An index that lacks the order of the keys passes all matches for each read, so a read has many pages. */
+const READ = { limit: 10_000, bytesMax: 1024 * 1024, partition: null };
+const PAGE_ROWS = 1000;
 
 /**
  * Yields all matches of a query that is in the order of the keys, a page at a time. If no index serves the query, the gateway reads the
@@ -20,8 +22,8 @@ export async function* matchingPages(
 ): AsyncGenerator<readonly PagedEntry[]> {
   let after: Buffer | null = null;
   const read = (selection: Selection, values: boolean): Promise<ScanRead> =>
-    reads.scan(SYSTEM_USER, topic, { ...PAGE, selection, after, values }, LINEARIZABLE);
-  const found = findSelectionOf({ query, counts: false, offset: 0, limit: PAGE.limit, after });
+    reads.scan(SYSTEM_USER, topic, { ...READ, selection, after, values }, LINEARIZABLE);
+  const found = findSelectionOf({ query, counts: false, offset: 0, limit: READ.limit, after });
   const scanned = async (): Promise<ScanRead & { readonly matches: readonly PagedEntry[] }> => {
     const page = await read({ kind: 'scan', prefix: Buffer.from(query.prefix) }, true);
     const [matcher, readRow] = [new QueryMatcher(query), rowReaderOf(declared.byName.get(topic))];
@@ -42,6 +44,6 @@ export async function* matchingPages(
     }
     after = page.entries.at(-1)?.key ?? after;
     ({ more } = page);
-    if (page.matches.length > 0) yield page.matches;
+    for (let at = 0; at < page.matches.length; at += PAGE_ROWS) yield page.matches.slice(at, at + PAGE_ROWS);
   }
 }

@@ -28,7 +28,7 @@ export const deletionOperations = ({ deletions }: ProtocolServices) => [
       'Counts the rows that the deletion of an entry would delete or change, or that would refuse it, through all levels of `belongsTo`',
     description:
       `It changes nothing, and needs the right to write the key, as the deletion does. ${WITHHELD}\n\n` +
-      `The node stops counting after ${PREVIEW_ROWS_MAX.toLocaleString('en')} rows or five seconds, and \`complete\` is then false. Other writers may change the numbers at any time.`,
+      `The node stops counting after ${PREVIEW_ROWS_MAX.toLocaleString('en')} rows or the time limit of a read, and \`complete\` is then false. Other writers may change the numbers at any time.`,
     answers: { 200: json('The numbers of rows', object({ dependents, complete: boolean })) },
     run: async ({ view, key }, { user }) => ({
       json: (await deletions.preview(user, view, key)) satisfies DeletionPreview,
