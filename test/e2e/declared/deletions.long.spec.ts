@@ -61,7 +61,7 @@ const rest = async (method: string, path: string, body?: unknown, authorization?
     ...(authorization && { authorization }),
   };
   const response = await fetch(`${node.url}/v1${path}`, { method, headers, body: JSON.stringify(body) });
-  return { status: response.status, json: JSON.parse((await response.text()) || "null") as unknown };
+  return { status: response.status, json: JSON.parse((await response.text()) || 'null') as unknown };
 };
 const codeOf = (call: Promise<unknown>) =>
   call.then(
@@ -89,6 +89,7 @@ test('null changes only its fields, whichever way the parent is deleted', async 
 });
 
 test('null keeps the expiry that a row has or gets in the same transaction, and reaches a field that upgrade computes', async () => {
+  expect(await codeOf(set('users', 'timed', {}, { ttlMs: 60_000 }))).toBe('invalid-value');
   await set('users', 'timed');
   for (const id of ['short', 'lasting', 'renewed']) await set('sessions', id, { user: 'timed' }, { ttlMs: 60_000 });
   await set('sessions', 'old', { owner: 'timed' });
@@ -115,6 +116,15 @@ test('null keeps the expiry that a row has or gets in the same transaction, and 
     await Promise.all([deleted, client.command('sessions', 'raced', 'persist')]);
     expect([await textOf('sessions', 'raced'), await expiryOf('raced')]).toEqual(['{"user":null}', null]);
   }
+});
+
+test('deleteMany sets null in rows that are too large for one transaction together', async () => {
+  await set('users', 'wordy');
+  const text = 'x'.repeat(900_000);
+  for (let n = 0; n < 20; n++) await set('sessions', `wordy${n}`, { user: 'wordy', text });
+  await expect(client.del('users', 'wordy')).rejects.toMatchObject({ code: 'request-too-large', outcome: 'rejected' });
+  const { dependents } = await client.deleteMany('users', { where: { $key: 'wordy' } });
+  expect(dependents).toEqual([{ topic: 'sessions', field: 'user', onDelete: 'null', rows: 20 }]);
 });
 
 test('a deletion is refused if the schema or a unique does not take the null', async () => {

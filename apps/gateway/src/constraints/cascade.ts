@@ -118,7 +118,7 @@ export class Cascade {
    */
   async setNulls(
     rewrites: RowRewrites,
-    further: readonly Dependent[],
+    { further, requestBytes }: { readonly further: readonly Dependent[]; readonly requestBytes: number },
   ): Promise<{ writes: (TopicWrite & { readonly index: number })[]; unfit: Reached[] }> {
     const { user, topics, changes } = this.judged;
     const byName = new Map<string, Reached[]>();
@@ -132,18 +132,20 @@ export class Cascade {
       if (byName.set(name, [...fields, row]).size > this.room) throw tooLarge(user, row.reference);
     }
     const unfit: Reached[] = [];
-    let bytes = 0;
+    let bytes = requestBytes;
     const writesOf = async (name: string, fields: readonly Reached[]) => {
       const [{ reference, key, index }] = fields;
       const topic = reference.child;
-      if (bytes > REQUEST_BYTES_MAX || this.room < 0) return [];
+      if (bytes > REQUEST_BYTES_MAX || this.room < 0)
+        throw tooLarge(user, reference, this.room < 0 ? COMMANDS_MAX : REQUEST_BYTES_MAX);
       const records = await rewrites.recordsOf(topic, key);
       if (records === null) return [];
       const [put, ...expiries] = records;
       const names = fields.map((each) => each.reference.field);
       const nulled = nulledValueOf(topics.get(topic)!.declared, { key, value: Buffer.from(put.value!) }, names);
       if (nulled === null) return (unfit.push(fields[0]), []);
-      if ((bytes += nulled.value.length) > REQUEST_BYTES_MAX) throw tooLarge(user, reference, REQUEST_BYTES_MAX);
+      if ((bytes += key.length + nulled.value.length) > REQUEST_BYTES_MAX)
+        throw tooLarge(user, reference, REQUEST_BYTES_MAX);
       if ((this.room -= records.length) < 0) throw tooLarge(user, reference);
       const stored = { topic, key, index, exists: true, deletedAt: null, isOnlyNulled: true };
       changes.set(name, { ...(changes.get(name) ?? stored), row: nulled.row });

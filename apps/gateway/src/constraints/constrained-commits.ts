@@ -28,6 +28,7 @@ import type {
   TransactionOutcome,
   TransactionRequest,
 } from '../transactions/transaction-request.js';
+import { bytesOf } from '../transactions/round-plan.js';
 import type { ConstrainedCommitter } from '../transactions/transactor.js';
 import { isOfOwnParents } from './cascade-reads.js';
 import { Cascade, type Reached } from './cascade.js';
@@ -223,7 +224,10 @@ export class ConstrainedCommits implements ConstrainedCommitter {
     const refusing = await cascade.refusingRows();
     if (refusing.length > 0) return refusedFor(refusing);
     const hasDefaultTtl = (topic: string): boolean => this.parts.topics.known(topic)?.view.defaultTtlMs !== null;
-    const nulls = await cascade.setNulls(new RowRewrites(judged, request.writes, hasDefaultTtl), step?.nulled ?? []);
+    const nulls = await cascade.setNulls(new RowRewrites(judged, request.writes, hasDefaultTtl), {
+      further: step?.nulled ?? [],
+      requestBytes: bytesOf(request),
+    });
     if (nulls.unfit.length > 0) return refusedFor(nulls.unfit);
     const violations = (await violationsOf(judged)).map((violation) =>
       withoutHiddenRow(user, violation, cascade.nulled),

@@ -1,5 +1,5 @@
 import type { DeletedMany } from '#api';
-import { TidelineError, isTidelineError, pause, randomBelow, toTidelineError, type Rng } from '#kernel';
+import { COMMANDS_MAX, TidelineError, isTidelineError, pause, randomBelow, toTidelineError, type Rng } from '#kernel';
 import { KEY_FIELD, rangeOfRows, type RangeCondition } from '#views';
 import type { RecordInput } from '#wire';
 import type { User } from '../access/user.js';
@@ -131,7 +131,7 @@ export class DeletionSteps {
         const error = toTidelineError(thrown);
         if (!isChanged && error.code !== 'request-too-large') throw error;
         if (groups.length > 1) break;
-        if (!isChanged) return void (this.obstacle ??= error);
+        if (!isChanged) return void (this.obstacle ??= groups[0].length > 1 ? largeCircle(error) : error);
         if (time.clock.monotonicMs() >= deadlineMs) throw keptChanging(this.deletion.topic);
         await pause(time.scheduler, randomBelow(rng, PAUSE_MS_MAX));
       }
@@ -199,6 +199,13 @@ export class DeletionSteps {
     return { deleted: [...deleted.values()], nulled, guarded: [...guarded.values()], above };
   }
 }
+
+const largeCircle = ({ details }: TidelineError): TidelineError =>
+  new TidelineError(
+    'request-too-large',
+    `rows that name each other in a circle must be deleted together, and these are too many for a transaction of ${COMMANDS_MAX} writes: change one of them so that the circle opens`,
+    { details: { limit: details['limit'] } },
+  );
 
 const keptChanging = (topic: string): TidelineError =>
   new TidelineError(

@@ -48,7 +48,8 @@ export class DeletionWalk {
 
   constructor(
     private readonly parts: DeletionWalkParts,
-    private readonly target: DeletionTarget,
+    /** `check` is called for each page, and ends the walk if it throws. */
+    private readonly target: DeletionTarget & { check?(): void },
     /** Takes rows that must be deleted together, or one row with another action. The walk ends if it throws. */
     private readonly take: (group: readonly WalkedRow[]) => void | Promise<void>,
   ) {}
@@ -76,6 +77,7 @@ export class DeletionWalk {
   }
 
   private async descend(topic: string, rows: readonly Met[]): Promise<void> {
+    this.target.check?.();
     const fresh = rows.flatMap((row) => this.meet(row));
     if (this.waiting.size > WALKED_ROWS_MAX) throw tooEntangled();
     const keys = fresh.flatMap(({ row: { key } }) => (isUtf8(key) ? key.toString() : []));

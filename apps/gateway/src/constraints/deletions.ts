@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { DeletedMany, DeletionPreview } from '#api';
-import { ConcurrencyLimit } from '#kernel';
+import { ConcurrencyLimit, TidelineError, isTidelineError } from '#kernel';
 import { findSelectionOf } from '#view-reads';
 import { KEY_FIELD, keysOfWhere, queryOf, referencesBelow, type Query } from '#views';
 import type { RecordInput } from '#wire';
@@ -59,21 +59,25 @@ export class Deletions {
     user.allow('write', topic, key);
     await topics.view(topic);
     const counts = new DependentCounts(user);
-    const stop = new Error('the preview stops counting');
+    const stop = new TidelineError('request-too-large', 'the preview stops counting');
     try {
       await this.previews.take(() => {
         const endMs = time.clock.monotonicMs() + limits.readTimeoutMs;
         let rows = 0;
-        return new DeletionWalk(this.parts, targetOfKey(topic, key), (group) => {
+        const check = (): void => {
+          if (rows >= PREVIEW_ROWS_MAX || time.clock.monotonicMs() > endMs) throw stop;
+        };
+        return new DeletionWalk(this.parts, { ...targetOfKey(topic, key), check }, (group) => {
           for (const { reference, key: own } of group) {
             if (reference === null) continue;
-            if (++rows > PREVIEW_ROWS_MAX || time.clock.monotonicMs() > endMs) throw stop;
+            check();
             counts.add({ reference, key: own });
+            rows++;
           }
         }).run();
       });
     } catch (error) {
-      if (error !== stop) throw error;
+      if (!isTidelineError(error, 'request-too-large')) throw error;
       return { dependents: counts.list, complete: false };
     }
     return { dependents: counts.list, complete: true };
