@@ -53,7 +53,7 @@ interface Route extends Operation {
 
 /** The sections, in their order. A route belongs to the first whose pattern it matches. */
 const SUBJECTS: Readonly<Record<string, RegExp>> = {
-  Entries: /\/(entries|find|watch|archive)\b/,
+  Entries: /\/(entries|find|delete-many|watch|archive)\b/,
   Records: /\/(records|search|tail)$/,
   Transactions: /\/transactions/,
   Topics: /\/v1\/topics/,
