@@ -86,8 +86,8 @@ export const NODE_MUTANTS = {
   'constraint-guards-no-range': [
     {
       file: `${CONSTRAINTS}/guarded-reads.js`,
-      find: 'if (areAll) this.ranges.push(',
-      replace: 'if (false) this.ranges.push(',
+      find: 'get ranges() {',
+      replace: 'get ranges() { return [];',
     },
   ],
   'row-guards-no-parent': [
