@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { json, type TidelineClient } from '#client';
 import { tryOnStoredData } from '#view-files';
@@ -138,6 +139,16 @@ test('the client and REST describe the constraints of a child and of its parent'
   expect(await (await fetch(`${node.url}/v1/topics/teams/schemas`)).json()).toMatchObject({
     constraints: { unique: [], belongsTo: [], referencedBy: [{ topic: 'members', field: 'team', onDelete: 'delete' }] },
   });
+});
+
+test("a view's description counts a client once for all its live queries", async () => {
+  const lists = ['red', 'blue'].map((team) => client.live(() => client.topic(members).find({ where: { team } })));
+  const subscriptions = lists.map((list) => list.subscribe());
+  await Promise.all(lists.map((list) => firstValueFrom(list)));
+  expect(await (await fetch(`${node.url}/v1/views/members`)).json()).toMatchObject({
+    followers: { live: 1, watches: 0 },
+  });
+  for (const subscription of subscriptions) subscription.unsubscribe();
 });
 
 test("a consumer's transaction obeys constraints", async () => {
