@@ -200,6 +200,11 @@ withBrowser("the console's lists and relations", () => {
         numbered(2050, prefix, () => ({ tenant: 'large', title: '' })),
       );
     const page = await console.open(`#/views/tenants?key=${inUrl('large')}`);
+    const withheld = { dependents: [{ topic: null, field: null, onDelete: 'delete', rows: null }], complete: true };
+    await page.route('**/dependents*', (route) => route.fulfill({ json: withheld }), { times: 1 });
+    await page.getByRole('button', { name: 'Delete', exact: true }).click();
+    await page.getByText('rows that you may not read').waitFor();
+    await page.getByRole('button', { name: 'Cancel' }).click();
     await page.route('**/dependents*', (route) => route.abort(), { times: 1 });
     await page.getByRole('button', { name: 'Delete', exact: true }).click();
     await page.getByText('it is not known which other rows').waitFor();
