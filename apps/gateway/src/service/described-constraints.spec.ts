@@ -12,7 +12,7 @@ test('a description names neither a parent nor a child that the user may not kno
   const tenants = topic('tenants', { value });
   const issues = topic('issues', { value, belongsTo: { up: { topic: tenants, onDelete: 'null' } } });
   const comments = topic('comments', { value, belongsTo: { up: issues } });
-  const user = { mayKnow: (name: string) => name === 'issues' } as User;
+  const user = { mayKnow: (name: string): boolean => name === 'issues' } as User;
   expect(constraintsOfViews(declaring(tenants, issues, comments), user).get('issues')).toEqual({
     unique: [],
     belongsTo: [{ field: 'up', topic: null, onDelete: 'null' }],
