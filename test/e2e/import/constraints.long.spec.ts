@@ -177,7 +177,7 @@ test('a transaction whose answer was lost is not appended again when the import 
   });
   const lines = ['id,email', ...range(6, (n) => `lost${n},lost${n}`)];
   const printed = await imported('users', lines, '-b', '2');
-  expect(printed).toContain('the first 2 of 6 were appended, and perhaps the next batch');
+  expect(printed).toMatch(/the first 2 of 6 were appended; .* The next batch may be stored too/);
   const { offset } = (await client.get('users', 'lost3'))!;
   expect(await imported('users', lines, '-b', '2', ...resumeIn(printed))).toMatch(/exit 0$/);
   expect([await totalOf('users', 'lost'), (await client.get('users', 'lost3'))!.offset]).toEqual([6, offset]);
@@ -188,7 +188,7 @@ test('with a gateway of 0.5.0, an import says that it cannot check ahead, and th
     .spyOn(TidelineClient.prototype, 'needsOf')
     .mockRejectedValue(new TidelineError('unsupported-version', 'no call'));
   expect(await imported('users', ['id,email,team', 'v1,v1,red', 'v2,v2,blue'])).toMatch(
-    /cannot check constraints ahead[^]*the first 0 of 2 were appended, and perhaps some of the next 2/,
+    /cannot check constraints ahead[^]*the first 0 of 2 were appended; .* Some of the next 2 may be stored too/,
   );
 });
 

@@ -66,16 +66,16 @@ export class AppendedBatches {
       code === 'storage-full' ||
       code === 'request-too-large';
     if (position.records === 0 && !mayBePartial) return null;
-    const partly = mayBePartial ? `, and perhaps some of the next ${waiting.length}` : '';
+    const partly = mayBePartial ? `. Some of the next ${waiting.length} may be stored too` : '';
     const limit = mayBePartial ? ' (within 5 minutes; later some may be there twice)' : '';
     // The schema has changed since the file was checked, or the gateways have different declarations.
     const first = code === 'invalid-value' ? 'once the record below fits its schema, ' : '';
     // The node remembers the refusal of a constraint under the batch's idempotency key, so the next attempt needs other keys.
     const resume = breaksConstraint
-      ? `--resume ${ImportPosition.start(position.records)} appends the others, and those again`
+      ? `--resume ${ImportPosition.start(position.records)} appends the others, even those that are stored`
       : `--resume ${position} appends the others${limit}`;
     const rest = isRepeatable ? 'importing again is safe' : resume;
-    return `the first ${position.records} of ${total} were appended${partly}; ${first}${rest}`;
+    return `the first ${position.records} of ${total} were appended; ${first}${rest}${partly}`;
   }
 
   async flush(): Promise<void> {

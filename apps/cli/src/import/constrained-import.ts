@@ -123,15 +123,15 @@ export class ConstrainedImport {
     const stored = this.resumedAt + this.written;
     const isInDoubt = isTidelineError(error) && error.outcome === 'unknown';
     if (stored === 0 && !isInDoubt) return 'nothing was appended';
-    const doubt = isInDoubt ? ', and perhaps the next batch' : '';
-    if (isOfView) return `${stored} of ${total} were appended${doubt}; importing again is safe`;
+    const doubt = isInDoubt ? '. The next batch may be stored too' : '';
+    if (isOfView) return `${stored} of ${total} were appended; importing again is safe${doubt}`;
     const isAnyAhead = this.order.subarray(0, this.written).some((id) => Math.abs(id) > position.records);
     // The node remembers a refusal under the transaction's idempotency key, so the next attempt needs other keys.
     const next = isInDoubt ? position : ImportPosition.start(position.records);
     const limit = isInDoubt ? ' (within 5 minutes; later some may be there twice)' : '';
     return isAnyAhead
-      ? `${stored} of ${total} were appended${doubt}: the first ${position.records}, and later ones that other rows need; --resume ${next} appends the others, and those later ones again`
-      : `the first ${position.records} of ${total} were appended${doubt}; --resume ${next} appends the others${limit}`;
+      ? `${stored} of ${total} were appended: the first ${position.records}, and later ones that other rows need; --resume ${next} appends the others, and those later ones again${doubt}`
+      : `the first ${position.records} of ${total} were appended; --resume ${next} appends the others${limit}${doubt}`;
   }
 
   /** Returns the rows of a group that are to be written. @throws UsageError if not even the last rows of its keys fit in a transaction */
