@@ -9,8 +9,8 @@ import type { FileRecord } from './records-in-file.js';
 import { rowGroups } from './row-groups.js';
 import { nameOfRow, type StagedRow, type StagedRows } from './staged-rows.js';
 
-/** The most records about which the node is asked at a time. */
-const ASKED_RECORDS_MAX = 1000;
+/** The most records about which the node is asked at a time. Each may cost it a query, and the call must end within its timeout. */
+const ASKED_RECORDS_MAX = 250;
 
 export interface ConstrainedTarget {
   readonly client: Pick<TidelineClient, 'needsOf' | 'appendAtomically'>;
