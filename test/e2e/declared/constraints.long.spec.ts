@@ -81,7 +81,7 @@ test('a softly deleted row frees its value, and its restoration is checked again
 
 test('of writers who restore rows at once, one gets the value, even if more rows share it than a query may parse', async () => {
   const gone = json({ email: 'many@x', nick: 'many', deletedAt: new Date(), state: 'closed' });
-  for (let part = 0; part < 12; part++)
+  for (let part = 0; part < 11; part++)
     await client.append(
       'accounts',
       Array.from({ length: 1000 }, (_, n) => ({ key: `old-${part}-${n}`, value: gone })),

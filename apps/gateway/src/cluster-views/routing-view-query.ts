@@ -227,10 +227,12 @@ export class RoutingViewQuery implements ViewQuery {
   }
 
   async archive(request: ArchiveRequest): Promise<ArchivePage> {
-    const { view, key, newestFirst = false, limit } = request;
+    const { view, key, newestFirst = false, limit, at, partition: only = null } = request;
+    if (at !== undefined)
+      return (await this.askPartitions('archive', { ...request, newestFirst, partition: only }, ARCHIVE_TIMEOUT_MS))[0];
     const layout = this.hosts.layoutOf(await this.topicOf(view));
     // Rows keep the partition that archived them.
-    const partitions = key === null ? [request.at ? request.partition! : null] : partitionsOfKey(layout, key);
+    const partitions = key === null ? [null] : partitionsOfKey(layout, key);
     const asked = partitions.map((partition) =>
       this.askPartitions('archive', { ...request, newestFirst, partition }, ARCHIVE_TIMEOUT_MS),
     );

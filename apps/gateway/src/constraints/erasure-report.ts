@@ -11,7 +11,7 @@ type Counts = Record<'rows' | 'archived' | 'deadLetters' | 'nulled', number>;
 const EARLIER_ROWS =
   'rows that were deleted earlier, expired without an archive, or were given another parent are not found. They keep their history until the retention ends, and their states in projections until you erase their keys';
 const FILES =
-  'a snapshot that was made by hand, or that another node or a backup has read, keeps the values ten minutes longer than the log. A backup keeps them until you delete it';
+  'a snapshot that was made by hand, or that another node or a backup has read, keeps the values up to ten minutes longer than the log. A backup keeps them until you delete it';
 
 const retentionMsOf = ({ retention }: TopicDescription): number | null => (retention === 'state' ? 0 : retention.ms);
 

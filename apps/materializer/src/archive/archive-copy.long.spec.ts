@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { asLogTime, asOffset } from '#kernel';
+import { asLogTime, asOffset, pause } from '#kernel';
+import { encodeErasure } from '#maps';
 import { CLEAR, encodeOp, type RecordInput } from '#wire';
 import { archiveNameOf } from '../snapshots/snapshot-store.js';
 import { VIEW, manyPuts, put, startHosts, type Host, type World } from '../testing/hosts-with-archives.js';
@@ -28,6 +29,30 @@ const leaveHostTwoBehind = async (world: World, removed: readonly RecordInput[])
   await trim(await snapshot(one));
   return one;
 };
+
+test('a query with a read point waits for the expiries and erasures before it, and fails only if the archive gets no further', async () => {
+  const { time, host, append, disks } = await startHosts(cleanups);
+  const { reader } = (await host('one')).views;
+  const { archive } = disks.one;
+  const keysAt = async (offset: number, cursor: string | null = null): Promise<unknown[]> => {
+    const at = { offset: asOffset(offset), time: null };
+    const request = { view: VIEW, partition: 0, key: null, from: null, to: null, limit: 1000, cursor, at };
+    const page = await time.until(reader.archive(request));
+    return [page.entries.map(({ key }) => String(key)), page.cursor];
+  };
+  archive.rejectsWrites = true;
+  const expired = await append(put('a', '1', 0), put('b', '1', 0));
+  await expect(keysAt(expired)).rejects.toThrow('still wait for the archive');
+  archive.rejectsWrites = false;
+  expect(await keysAt(expired)).toEqual([['a', 'b'], null]);
+
+  const erase = archive.erase.bind(archive);
+  archive.erase = (...given) => pause(time, 5000).then(() => erase(...given));
+  const keys = [...Array.from({ length: 150 }, (_, n) => `k${n}`), 'a'];
+  const erased = await append(...keys.map((key) => encodeErasure(VIEW, Buffer.from(key))));
+  expect(await keysAt(erased)).toEqual([[], '']);
+  expect(await keysAt(erased, '')).toEqual([['b'], null]);
+});
 
 const stateOf = ({ views }: Host): string => views.viewCopies()[0].copies[0].state;
 

@@ -44,7 +44,7 @@ const SCAN_STEP_KEYS = 100;
 /** A query waits this long for indexes that are being built. It then goes to another host, or is repeated. */
 const INDEX_WAIT_MS = 1_000;
 const INDEX_POLL_MS = 10;
-/** A query of the archive waits this long for the entries that are on their way there, and then fails. */
+/** A query of the archive waits this long for the entries that are on their way there. */
 const ARCHIVE_WAIT_MS = 8_000;
 const ARCHIVE_POLL_MS = 20;
 
@@ -351,24 +351,34 @@ export class ViewReader implements ViewQuery {
     if (served !== undefined && !(served instanceof LogView)) return { entries: [], cursor: null };
     const { name, topicId, partitions } = this.parts.views.named(request.view);
     const { partition = null, at } = request;
-    if (at !== undefined) await this.untilArchived({ view: request.view, partition: partition ?? 0, at });
+    if (at !== undefined && !(await this.untilArchived({ view: request.view, partition: partition ?? 0, at })))
+      return { entries: [], cursor: request.cursor ?? '' };
     const asked = partition === null ? [...partitions.keys()] : [partition];
     const isComplete = asked.every((each) => this.parts.views.partition(name, each).isArchiveComplete);
-    return this.parts.archive.page({ view: name, topicId }, request, isComplete);
+    return this.parts.archive.page({ view: name, topicId }, { ...request, cursor: request.cursor || null }, isComplete);
   }
 
-  /** Resolves when the archive has followed the expiries and erasures up to a read point. @throws (rejects) TidelineError `not-ready` */
-  private async untilArchived(place: Pick<RequestOf<'get'>, 'view' | 'partition' | 'at'>): Promise<void> {
+  /**
+   * Resolves with true when the archive has followed the expiries and erasures up to a read point, and with false if it is still working
+   * through them when the wait ends. @throws (rejects) TidelineError `not-ready` if the archive has got no further
+   */
+  private async untilArchived(place: Pick<RequestOf<'get'>, 'view' | 'partition' | 'at'>): Promise<boolean> {
     const { clock, scheduler } = this.parts;
     const endMs = clock.monotonicMs() + ARCHIVE_WAIT_MS;
-    let until: number | undefined;
-    const isBehind = ({ view }: ReadablePartition): boolean =>
-      (view.earliestToArchive() ?? Infinity) <= (until ??= timeAt(view, place.at)) ||
-      [...view.erasures].some(({ offset }) => offset <= place.at.offset);
-    while (await this.read({ ...place, timeoutMs: ARCHIVE_WAIT_MS }, isBehind)) {
-      if (clock.monotonicMs() >= endMs)
+    const backlog = (): Promise<{ until: number; expiry: number; erasure: number }> =>
+      this.read({ ...place, timeoutMs: ARCHIVE_WAIT_MS }, ({ view }) => {
+        const [oldest] = view.erasures;
+        const expiry = view.earliestToArchive() ?? Infinity;
+        return { until: timeAt(view, place.at), expiry, erasure: oldest?.offset ?? Infinity };
+      });
+    const first = await backlog();
+    for (let now = first; now.expiry <= first.until || now.erasure <= place.at.offset; now = await backlog()) {
+      if (clock.monotonicMs() >= endMs) {
+        if (now.expiry > first.expiry || now.erasure > first.erasure) return false;
         throw new TidelineError('not-ready', `expired entries of view ${place.view} still wait for the archive`);
+      }
       await pause(scheduler, ARCHIVE_POLL_MS);
     }
+    return true;
   }
 }

@@ -120,7 +120,10 @@ const archiveQuery = message({
   /** The cursor of the previous page of the same query. */
   cursor: optional(text),
 });
-/** With `at`, the host of `partition` first waits until its archive has followed all expiries and erasures up to that point. */
+/**
+ * With `at`, the host of `partition` first waits until its archive has followed all expiries and erasures up to that point. If that takes
+ * long, it answers with no entries and a cursor for the same page, which is empty for the first.
+ */
 const archiveRequest = joined(archiveQuery, optionalField(LEVEL_OF.archiveBarriers, 'at', viewRead.at));
 export type ArchiveRequestMessage = Decoded<typeof archiveRequest>;
 
