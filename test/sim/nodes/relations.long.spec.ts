@@ -252,9 +252,9 @@ const BILLING = `
   export const lines = topic('lines', { value: z.object({ invoice: z.string() }), belongsTo: { invoice: invoices } });`;
 
 test(
-  'deleteMany stops at a row that no longer matches, and goes on after the loss of its node',
+  'deleteMany stops at a row that no longer matches, and goes on after its node is killed and restarted',
   onSeededNodes(async (cluster) => {
-    const nodes = await cluster.start({ views: BILLING });
+    const nodes = await cluster.start({ nodes: 1, views: BILLING });
     const connect = (given: typeof nodes) =>
       TidelineClient.connect({ addresses: given.map(({ nativeAddress }) => nativeAddress) });
     const client = await connect(nodes);
