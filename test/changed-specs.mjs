@@ -66,7 +66,7 @@ export const AREAS = {
       'processes/derived-views',
       'processes/mistakes',
       'processes/release-check',
-      'test/queries/',
+      'queries/',
       'sim/nodes/queries',
       'sim/nodes/slow-builds',
       'sim/nodes/live',

@@ -9,7 +9,7 @@ import { SqliteOracle } from './sqlite-oracle.js';
 const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 0) || 2 }, (_, n) => FIRST_SEED + n);
 
-const TEXTS = ['', 'a', 'A', 'a\0', '\0\x01', '\x01', 'ab', 'aB', 'é', 'É', 'ßΣ', 'SSς', '\uffff', '😀'];
+const TEXTS = ['', 'a', 'A', 'a\0', '\0\x01', '\x01', 'ab', 'aB', 'é', 'É', 'ßİΣ', 'SSiς', '\uffff', '😀'];
 const TOO_LONG_FOR_AN_INDEX = 'x'.repeat(2048);
 const VALUES = [null, null, false, true, -1.5, 0, 2, 255, 1e21, ...TEXTS, TOO_LONG_FOR_AN_INDEX];
 const FIELDS = ['a', 'b', 'tags', 'in.c'];

@@ -5,8 +5,8 @@ export type Row = Record<string, unknown>;
 type Sql = [text: string, ...parameters: unknown[]];
 
 /** The letters outside ASCII that the tests use. The oracle folds case by this table, and not as the product does. */
-const LOWER: Record<string, string> = { É: 'é', Ë: 'ë', ß: 'ss', Σ: 'σ', ς: 'σ' };
-const folded = (text: string) => text.replace(/[A-ZÉËßΣς]/g, (letter) => LOWER[letter] ?? letter.toLowerCase());
+const LOWER: Record<string, string> = { İ: 'i', É: 'é', Ë: 'ë', ß: 'ss', Σ: 'σ', ς: 'σ' };
+const folded = (text: string) => text.replace(/[A-ZİÉËßΣς]/g, (letter) => LOWER[letter] ?? letter.toLowerCase());
 
 const typeOf = (value: unknown) =>
   value === null ? null : ['boolean', 'number', 'string', 'object'].indexOf(typeof value) + 1;

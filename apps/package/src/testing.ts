@@ -18,6 +18,7 @@ import {
   type Clock,
 } from '#kernel';
 import { createApp, loadOptions, openPlatform } from '#platform';
+import { isDeclaredTopic, unknownFieldProblems } from '#views';
 import { TestClock } from './test-clock.js';
 import { TestWaits } from './test-waits.js';
 
@@ -46,8 +47,8 @@ export interface TestNodeOptions {
   /** More options of `tideline start`, by their names there, e.g. `{ 'kafka-topics': 'orders' }`. */
   readonly options?: Readonly<Record<string, string>>;
   /**
-   * Gets the warnings about queries, each once: no index serves a query, or the rows of a view without a schema lack its field. By default
-   * they go to `console.warn`. To fail a test run on them, collect them, and expect none at its end.
+   * Gets the warnings about queries, each once: no index serves a query, the rows of a view without a schema lack its field, or
+   * a topic's `by`, `unique` or `belongsTo` names a field that its schema lacks. By default they go to `console.warn`. To fail a test run on them, collect them, and expect none at its end.
    */
   readonly onQueryWarning?: (text: string) => void;
 }
@@ -122,6 +123,8 @@ export const startTestNode = async ({
     const platform = openPlatform(options, { clock });
     app = await createApp(platform, StandaloneModule.forRoot(platform, { views }));
     app.get(ViewHost, { strict: false }).hints.warn = onQueryWarning;
+    for (const declared of views.filter(isDeclaredTopic))
+      for (const problem of unknownFieldProblems(declared)) onQueryWarning(`topic ${declared.name}: ${problem}`);
     await app.listen(0, '127.0.0.1');
     const url = await app.getUrl();
     const waits = new TestWaits(app);

@@ -117,6 +117,8 @@ export interface ErasedKey {
   readonly offset: number;
   /** The time for which the topic's log keeps records; null if that has no limit. */
   readonly retentionMs: number | null;
+  /** False if the key had no entry, as after a typing error or an earlier erasure. It is absent if the topic's view could not tell. */
+  readonly hadEntry?: boolean;
   /** The further topics that the erasure concerns, and that the user may read. A node of 0.5.0 gives neither this nor `remains`. */
   readonly dependents?: readonly ErasedRows[];
   /** A sentence for each thing that is not erased, besides the records in the logs. */

@@ -18,7 +18,7 @@ import { codeOf, type StoredValue } from './stored-values.js';
 /** The most stored values of a topic on which updates are tried. */
 const SAMPLES_MAX = 20;
 const DEPTH_MAX = 8;
-const RECIPE = 'See "Renaming a field" in docs/changing.md';
+const RECIPE = 'See "Renaming a field" in the manual';
 const RECORD = { key: null, type: null };
 
 /** The part of TidelineClient that tells which schema the nodes have now. */

@@ -130,6 +130,7 @@ export { checkIndexable, rowReaderOf } from './topics/topic-rows.js';
 export {
   fieldIn,
   formOf,
+  foldedText,
   formsOf,
   isFieldName,
   readJsonRow,
@@ -142,6 +143,7 @@ export { COMPARISONS, KEY_FIELD, isValueList, keysOfWhere, partsOfWhere } from '
 export type { CheckedCondition, CheckedWhere } from './queries/where.js';
 export type * from './queries/selection.js';
 export type * from './queries/query-types.js';
+export { checkFields } from './topics/query-fields.js';
 export { Indexes } from './queries/indexes.js';
 export { QueryMatcher } from './queries/query-matcher.js';
 export { shareOfPartition, type PartitionSearch } from './queries/partition-search.js';

@@ -6,7 +6,10 @@ import { fold, table, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { call } from '../../sim/nodes/rest-calls.js';
 
-const teams = topic('teams', { value: z.object({}) });
+const teams = topic('teams', {
+  value: z.object({ name: z.string().optional(), size: z.int().optional() }),
+  unique: ['name', 'emial' as 'name'],
+});
 const task = z.object({ team: z.string(), state: z.string(), owner: z.string(), size: z.int(), at: z.coerce.date() });
 const tasks = topic('tasks', { value: task, partitions: 3, by: [['team', 'at']], belongsTo: { team: teams } });
 const open = table(tasks)
@@ -33,6 +36,7 @@ beforeAll(async () => {
     onQueryWarning: (text) => warnings.push(text),
   });
   ({ client } = node);
+  expect(taken()).toEqual([expect.stringContaining('topic teams: unique names the field emial')]);
   await client.topic(teams).set('red', {});
   await client.topic(tasks).set('t', { team: 'red', state: 'open', owner: 'ann', size: 1, at: new Date(0) });
   await client.topic(votes).append([...'abcdefgha'].map((key) => ({ key, type: 'cast', value: {} })));
@@ -46,12 +50,14 @@ test('the test node warns once of each missing index, whoever asks, and never wi
   await client.transaction((tx) => tx.first(tasks, { state: 'secret' }));
   await firstValueFrom(client.live(() => client.view(open).find({ where: { owner: 'secret' } })));
   await client.view(scores).find({ orderBy: 'n' });
+  await handle.find({ where: { team: 'secret', state: 'open' }, orderBy: 'at' });
   const told = taken();
   expect(told.map((text) => /^no index serves a query of .* Add (.*)$/.exec(text)?.[1])).toEqual([
     "['owner', 'size'] to the option by of tasks",
     "['state'] to the option by of tasks",
     "['owner'] to the option by of open",
     "['n'] to the option by of scores",
+    "['team', 'state', 'at'] to the option by of tasks",
   ]);
   expect(told.join()).not.toContain('secret');
 });
@@ -60,6 +66,7 @@ test("a served query, one of keys, an ad-hoc one and a constraint's own cause no
   await client.topic(tasks).find({ where: { team: 'red' }, orderBy: 'at' });
   await client.topic(tasks).find({ where: { $key: 't', size: 1 } });
   await client.topic(tasks).find();
+  await client.topic(teams).first({ name: 'Red', size: 1 });
   const rest = { httpAddress: new URL(node.url).host };
   expect(await call(rest, '/v1/views/tasks/find?adHoc=true', { body: { where: { size: 1 } } })).toMatchObject({
     total: 1,
@@ -84,4 +91,5 @@ test.each<[FindOptions, RegExp]>([
 test('a field that only another partition has, or that is asked to be null, causes no warning', async () => {
   expect(await client.view(scores).find({ where: { star: true } })).toMatchObject({ total: 1 });
   await client.find('open', { where: { size: 1, at: new Date(0), deletedAt: null } });
+  expect(taken()).toEqual([expect.stringContaining('no index serves')]);
 });

@@ -148,7 +148,8 @@ test(
       expect(await call(node, '/v1/views/all/entries/all')).toEqual({ n: 5 });
     };
     await append('sales', ...['a', 'b', 'c', 'd'].map((key) => ({ key, value: 1 })));
-    expect((await erase('a')).json).toMatchObject({ topic: 'sales', partition: 0, retentionMs: null });
+    expect((await erase('a')).json).toMatchObject({ topic: 'sales', partition: 0, retentionMs: null, hadEntry: true });
+    expect(JSON.stringify(await cluster.tideline(node, 'erase', 'typo', 'sales', '--yes'))).toContain('had no entry');
     expect(await cluster.tideline(node, 'topic', 'alter', 'sales', '--partitions=4', '--yes')).toMatchObject({
       code: 0,
     });

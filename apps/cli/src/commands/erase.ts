@@ -46,14 +46,24 @@ const logText = ({ topic, retentionMs }: Pick<ErasedKey, 'topic' | 'retentionMs'
 const print = (format: OutputFormat, erased: readonly ErasedKey[]): void => {
   printRows(
     format,
-    erased.map(({ dependents, remains, ...place }) => (format === 'json' ? { ...place, dependents, remains } : place)),
+    erased.map(({ hadEntry, dependents, remains, ...place }) =>
+      format === 'json' ? { ...place, hadEntry, dependents, remains } : place,
+    ),
   );
   const dependents = erased.flatMap((each) => each.dependents ?? []);
   const remains = new Set([
     ...[...erased, ...dependents].map(logText),
     ...erased.flatMap((each) => each.remains ?? OF_EARLIER_NODE),
   ]);
-  for (const line of [...dependents.map(erasedText), 'What remains:', ...Array.from(remains, (text) => `- ${text}`)])
+  const absent = erased.flatMap(({ topic, hadEntry }) =>
+    hadEntry === false ? `topic ${topic}: the key had no entry. If you expected one, check its spelling` : [],
+  );
+  for (const line of [
+    ...absent,
+    ...dependents.map(erasedText),
+    'What remains:',
+    ...Array.from(remains, (text) => `- ${text}`),
+  ])
     console.error(terminalText(line));
 };
 

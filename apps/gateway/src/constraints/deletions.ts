@@ -2,10 +2,9 @@ import { isUtf8 } from 'node:buffer';
 import type { DeletedMany, DeletionPreview } from '#api';
 import { ConcurrencyLimit, TidelineError, isTidelineError } from '#kernel';
 import { findSelectionOf } from '#view-reads';
-import { KEY_FIELD, keysOfWhere, queryOf, referencesBelow, type Query } from '#views';
+import { KEY_FIELD, checkFields, keysOfWhere, queryOf, referencesBelow, type Query } from '#views';
 import type { RecordInput } from '#wire';
 import type { User } from '../access/user.js';
-import { checkFields } from '../service/reads/query-fields.js';
 import { allowSelection } from '../service/reads/read-path.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { EXCEPTIONS, type Admission } from '../service/writes/admission.js';
@@ -41,8 +40,14 @@ export const targetOfKey = (topic: string, key: Buffer): DeletionTarget => ({
 /** A user needs the rights to read and to write every key that the query could have. @throws TidelineError `forbidden` */
 const allowDeletion = (user: User, topic: string, query: Query): void => {
   const keys = keysOfWhere(query.where);
-  if (keys !== null) for (const key of keys) user.allow('write', topic, Buffer.from(key));
-  else user.allowAll('write', topic, Buffer.from(query.prefix));
+  try {
+    if (keys !== null) for (const key of keys) user.allow('write', topic, Buffer.from(key));
+    else user.allowAll('write', topic, Buffer.from(query.prefix));
+  } catch (error) {
+    if (keys === null && isTidelineError(error, 'forbidden'))
+      error.message += ', or the prefix of keys that it may write';
+    throw error;
+  }
   allowSelection(user, topic, findSelectionOf({ query, counts: false, offset: 0, limit: 0, after: null }));
 };
 

@@ -1,5 +1,6 @@
 import type { ErasedKey } from '#api';
 import { ConcurrencyLimit, LEVEL_OF, TidelineError, toTidelineError } from '#kernel';
+import { LINEARIZABLE } from '#view-reads';
 import { referencesBelow } from '#views';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { Groups } from '../groups/groups.js';
@@ -13,6 +14,7 @@ import { ErasureReport } from './erasure-report.js';
 import { FormerRows, type FormerKeys, type FormerRowsParts } from './former-rows.js';
 
 const LETTERS_AT_ONCE = 64;
+const ENTRY_WAIT_MS = 2000;
 
 export type ErasureParts = DeletionStepsParts &
   FormerRowsParts & {
@@ -50,18 +52,21 @@ export class Erasure {
 
   /** @throws (rejects) TidelineError `forbidden` · `unknown-topic` · `missing-parent` if a row refuses · errors of reads and transactions */
   async run(): Promise<ErasedKey> {
-    const { declared, topics, deletions, intakes } = this.parts;
+    const { declared, topics, deletions, intakes, reads } = this.parts;
     const { topic, key } = this.entry;
     const check = (): void => this.user.allowAll('admin', topic);
     check();
     await topics.topic(topic);
+    // A topic without a view, or a view that has halted, must not keep the erasure from being written.
+    const read = await reads.get(SYSTEM_USER, topic, key, LINEARIZABLE, ENTRY_WAIT_MS).catch(() => null);
     const deletion = { ...targetOfKey(topic, key), user: this.user, cause: {}, erases: true, check };
     try {
       if (declared.constrained.get(topic)?.children.length)
         this.report.addRows(await deletions.inSteps(deletion, () => this.eraseFormerRows(deletion)));
       // This also erases what is left of a key that has no entry, and its place is the one that the caller gets.
       const place = await intakes.erase(this.user, topic, key);
-      return this.report.answer({ topic, ...place }, (await topics.describe(SYSTEM_USER)).topics);
+      const answer = this.report.answer({ topic, ...place }, (await topics.describe(SYSTEM_USER)).topics);
+      return { ...answer, ...(read && { hadEntry: read.entry !== null }) };
     } catch (thrown) {
       if (this.report.isEmpty) throw thrown;
       const { code, message } = toTidelineError(thrown);

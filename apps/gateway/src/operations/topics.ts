@@ -271,6 +271,7 @@ export const topicOperations = (services: ProtocolServices) => {
               }),
             ),
             remains: array(string),
+            hadEntry: Type.Optional(Type.Boolean({ description: 'False if the key had no entry' })),
           }),
         ),
       },

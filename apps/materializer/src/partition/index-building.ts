@@ -1,12 +1,14 @@
 import { merge } from 'rxjs';
 import { repeatWithin } from '#kernel';
-import { indexesOfTopic, rowReaderOf, type DeclaredTopic, type IndexedTable } from '#views';
+import { alwaysUniqueOf, indexesOfTopic, rowReaderOf, type DeclaredTopic, type IndexedTable } from '#views';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
 type BuildingHost = Pick<PartitionHost, 'share' | 'memory' | 'declared'>;
 
-export const declareIndexes = (content: IndexedTable, declared: DeclaredTopic | undefined): void =>
+export const declareIndexes = (content: IndexedTable, declared: DeclaredTopic | undefined): void => {
   content.declare(indexesOfTopic(declared), rowReaderOf(declared));
+  content.unique = alwaysUniqueOf(declared);
+};
 
 /**
  * Builds the indexes of `by` while the partition applies its log and answers other reads. A topic has those of its declaration, which

@@ -9,7 +9,7 @@ const open = () => {
   const lines: string[] = [];
   hints.log = (line) => lines.push(withheld(line));
   const ask = (field: string | null, share: number, declared: FieldLists = []): void => {
-    const search = { missingIndex: field === null ? null : { by: [[field]], share } };
+    const search = { usedShare: share, missingIndex: field === null ? null : { by: [[field]], caveat: '' } };
     hints.note({ view: 'v', query: queryOf({}), search, declared, uncheckedRows: () => [] });
   };
   const details = (): string[] => hints.problems.map(({ detail }) => revealed(detail));

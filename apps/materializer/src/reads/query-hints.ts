@@ -26,7 +26,7 @@ const PLAIN_FIELD = /^[a-zA-Z_$][\w$]*(\.[a-zA-Z_$][\w$]*)*$/;
 export interface Searched {
   readonly view: string;
   readonly query: Query;
-  readonly search: Pick<PartitionSearch, 'missingIndex'>;
+  readonly search: Pick<PartitionSearch, 'usedShare' | 'missingIndex'>;
   /** The indexes that the view has. */
   readonly declared: FieldLists;
   /** Returns this host's partitions of the view if it has no schema, and otherwise none. A schema has checked the fields already. */
@@ -76,11 +76,14 @@ export class QueryHints {
     // `--watch` and a new version change the indexes of a running node. A query that still lacks one is reported again.
     for (const [subject, report] of this.reports)
       if (report.view === view && !isDeepStrictEqual(report.declared, declared)) this.reports.delete(subject);
+    const { usedShare } = searched.search;
+    // The advice plans the query a second time, which most queries in production do not need.
+    if (usedShare < REPORTED_SHARE && this.warn === null) return;
     const { missingIndex: missing } = searched.search;
-    if (missing !== null && missing.share >= REPORTED_SHARE) this.report(searched, missing.by, missing.share >= 1);
+    if (missing !== null && usedShare >= REPORTED_SHARE) this.report(searched, missing.by, usedShare >= 1);
     if (this.warn === null) return;
     this.warnOfFields(searched);
-    if (missing !== null) this.warnOfIndex(view, codeOf(missing.by));
+    if (missing !== null) this.warnOfIndex(view, codeOf(missing.by), missing.caveat);
   }
 
   /** The names of a view's fields are only for its readers. Equal details of several nodes become one problem. */
@@ -107,8 +110,8 @@ export class QueryHints {
     this.lines.add(`${subject} ${isRefused}`, reportText(view, isPlain ? code : confidential([view], code), isRefused));
   }
 
-  private warnOfIndex(view: string, code: string): void {
-    const text = `no index serves a query of ${view}, so the node will refuse it once it reads about 10,000 rows. ${remedyOf(view, code)}`;
+  private warnOfIndex(view: string, code: string, caveat: string): void {
+    const text = `no index serves a query of ${view}, so the node will refuse it once it reads about 10,000 rows. ${remedyOf(view, code)}${caveat}`;
     if (this.settle(`${view} ${code}`)) this.warn!(text);
   }
 

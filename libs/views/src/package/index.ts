@@ -25,4 +25,4 @@ export { bytesOfKey, groupKey, textOfKey } from '../index.js';
 export type { Aggregate, Aggregated, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
 export type { Emit, FinalWindow, FinalWindowOptions, FoldEvent, FoldTimer, JoinOptions } from '../index.js';
 export type { Session, StreamFoldOptions, StreamOptions, TestLateEvent, TestRecord, TimeOptions } from '../index.js';
-export type { By, FieldOf, Operators, SortBy, Where } from '../index.js';
+export type { By, FieldOf, Operators, OrderFieldOf, OutputOf, SortBy, Where } from '../index.js';

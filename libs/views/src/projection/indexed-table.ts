@@ -60,6 +60,8 @@ export class IndexedTable implements SearchedRows {
   readonly indexes: Indexes | null;
   /** The indexes of `by`; null if there are none. The host takes their `buildStep`s. */
   fields: Indexes | null = null;
+  /** The lists of fields whose values no two rows share, as the topic's `unique` says. */
+  unique: FieldLists = [];
   readRow: RowReader = readJsonRow;
   /** Why the host has built the indexes at its start; null if it has read them from its cache. It is absent if there were no rows. */
   whyIndexesBuilt?: string | null;

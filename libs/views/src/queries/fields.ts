@@ -72,15 +72,15 @@ export const textBytesOf = (form: string): string | null =>
   form[0] === TEXT ? form.slice(1, -2).replaceAll('\0\x01', '\0') : null;
 
 /**
- * Returns a form that is equal for texts that differ only in case. Lower case alone would not do: a Greek sigma has two lower forms, and
- * "Straße" is "STRASSE" in capitals.
+ * Returns a text that is equal for texts that differ only in case. Lower case alone would not do: a Greek sigma has two lower forms, and
+ * "Straße" is "STRASSE" in capitals. The Turkish İ loses its dot, so that "istanbul" finds "İstanbul".
  */
+export const foldedText = (text: string): string => text.toLowerCase().toUpperCase().replaceAll('I\u0307', 'I');
+
 export const foldedForm = (form: string): string => {
   const bytes = textBytesOf(form);
   if (bytes === null) return form;
-  return ASCII.test(bytes)
-    ? form.toUpperCase()
-    : formOf(Buffer.from(bytes, 'latin1').toString().toLowerCase().toUpperCase());
+  return ASCII.test(bytes) ? form.toUpperCase() : formOf(foldedText(Buffer.from(bytes, 'latin1').toString()));
 };
 
 /** Returns where the form that begins at `start` ends. */
@@ -103,6 +103,8 @@ export const isFieldName = (name: unknown): name is string =>
 /** Returns what is wrong with the option `by`, or null. */
 export const byProblem = (by: unknown): string | null => {
   if (by === undefined) return null;
+  if (Array.isArray(by) && by.flat().includes('$key'))
+    return 'by cannot name $key, since every index ends with the key anyway';
   if (!Array.isArray(by) || !by.every((fields) => Array.isArray(fields) && fields.every(isFieldName)))
     return "by has a list of fields for each index, as [['author', 'createdAt']]";
   if (by.length > INDEXES_MAX) return `by has at most ${INDEXES_MAX} indexes`;

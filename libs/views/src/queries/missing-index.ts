@@ -1,7 +1,7 @@
 import { TidelineError } from '#kernel';
 import { ITEM_BYTES_MAX } from './field-index.js';
 import type { FieldTest } from './field-test.js';
-import { INDEX_FIELDS_MAX, type FieldLists } from './fields.js';
+import { INDEX_FIELDS_MAX, NULL_FORM, type FieldLists } from './fields.js';
 import { RANGES_MAX, indexPlansOf } from './index-plan.js';
 import type { QueryMatcher } from './query-matcher.js';
 import { SEARCH_LIMITS } from './query-plan.js';
@@ -36,7 +36,7 @@ const isLike = ({ fields }: RowIndex, { fields: wanted, listed, ordered }: Candi
  * Returns the indexes that would serve a query without `or`, the best first. Fields with listed values lead, then come the sort keys, and
  * then the other conditions. If such an index still leaves too many items, a field with bounds may go before the sort keys.
  */
-const candidatesOf = ({ order }: QueryMatcher, filter: RowFilter, isServed: boolean): Candidate[] => {
+const candidatesOf = ({ order }: QueryMatcher, filter: RowFilter): Candidate[] => {
   const tests = filter.tests.filter(({ field }) => field !== KEY_FIELD);
   const fieldsOf = (has: (test: FieldTest) => boolean): string[] => tests.filter(has).map(({ field }) => field);
   const sorted = order.keys.map(({ field }) => field);
@@ -46,21 +46,25 @@ const candidatesOf = ({ order }: QueryMatcher, filter: RowFilter, isServed: bool
   ];
   const listed = [...new Set(withValues)].filter((field) => !sorted.includes(field));
   const bounded = fieldsOf(({ hasBounds, field }) => hasBounds && !listed.includes(field));
-  // An index limits the length of its texts, so a searched text joins it only when a narrower index has not been enough.
-  const mayLeaveTexts = !isServed && withValues.length + bounded.length > 0;
-  const others = fieldsOf(({ searchesText }) => !searchesText || !mayLeaveTexts);
   const sought = [...bounded, ...fieldsOf(({ onlyExcludes, field }) => onlyExcludes && !listed.includes(field))];
   const leading = [sorted.length > 0 ? sorted : sought.slice(0, 1), ...bounded.slice(0, 1).map((field) => [field])];
   return leading.map((first) => ({
-    fields: [...new Set([...listed, ...first, ...sorted, ...bounded, ...others])].slice(0, INDEX_FIELDS_MAX),
+    fields: [...new Set([...listed, ...first, ...sorted, ...bounded, ...fieldsOf(() => true)])].slice(
+      0,
+      INDEX_FIELDS_MAX,
+    ),
     listed: listed.length,
     ordered: first.length,
   }));
 };
 
-/** What the indexes of one partition lack for a query. */
+/** Whether a filter lists values for all fields of a `unique`, so that each combination has at most one row. Null is exempt. */
+const namesRows = ({ tests }: RowFilter, unique: readonly string[]): boolean =>
+  unique.every((name) => tests.some(({ field, anyOf }) => field === name && anyOf?.has(NULL_FORM) === false));
+
+/** Tells which indexes one partition lacks for a query. */
 export class IndexAdvice {
-  /** Whether each branch of the query has an index that narrows it, or that answers it without rows. */
+  /** Whether each branch of the query has an index that answers it without rows, or reads only the few rows that a `unique` leaves. */
   readonly isServed: boolean;
   /** The indexes to add. It is empty if none would help. */
   readonly by: FieldLists;
@@ -70,14 +74,15 @@ export class IndexAdvice {
   constructor(
     private readonly matcher: QueryMatcher,
     indexes: readonly RowIndex[],
+    unique: FieldLists,
   ) {
     const filters = matcher.filter.branches.filter(({ keys }) => keys === null);
     const branches = filters.map((filter) => {
       const plans = indexes.flatMap((index) =>
         indexPlansOf(index, { matcher, filter, rangesMax: RANGES_MAX / filters.length }),
       );
-      const isServed = matcher.prefix !== '' || plans.some(({ isNarrowed, needsRows }) => isNarrowed || !needsRows);
-      const candidates = candidatesOf(matcher, filter, isServed).filter(({ fields }) => fields.length > 0);
+      const isServed = plans.some(({ needsRows }) => !needsRows) || unique.some((fields) => namesRows(filter, fields));
+      const candidates = candidatesOf(matcher, filter).filter(({ fields }) => fields.length > 0);
       return { isServed: isServed || candidates.length === 0, candidates };
     });
     this.isServed = branches.every(({ isServed }) => isServed);
@@ -100,6 +105,17 @@ export class IndexAdvice {
     });
   }
 
+  /** A sentence to append to the advice if it would put a searched text into an index; otherwise empty. */
+  get caveat(): string {
+    const fields = this.by.flat();
+    const hasText = this.matcher.filter.allTests.some(
+      ({ searchesText, field }) => searchesText && fields.includes(field),
+    );
+    return !hasText
+      ? ''
+      : `. An index takes at most ${ITEM_BYTES_MAX} bytes of a row. If a searched text can be longer, leave it out, and let the other conditions select fewer rows`;
+  }
+
   private get remedy(): string {
     const { by, fitting } = this;
     const { filter, order, prefix } = this.matcher;
@@ -107,10 +123,7 @@ export class IndexAdvice {
     if (filter.keys !== null) return 'ask for fewer keys';
     if (by.length > 0) {
       const advice = `add ${by.map(textOf).join(' and ')} to its option by, as in by: [${by.map(textOf).join(', ')}]`;
-      const searched = filter.allTests.find(({ searchesText, field }) => searchesText && by.flat().includes(field));
-      return searched === undefined
-        ? advice
-        : `${advice}. An index takes ${ITEM_BYTES_MAX} bytes of a row, so if ${searched.field} can be longer, narrow the query instead`;
+      return advice + this.caveat;
     }
     if (prefix !== '') return 'give total: false, or select by a field and leave the prefix out';
     if (fitting !== undefined && fitting.unlisted.size > 0)

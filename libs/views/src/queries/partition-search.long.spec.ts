@@ -265,7 +265,7 @@ describe('an index of a declared topic', () => {
     [['a'], 'a list of fields for each index'],
     [[[]], '1 to 8 different fields'],
     [[['a', 'a']], '1 to 8 different fields'],
-    [[['$key']], 'a list of fields'],
+    [[['$key']], 'cannot name $key'],
     [Array.from({ length: 17 }, () => ['a']), 'at most 16'],
   ])('is refused as by: %j', (by, problem) => {
     expect(() => topic('t', { value: z.any(), by: by as never })).toThrow(problem);

@@ -24,13 +24,15 @@ const ALWAYS = asLogTime(0);
 const NO_VALUE = Buffer.alloc(0);
 /** The most expired rows that are parsed to take them out of a count by ranks. */
 const EXPIRED_ROWS_MAX = 1000;
-/** From this share of its limits on, a search names a better index, even if one serves it in part. */
+/** From this share of its limits on, a search names a better index, even if it has parsed no row. */
 const ADVISED_SHARE = 0.25;
 
 /** One partition of a view, as a search needs it. */
 export interface SearchedRows {
   readonly map: MapView;
   readonly fields: Indexes | null;
+  /** The lists of fields whose values no two rows share. */
+  readonly unique: FieldLists;
   readonly readRow: RowReader;
   /** The beginning of the keys that no read shows; null if there are none. */
   readonly reservedPrefix: string | null;
@@ -61,7 +63,7 @@ export class PartitionSearch {
   /** At most one of these two is set. A query that lists its keys has a union without plans. Both are null if no plan is within the limits. */
   private readonly plan: QueryPlan | null = null;
   private readonly union: Pick<UnionPlan, 'plans' | 'keys'> | null = null;
-  private readonly ofIndexes: readonly QueryPlan[] = [];
+  private readonly ofIndexes: QueryPlan[] = [];
   private readonly mayHaveExpired: boolean;
   private readonly left: { -readonly [Name in keyof SearchLimits]: number };
   /** How many times a row's bytes count. Each alternative of `or` may read the same long text or list again. */
@@ -89,7 +91,11 @@ export class PartitionSearch {
       return;
     }
     const indexes = rows.fields?.isBuilt === true ? rows.fields.all : [];
-    this.ofIndexes = indexes.flatMap((index) => indexPlansOf(index, { matcher, filter, rangesMax: RANGES_MAX }));
+    for (const index of indexes) {
+      this.ofIndexes.push(...indexPlansOf(index, { matcher, filter, rangesMax: RANGES_MAX }));
+      // No plan beats one without items, which is what most checks of a `unique` find.
+      if (this.ofIndexes.at(-1)!.size === 0) break;
+    }
     const ofKeys = keyPlanOf(matcher, rows.map.entries);
     const best = bestPlanOf([...this.ofIndexes, ofKeys], needs);
     const sureCost = best !== null && isSure(best, needs) ? costOf(best, needs) : Infinity;
@@ -121,20 +127,23 @@ export class PartitionSearch {
     return Math.min(items, needs.limits.items) + (needs.limits.rows - left.rows) * ITEMS_PER_ROW;
   }
 
-  /**
-   * The indexes to add for this query, and the share of the partition's limits that `page` has used, which is 1 if it has refused. Null if
-   * the indexes serve the query, or none could help.
-   */
-  get missingIndex(): { readonly by: FieldLists; readonly share: number } | null {
-    const { matcher, left, needs, rows } = this;
-    if (matcher.filter.keys !== null || rows.fields?.isBuilt === false) return null;
+  /** The share of the partition's limits that `page` has used. It is 1 if the query was refused. */
+  get usedShare(): number {
+    const { left, needs } = this;
     const used = (['rows', 'rowBytes', 'items'] as const).map((name) => 1 - left[name] / needs.limits[name]);
-    const share = this.isRefused ? 1 : Math.max(0, ...used);
-    const serves = ({ isNarrowed, needsRows }: QueryPlan): boolean => isNarrowed || !needsRows;
-    // Most queries end here, and are not planned a second time.
-    if (share < ADVISED_SHARE && (this.union?.plans.every(serves) === true || this.ofIndexes.some(serves))) return null;
-    const { isServed, by } = new IndexAdvice(matcher, rows.fields?.all ?? []);
-    return by.length === 0 || (isServed && share < ADVISED_SHARE) ? null : { by, share };
+    return this.isRefused ? 1 : Math.max(0, ...used);
+  }
+
+  /** The indexes to add for this query, after `page` has returned or thrown. Null if the indexes serve it, or none could help. */
+  get missingIndex(): Pick<IndexAdvice, 'by' | 'caveat'> | null {
+    if (this.matcher.filter.keys !== null || this.rows.fields?.isBuilt === false) return null;
+    const { isServed, by, caveat } = this.advice();
+    return by.length === 0 || (isServed && this.usedShare < ADVISED_SHARE) ? null : { by, caveat };
+  }
+
+  private advice(): IndexAdvice {
+    const { fields, unique } = this.rows;
+    return new IndexAdvice(this.matcher, fields?.all ?? [], unique);
   }
 
   /** @throws TidelineError `no-index` · `view-halted` · `not-ready` while indexes are built, or very many expired rows wait for their removal */
@@ -344,6 +353,6 @@ export class PartitionSearch {
     if (this.plan?.isExact === true && this.mayHaveExpired && map.expiredKeys(time, EXPIRED_ROWS_MAX) === null)
       return new TidelineError('not-ready', `very many entries of ${view} have expired, and are being removed`);
     this.isRefused = true;
-    return new IndexAdvice(this.matcher, fields?.all ?? []).refusalFor(view);
+    return this.advice().refusalFor(view);
   }
 }

@@ -123,12 +123,12 @@ type Condition<Value> = AnyOf<Value> | Operators<Value>;
  * A query has up to 32 different fields, 100 conditions, 16 of them with `contains`, 10,000 values and 4 levels of `or`.
  */
 export type Where<Row> = {
-  readonly [Name in FieldOf<Row>]?:
+  [Name in FieldOf<Row>]?:
     | Condition<ValueAt<FieldsOf<Row>, Name>>
     | ('or' extends Name ? readonly Where<Row>[] : never);
 } & {
-  readonly $key?: Condition<string>;
-  readonly or?: 'or' extends FieldOf<Row> ? unknown : readonly Where<Row>[];
+  $key?: Condition<string>;
+  or?: 'or' extends FieldOf<Row> ? unknown : readonly Where<Row>[];
 };
 
 /** A field of `orderBy`, alone or with its own direction. */
@@ -138,31 +138,31 @@ type Bound<Row, Order> = Order extends '$key' ? string : Exclude<ValueAt<FieldsO
 
 export interface QueryOptions<Row = unknown, Order = OrderFieldOf<Row>> {
   /** The conditions, which must all hold. */
-  readonly where?: Where<Row> | undefined;
+  where?: Where<Row> | undefined;
   /**
    * Selects the keys that begin with this text. A reader with rights to some keys gives this or `$key`. Undefined selects all keys, so write
    * a tenant's prefix as `where: { $key: { startsWith } }`, which does the same but refuses undefined.
    */
-  readonly prefix?: string | undefined;
+  prefix?: string | undefined;
   /**
    * A field, or up to 8 as in `[['priority', 'desc'], 'due']`. Default: the key. Null sorts below booleans, then come numbers and texts. Texts
    * sort by their UTF-8 bytes. Entries with equal values sort by their keys, in the direction of the first field.
    */
-  readonly orderBy?: Order | readonly SortBy<Row>[] | undefined;
+  orderBy?: Order | readonly SortBy<Row>[] | undefined;
   /** The direction of the fields of `orderBy` that name none. Default `asc`. */
-  readonly order?: 'asc' | 'desc' | undefined;
+  order?: 'asc' | 'desc' | undefined;
   /** Puts null and missing fields before or behind all values, in either direction. By default they come first in `asc`, and last in `desc`. */
-  readonly nulls?: 'first' | 'last' | undefined;
+  nulls?: 'first' | 'last' | undefined;
   /** The least value of the first field of `orderBy`, inclusive. */
-  readonly from?: Bound<Row, NoInfer<Order>> | undefined;
+  from?: Bound<Row, NoInfer<Order>> | undefined;
   /** The greatest value of that field, exclusive. */
-  readonly to?: Bound<Row, NoInfer<Order>> | undefined;
+  to?: Bound<Row, NoInfer<Order>> | undefined;
   /** The most entries, 0 … 10,000. Default 100. */
-  readonly limit?: number | undefined;
+  limit?: number | undefined;
   /** The number of entries to skip, at most 100,000. */
-  readonly offset?: number | undefined;
+  offset?: number | undefined;
   /** The cursor of the previous page, which had the same order. An entry that moves between two pages may be missed, or come twice. */
-  readonly cursor?: string | null | undefined;
+  cursor?: string | null | undefined;
   /** With false the matches are not counted, so that a query without a fitting index can end at its limit. Default true. */
-  readonly total?: boolean | undefined;
+  total?: boolean | undefined;
 }

@@ -31,7 +31,12 @@ test.each<[unknown, string]>([
   [{ where: { at: { not: { not: 1 } } } }, 'cannot hold another not'],
   [{ where: { or: [{ a: 1 }, {}] } }, 'where.or[1] is empty'],
   [{ where: { or: [{ a: 1 }, false] } }, 'where.or[1] is an object'],
-  [{ where: { OR: [{ a: 1 }] } }, 'alternatives go into a list named or'],
+  [{ where: { OR: [{ a: 1 }] } }, 'where.OR is no operator: all conditions'],
+  [{ where: { AND: [{ a: 1 }] } }, 'where.AND is no operator'],
+  [{ where: { NOT: { a: 1 } } }, 'where.NOT is no operator'],
+  [{ where: { or: { a: 1 } } }, 'where.or is a list of alternatives'],
+  [{ where: { where: { a: 1 } } }, 'first takes the conditions themselves'],
+  [{ where: { at: { lt: Infinity } } }, 'where.at.lt is no finite number'],
   [{ where: { or: [{ or: [{ or: [{ or: [{ or: [{ a: 1 }] }] }] }] }] } }, 'at most 4 levels of or'],
   [{ where: { or: Array.from({ length: 101 }, () => ({ a: 1 })) } }, 'at most 100 conditions'],
   [{ where: { or: Array.from({ length: 17 }, () => ({ a: { contains: 'x' } })) } }, 'at most 16 conditions with'],
@@ -90,8 +95,14 @@ test('a small partition names the index that a query lacks', () => {
   const partition = new Partition([['tenant']]);
   partition.put([['k', { tenant: 'a', at: 1 }]]);
   const lacking = (options: QueryOptions) => partition.find(options).missingIndex?.by;
-  expect(lacking({ where: { author: 'a', title: { contains: 'x' } }, orderBy: 'at' })).toEqual([['author', 'at']]);
+  expect(lacking({ where: { author: 'a', title: { contains: 'x' } }, orderBy: 'at' })).toEqual([
+    ['author', 'at', 'title'],
+  ]);
+  expect(lacking({ where: { tenant: 'a', at: 1 } })).toEqual([['tenant', 'at']]);
+  expect(lacking({ prefix: 'k', orderBy: 'at' })).toEqual([['at']]);
   expect(lacking({ where: { or: [{ tenant: 'a' }, { author: 'a' }] } })).toEqual([['author']]);
+  partition.table.unique = [['tenant']];
+  expect(lacking({ where: { tenant: null, at: 1 } })).toEqual([['tenant', 'at']]);
   for (const served of [{}, { where: { tenant: 'a', at: 1 } }, { where: { $key: 'k', at: 1 } }, { where: { or: [] } }])
     expect(lacking(served)).toBeUndefined();
 });

@@ -72,8 +72,22 @@ export const fieldValueOf = (given: unknown, parameter: string): FieldValue => {
   const value = given instanceof Date ? given.toJSON() : given;
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
     return value as FieldValue;
-  if (value === undefined) wrong(parameter, 'is undefined: leave the condition out to match any value, or give null');
-  return wrong(parameter, 'is no text, finite number, boolean, date or null');
+  if (value === undefined)
+    wrong(
+      parameter,
+      'is undefined: give it a value, or null for a missing field. A condition that is left out matches every entry',
+    );
+  if (typeof value === 'number') wrong(parameter, 'is no finite number');
+  return wrong(parameter, 'is no text, number, boolean, date or null');
+};
+
+/** Explains a wrong condition under a name that is more likely a habit from another library than a field, or returns null. */
+const misplacedText = (name: string): string | null => {
+  if (name === OR) return "is a list of alternatives, as [{ author: 'ann' }, { assignee: 'ann' }]";
+  if (name === 'where') return "is no field: first takes the conditions themselves, as first({ author: 'ann' })";
+  return /^\$?(and|or|not)$/i.test(name)
+    ? "is no operator: all conditions of one object must hold, alternatives go into a list named or, and a field is negated as { state: { not: 'open' } }"
+    : null;
 };
 
 /** Checks one `where`, and counts its parts against the limits. */
@@ -110,7 +124,7 @@ class WhereCheck {
   private values(given: unknown, field: string, path: string): FieldValue[] {
     const all: unknown[] = Array.isArray(given) ? given : [given];
     if (Array.isArray(given) && all.some(isPlainObject))
-      wrong(path, 'lists an object. Only values can be listed for a field, and alternatives go into a list named or');
+      wrong(path, misplacedText(field) ?? 'lists an object, and not only values');
     this.use('values', all.length, 'values');
     const values = Array.from(all, (each) => fieldValueOf(each, path));
     if (field === KEY_FIELD && values.some((key) => typeof key !== 'string')) wrong(path, 'has only texts');
@@ -124,7 +138,8 @@ class WhereCheck {
       if (name === 'not' && isNegated) return wrong(path, 'cannot hold another not');
       if (OPERATORS.includes(name)) return [name, this.operand(name, operand, field, `${path}.${name}`)];
       const hints = `A list means any of its values, and a nested field is written as '${field}.name'`;
-      return wrong(path, `has no operator ${name.slice(0, 64)}; there are ${OPERATORS.join(', ')}. ${hints}`);
+      const unknown = `has no operator ${name.slice(0, 64)}; there are ${OPERATORS.join(', ')}. ${hints}`;
+      return wrong(path, misplacedText(field) ?? unknown);
     });
     if (members.length === 0) wrong(path, `needs a value, or one of the operators ${OPERATORS.join(', ')}`);
     const checked: CheckedOperators = Object.fromEntries(members);

@@ -13,6 +13,7 @@ export interface OutputSchema {
   readonly items?: OutputSchema | OutputSchema[] | boolean;
   readonly anyOf?: readonly OutputSchema[];
   readonly oneOf?: readonly OutputSchema[];
+  readonly enum?: readonly unknown[];
   readonly isDate?: true;
 }
 

@@ -199,7 +199,8 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
     (events !== undefined || checked.view?.kind === 'none' || check === 'client')
   )
     return 'unique and belongsTo are for a topic of values with a view, whose writes the node checks';
-  const ofFields = byProblem(by) ?? uniqueProblem(unique) ?? parentsProblem(name, options);
+  const ofFields =
+    byProblem(by) ?? uniqueProblem({ name, value: value as Schema }, unique) ?? parentsProblem(name, options);
   return ofFields ?? upgradeProblem(upgrade, events) ?? postgresProblem(postgres, events !== undefined);
 };
 
@@ -366,3 +367,7 @@ export const impliedTypeOf = (declared: DeclaredTopic | undefined): string | nul
   const types = declared?.kind === 'events' ? Object.keys(declared.events) : [];
   return types.length === 1 ? types[0] : null;
 };
+
+/** Returns the lists of fields whose values no two rows of a topic share, whatever else the rows have. */
+export const alwaysUniqueOf = (declared: DeclaredTopic | undefined): FieldLists =>
+  declared?.kind === 'values' ? uniquesOf(declared).flatMap(({ fields, where }) => (where ? [] : [fields])) : [];

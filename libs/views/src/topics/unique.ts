@@ -4,6 +4,7 @@ import { QueryMatcher } from '../queries/query-matcher.js';
 import { queryOf } from '../queries/query.js';
 import { KEY_FIELD } from '../queries/where.js';
 import { hashOf } from './hash-set.js';
+import { checkFields } from './query-fields.js';
 
 /** Nodes send each other the names of their constraints every second, and a name has the whole condition. */
 const CONDITION_CHARS_MAX = 1024;
@@ -42,13 +43,13 @@ const sortedJsonOf = (where: unknown): string =>
     isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value,
   );
 
-const conditionProblem = (given: GivenUnique): string | null => {
+const conditionProblem = (given: GivenUnique, topic: Parameters<typeof checkFields>[0]): string | null => {
   const { fields, where = {}, ...others } = given;
   const name = `unique ${[fields].flat().join(', ')}`;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) return `${name} has fields and where, and no option ${unknown}`;
   try {
-    queryOf({ where });
+    if ('where' in given) checkFields(topic, queryOf({ where }));
   } catch (error) {
     if (!isTidelineError(error, 'bad-request')) throw error;
     return `${name}: ${error.message}`;
@@ -59,11 +60,11 @@ const conditionProblem = (given: GivenUnique): string | null => {
 };
 
 /** Returns what is wrong with the option `unique`, or null. */
-export const uniqueProblem = (unique: unknown = []): string | null => {
+export const uniqueProblem = (topic: Parameters<typeof checkFields>[0], unique: unknown = []): string | null => {
   const all = Array.isArray(unique) ? unique.map(longFormOf) : null;
   if (all === null || byProblem(all.map(({ fields }) => [fields].flat())) !== null)
     return `unique has up to ${INDEXES_MAX} fields or lists of up to ${INDEX_FIELDS_MAX} fields, as ['name', ['team', 'nick'], { fields: 'email', where: { deletedAt: null } }]`;
-  return all.map(conditionProblem).find((problem) => problem !== null) ?? null;
+  return all.map((each) => conditionProblem(each, topic)).find((problem) => problem !== null) ?? null;
 };
 
 /** Turns a valid option `unique` into the members of its topic. */

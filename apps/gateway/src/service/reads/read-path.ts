@@ -42,6 +42,7 @@ import {
 } from '#view-reads';
 import {
   OPERATORS_FEATURE,
+  checkFields,
   keysOfWhere,
   usesOperators,
   type ArchivePage,
@@ -65,7 +66,6 @@ import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
 import { RequestMemory } from '../memory/request-memory.js';
 import { shownTo } from './dead-letter-rights.js';
 import { withPartials } from './hidden-projections.js';
-import { checkFields } from './query-fields.js';
 import { shownStream } from './shown-streams.js';
 import { shownStats, withoutKeyCounts } from './withheld-counts.js';
 import { type TopicDirectory } from '../topic-directory.js';

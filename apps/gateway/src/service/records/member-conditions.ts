@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { TidelineError, exactJson, scalarText } from '#kernel';
+import { foldedText } from '#views';
 
 /** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`, `"first name"=Ann`, `title~*=login`. */
 interface MemberCondition {
@@ -34,9 +35,6 @@ const unquoted = (text: string): string =>
     }
   });
 
-/** Folds case as `find` does, for which "Straße" and "STRASSE" are equal. */
-const folded = (text: string): string => text.toLowerCase().toUpperCase();
-
 const conditionOf = (part: string): MemberCondition => {
   const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
   const names = path?.match(NAME);
@@ -48,7 +46,7 @@ const conditionOf = (part: string): MemberCondition => {
   return {
     path: names.map(unquoted),
     operator: operator.replace('~', '') as MemberCondition['operator'],
-    wanted: ignoresCase ? folded(unquoted(wanted)) : unquoted(wanted),
+    wanted: ignoresCase ? foldedText(unquoted(wanted)) : unquoted(wanted),
     ignoresCase,
   };
 };
@@ -124,7 +122,7 @@ const holds = (found: unknown, condition: MemberCondition): boolean => {
 const holdsForValue = (found: unknown, { operator, wanted, ignoresCase }: MemberCondition): boolean => {
   if (found === undefined || (typeof found === 'object' && found !== null)) return operator === '!=';
   const stored = found === null ? 'null' : scalarText(found as string | number | boolean);
-  const text = ignoresCase ? folded(stored) : stored;
+  const text = ignoresCase ? foldedText(stored) : stored;
   if (operator === '=') return text === wanted;
   if (operator === '!=') return text !== wanted;
   // Only a text is the same as its own text, even among the numbers that `exactJson` keeps as strings.

@@ -1,23 +1,14 @@
 import { TidelineError } from '#kernel';
-import {
-  COMPARISONS,
-  KEY_FIELD,
-  choicesAt,
-  choicesOf,
-  isValueList,
-  outputSchemaOf,
-  partsOfWhere,
-  type CheckedCondition,
-  type CheckedWhere,
-  type DeclaredTopic,
-  type FieldValue,
-  type OutputSchema,
-  type Query,
-} from '#views';
+import type { FieldValue } from '../queries/fields.js';
+import type { Query } from '../queries/query.js';
+import { COMPARISONS, KEY_FIELD, isValueList, partsOfWhere } from '../queries/where.js';
+import type { CheckedCondition, CheckedOperators, CheckedWhere } from '../queries/where.js';
+import { choicesAt, choicesOf, outputSchemaOf, type OutputSchema } from './schema-fields.js';
+import type { Schema } from './schema.js';
 
 /* The compiler sees no query from REST or JavaScript, nor a field in a spread. Such a mistake would silently match nothing. */
 
-const described = new WeakMap<DeclaredTopic, OutputSchema | null>();
+const described = new WeakMap<Schema, OutputSchema | null>();
 
 const fits = ({ type, isDate }: OutputSchema, value: FieldValue): boolean => {
   if (isDate) return typeof value === 'string' && new Date(value).toJSON() === value;
@@ -43,6 +34,15 @@ const operandsOf = (condition: CheckedCondition): (readonly FieldValue[])[] => {
   return [...[...single, ...(condition.all ?? [])].map((value) => [value]), ...operandsOf(condition.not ?? [])];
 };
 
+/** A misspelt value of an enum would exclude nothing, so a deletion would take every row. */
+const excludedProblem = (choices: readonly OutputSchema[], { not = [] }: CheckedOperators): string | null => {
+  const texts = choices.filter(({ type }) => type !== 'null');
+  if (!isValueList(not) || texts.length === 0 || texts.some((each) => each.enum === undefined)) return null;
+  const known = texts.flatMap((each) => each.enum!);
+  const isWrong = not.some((value) => typeof value === 'string' && !known.includes(value));
+  return isWrong ? `never has a value that not excludes; its values are ${known.slice(0, 50).join(', ')}` : null;
+};
+
 const unknownFieldProblem = (schema: OutputSchema, field: string): string => {
   const outer = field.slice(0, Math.max(0, field.lastIndexOf('.')));
   const isInList = choicesAt(schema, outer).some(
@@ -55,18 +55,22 @@ const unknownFieldProblem = (schema: OutputSchema, field: string): string => {
 };
 
 /** Refuses a field that the topic's schema never gives, and values of another type. @throws TidelineError `bad-request` */
-export const checkFields = (declared: DeclaredTopic | undefined, { where, orderBy, from, to }: Query): void => {
-  if (declared?.kind !== 'values') return;
-  if (!described.has(declared)) described.set(declared, outputSchemaOf(declared.value));
-  const schema = described.get(declared)!;
+export const checkFields = (
+  declared: { readonly name: string; readonly value?: Schema } | undefined,
+  { where, orderBy, from, to }: Query,
+): void => {
+  if (declared?.value === undefined) return;
+  if (!described.has(declared.value)) described.set(declared.value, outputSchemaOf(declared.value));
+  const schema = described.get(declared.value)!;
   if (schema === null) return;
-  const check = (parameter: string, field: string, operands: readonly (readonly FieldValue[])[]): void => {
+  const check = (parameter: string, field: string, condition: CheckedCondition): void => {
     if (field === KEY_FIELD) return;
     const choices = choicesAt(schema, field);
-    const problem =
-      choices.length === 0
-        ? unknownFieldProblem(schema, field)
-        : operands.map((values) => problemOf(choices, values)).find((each) => each !== null);
+    const problem = [
+      choices.length === 0 ? unknownFieldProblem(schema, field) : null,
+      ...operandsOf(condition).map((values) => problemOf(choices, values)),
+      isValueList(condition) || condition.mode !== undefined ? null : excludedProblem(choices, condition),
+    ].find((each) => each !== null);
     if (problem !== undefined)
       throw new TidelineError('bad-request', `field ${field} of topic ${declared.name} ${problem}`, {
         details: { parameter },
@@ -77,13 +81,13 @@ export const checkFields = (declared: DeclaredTopic | undefined, { where, orderB
     for (const [field, condition] of conditions) {
       // An empty list of alternatives looks like a field named or. Either matches nothing.
       const isEmptyOr = field === 'or' && isValueList(condition) && condition.length === 0;
-      if (!isEmptyOr) check(`${path}.${field}`, field, operandsOf(condition));
+      if (!isEmptyOr) check(`${path}.${field}`, field, condition);
     }
     for (const [i, alternative] of (alternatives ?? []).entries()) checkWhere(`${path}.or[${i}]`, alternative);
   };
   checkWhere('where', where);
   const sorted = typeof orderBy === 'string' ? [orderBy] : orderBy.map(([field]) => field);
   for (const field of sorted) check('orderBy', field, []);
-  if (from !== null) check('from', sorted[0], [[from]]);
-  if (to !== null) check('to', sorted[0], [[to]]);
+  if (from !== null) check('from', sorted[0], [from]);
+  if (to !== null) check('to', sorted[0], [to]);
 };

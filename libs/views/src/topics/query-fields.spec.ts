@@ -1,7 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
-import { queryOf, topic, type Schema } from '#views';
+import { queryOf } from '../queries/query.js';
 import { checkFields } from './query-fields.js';
+import type { Schema } from './schema.js';
+import { topic } from './topic.js';
 
 const booking = z.object({
   size: z.int().nullable(),
@@ -9,6 +11,7 @@ const booking = z.object({
   tags: z.array(z.string()),
   room: z.object({ name: z.string() }).optional(),
   items: z.array(z.object({ sku: z.string() })),
+  state: z.enum(['open', 'closed']).nullable(),
   extra: z.record(z.string(), z.number()),
   code: z.string().transform(Number),
 });
@@ -18,6 +21,7 @@ test.each([
   { where: { size: ['4', 4], tags: 'a', 'room.name': null, 'extra.any': 1, code: 7, $key: 'k', start: [] } },
   { where: { start: new Date(5) }, orderBy: 'start', from: '2029-01-01T22:00:00.000Z' },
   { where: { size: { gt: 1, not: null }, or: [{ tags: { all: ['a'] } }, { or: [] }] }, orderBy: ['size', 'start'] },
+  { where: { state: { not: ['open', null] }, or: [{ state: { not: 'OPEN', mode: 'insensitive' } }] } },
 ])('a query that may match passes (%#)', (query) => {
   expect(check(booking, query)).not.toThrow();
 });
@@ -37,6 +41,7 @@ test.each<[object, string]>([
   [{ where: { tags: { all: ['a', 1] } } }, 'has the type string, and not number'],
   [{ where: { start: { lt: '2029-01-01' } } }, 'in the form 2029-01-01T00:00:00.000Z'],
   [{ where: { 'items.sku': 'tea' } }, 'lies within the list items'],
+  [{ where: { state: { not: ['open', 'clsoed'] } } }, 'its values are open, closed'],
 ])('a query that cannot match is refused with the reason (%#)', (query, problem) => {
   expect(check(booking, query)).toThrow(problem);
 });
@@ -49,4 +54,11 @@ test('a schema that may give any field takes any query', () => {
     z.union([booking, z.object({ other: z.string() })]),
   ];
   for (const value of open) expect(check(value, { where: { other: 'a' } })).not.toThrow();
+});
+
+test.each([
+  [{ sise: null }, 'unique code: field sise of topic t is not in its schema'],
+  [{ size: '4' }, 'unique code: field size of topic t has the type integer or null'],
+])('the condition %j of a unique is refused, since it would exempt every row or none', (where, problem) => {
+  expect(() => topic('t', { value: booking, unique: [{ fields: 'code', where: where as {} }] })).toThrow(problem);
 });
