@@ -72,7 +72,17 @@ const layers = {
   'libs/maps': ['testing', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
-  'libs/views': ['testing', 'package', 'hosts', ['streams', 'derived'], 'projection', 'topics', 'ranges', 'queries', 'boundary'],
+  'libs/views': [
+    'testing',
+    'package',
+    'hosts',
+    ['streams', 'derived'],
+    'projection',
+    'topics',
+    'ranges',
+    'queries',
+    'boundary',
+  ],
 };
 // In these, every folder must have a layer, and no folder imports the files that lie directly in src.
 const fullyLayered = ['apps/gateway', 'libs/maps', 'libs/views'];

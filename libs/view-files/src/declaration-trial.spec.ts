@@ -22,17 +22,21 @@ const SCHEMAS: [string, Schema][] = [
 ];
 
 test.each(SCHEMAS)('a field that the schema lacks is wrong in each option: %s', (_, value) => {
-  const unique = ['emial', { fields: 'by', where: { gone: null, or: [{ to: 'a' }, { tu: 'b' }] } }];
+  const unique = ['emial', { fields: 'nick', where: { to: null } }];
   const findings = findingsOf(value, { unique, belongsTo: { teem: users }, by: [['at.zip', 'at.zap']] });
   expect(
     findings.map((text) => /^is wrong: (\w+) names the field (\S+),.* has by, to, at$/.exec(text)?.slice(1)),
   ).toEqual([
     ['unique', 'emial'],
-    ['unique', 'gone'],
-    ['unique', 'tu'],
+    ['unique', 'nick'],
     ['belongsTo', 'teem'],
     ['by', 'at.zap'],
   ]);
+});
+
+test('a field in the condition of a unique is found too, if the schema has not refused it for lack of a JSON Schema', () => {
+  const unique = [{ fields: 'by', where: { or: [{ to: 'a' }, { tu: 'b' }] } }];
+  expect(findingsOf(SCHEMAS[1][1], { unique })).toEqual([expect.stringContaining('unique names the field tu,')]);
 });
 
 test.each<Schema>([
