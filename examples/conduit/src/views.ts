@@ -12,7 +12,11 @@ export const users = topic('users', { value: user, unique: ['email', 'username']
 /** The authors that each user follows. They become the values of the feed's query, which takes 10,000. */
 export const follows = topic('follows', { value: z.array(id).max(10_000) });
 export const articles = topic('articles', { value: article, unique: ['slug'], belongsTo: { author: users } });
-export const comments = topic('comments', { value: comment, belongsTo: { article: articles, author: users } });
+export const comments = topic('comments', {
+  value: comment,
+  belongsTo: { article: articles, author: users },
+  by: [['article', 'createdAt']],
+});
 export const favorites = topic('favorites', { value: favorite, belongsTo: { article: articles, user: users } });
 
 const favoriteCounts = table(favorites)
