@@ -60,5 +60,5 @@ test.each([
   [{ sise: null }, 'unique code: field sise of topic t is not in its schema'],
   [{ size: '4' }, 'unique code: field size of topic t has the type integer or null'],
 ])('the condition %j of a unique is refused, since it would exempt every row or none', (where, problem) => {
-  expect(() => topic('t', { value: booking, unique: [{ fields: 'code', where: where as {} }] })).toThrow(problem);
+  expect(() => topic('t', { value: booking, unique: [{ fields: 'code', where }] } as never)).toThrow(problem);
 });
