@@ -284,7 +284,7 @@ test(
     site.click('ann');
     site.click('ann');
     expect(await call(node, '/v1/views/counts/entries/ann')).toBe(22);
-    expect((await site.cluster.tideline(node, 'erase', 'ann', 'clicks', '--yes')).stderr).toBe('');
+    expect(await site.cluster.tideline(node, 'erase', 'ann', 'clicks', '--yes')).toMatchObject({ code: 0 });
     expect((await ask(node, '/v1/views/counts/entries/ann')).status).toBe(404);
     expect(site.partitions.flatMap(({ entries }) => entries)).toHaveLength(12);
   }),
