@@ -55,7 +55,7 @@ export interface TextHint {
   readonly 'x-text'?: 'preprocessed' | 'true' | 'date' | 'instant';
 }
 
-/** What the deletion of a parent does to a row that names it: it deletes the row, sets the row's field to null, or is refused. */
+/** The deletion of a parent deletes a row that names it, sets the row's field to null, or is refused. */
 export type OnDelete = 'delete' | 'null' | 'refuse';
 
 /** A field of `topic` that holds the key of an entry in another topic, which is its parent. */
@@ -97,7 +97,7 @@ export interface RecordsCheck {
   } | null;
 }
 
-/** What an erasure has done in a topic of rows that belong to its key, or in a topic of their dead letters. */
+/** An erasure reports these counts for each topic with rows that belong to its key, or with their dead letters. */
 export interface ErasedRows {
   readonly topic: string;
   /** The number of erased rows. */
@@ -134,7 +134,7 @@ export interface DependentRows {
   readonly rows: number | null;
 }
 
-/** What the deletion of an entry would do to other rows, through all levels. */
+/** The deletion of an entry would reach these other rows, through all levels. */
 export interface DeletionPreview {
   readonly dependents: readonly DependentRows[];
   /** False if the node has stopped counting, so that there are more rows, perhaps of further topics. */

@@ -1,4 +1,4 @@
-/** What the constraints of a topic ask of one record, judged as if it were the only write. Keys are Base64. */
+/** A topic's constraints ask this of one record, if that record is the only write. Keys are Base64. */
 export interface RecordNeeds {
   /**
    * What the record does to its entry. `none` leaves the value as it is, as a new expiry does. `unknown` stands for a record whose effect

@@ -64,7 +64,7 @@ export class Cascade {
   private readonly causes: Causes = new Map();
   /** The rows that the request writes, by the parent that they name. */
   private readonly written = new Map<Reference, Map<string | null, Change[]>>();
-  /** Of more stored matches than this, too many remain, whatever the request writes. */
+  /** If more stored rows than this match, the cascade is too large, even after the request's own writes. */
   private readonly matchesMax: number;
   private needsCauses = false;
 

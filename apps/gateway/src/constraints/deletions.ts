@@ -26,7 +26,7 @@ export interface DeletionsParts extends DeletionStepsParts {
   readonly admission: Admission;
 }
 
-/** What a protocol may add to `deleteMany`. */
+/** A protocol may give `deleteMany` these further options. */
 export interface DeleteManyOptions extends Partial<Pick<SteppedDeletion, 'check' | 'report'>> {
   /** The headers of the caller's trace. */
   readonly headers?: RecordInput['headers'];

@@ -27,7 +27,7 @@ export interface CascadeReader {
   readValues(request: ReadValuesRequest): Promise<ReadValuesAnswer>;
 }
 
-/** What a run's deletions do to the rows of one topic. A key has one character per byte. */
+/** A run's deletions delete or change these rows of one topic. A key has one character per byte. */
 export interface Cascaded {
   readonly deleted: ReadonlySet<string>;
   /** The fields that become null, by the keys of their rows. */

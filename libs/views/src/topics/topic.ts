@@ -30,7 +30,7 @@ interface Declared {
 
 const ON_DELETE = ['delete', 'null', 'refuse'] as const;
 
-/** What the deletion of a parent does to a row that names it: it deletes the row, sets the row's field to null, or is refused. */
+/** The deletion of a parent deletes a row that names it, sets the row's field to null, or is refused. */
 export type OnDelete = (typeof ON_DELETE)[number];
 
 /** The long form of a parent in `belongsTo`. A text is the topic's own name. */
