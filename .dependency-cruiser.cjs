@@ -71,7 +71,7 @@ const layers = {
   'libs/client': ['transactions', 'rounds', 'live', 'producer', 'routing'],
   'libs/maps': ['testing', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
   'libs/replica': ['group', 'log-state', 'peers'],
-  'libs/storage': ['directory', 'log', 'segment', 'disk'],
+  'libs/storage': ['directory', 'log', 'journal', 'segment', 'disk'],
   'libs/views': [
     'testing',
     'package',

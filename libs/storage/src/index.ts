@@ -12,6 +12,7 @@ export {
   type OpenDataDirectory,
 } from './directory/data-directory.js';
 export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory } from './directory/directory-runs.js';
+export { replayJournal, salvageJournal } from './directory/journal-replay.js';
 export { DiskReserve, isNoSpace, type DiskReserveOptions } from './disk/disk-reserve.js';
 export { whenShortOfFiles } from './disk/file-shortage.js';
 export type * from './disk/file-system.js';
@@ -20,6 +21,7 @@ export { LargeFileReader, LargeFileWriter } from './disk/large-file.js';
 export { nodeFileSystem, unsyncedFileSystem } from './disk/node-file-system.js';
 export { OverlayFileSystem } from './disk/overlay-file-system.js';
 export { writeWholeSync } from './disk/whole-file.js';
+export { Journal, type JournalLimits } from './journal/journal.js';
 export { STATE_FILE } from './log/state-file.js';
 export { lostLog } from './log/lost-log.js';
 export * from './log/partition-log.js';

@@ -24,6 +24,8 @@ export class DirectoryRuns {
     private readonly file: DiskFile,
     private sequence: number,
     private current: DirectoryNews,
+    /** The random id of this process's run. */
+    readonly id: number,
   ) {}
 
   /** Begins a run; it is durable when this returns. */
@@ -34,9 +36,9 @@ export class DirectoryRuns {
     const slots = [0, 1].map((slot) => decodeSlot(file.readSync(SLOT_BYTES, slot * SLOT_BYTES)));
     const [newest] = slots.filter((slot) => slot !== null).sort((a, b) => b.sequence - a.sequence);
     const { own, seen } = newest?.news ?? { own: { count: 0, runs: [] }, seen: [] };
-    const runs = new DirectoryRuns(file, newest?.sequence ?? 0, { own, seen });
+    const runs = new DirectoryRuns(file, newest?.sequence ?? 0, { own, seen }, rng.nextU32());
     const count = own.count + 1;
-    const history = [...own.runs, { id: rng.nextU32(), from: count }].slice(-RUNS_MAX);
+    const history = [...own.runs, { id: runs.id, from: count }].slice(-RUNS_MAX);
     runs.write({ own: { count, runs: history }, seen });
     // Both slots are allocated now, so that a full disk does not matter later.
     if (isNew) runs.write(runs.current);

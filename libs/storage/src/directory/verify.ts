@@ -8,13 +8,14 @@ import {
   listCheckpointsSync,
   readCheckpointSync,
 } from '../log/checkpoint-file.js';
-import { RESTORE_BACKUP, NEW_NODE, adviceOnLost } from '../log/lost-log.js';
+import { NEW_NODE, adviceOnLost, adviceWithoutPeers } from '../log/lost-log.js';
 import type { RecoveryFinding } from '../log/partition-log.js';
 import { recoverPartition, type Found } from '../log/recovery.js';
-import { STATE_FILE, StateFile, freshState, inspectState, type StateRecord } from '../log/state-file.js';
+import { STATE_FILE, StateFile, freshState, inspectState, readStateSync, type StateRecord } from '../log/state-file.js';
 import { OffsetIndex, indexPath } from '../segment/offset-index.js';
 import type { Segment } from '../segment/segment.js';
 import { META_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
+import { JournalReplay, ignoreJournal } from './journal-replay.js';
 
 /** `damage`: data has changed, and the node must not be trusted with it. `warning`: the next start resolves the problem. */
 export type ProblemSeverity = 'damage' | 'warning';
@@ -60,7 +61,7 @@ export interface DirectoryReport {
   readonly ok: boolean;
 }
 
-const FROM_PEERS = `start the node: it fetches the range from its peers; if there are none, ${RESTORE_BACKUP}`;
+const FROM_PEERS = 'start the node: it fetches the range from its peers; if there are none,';
 const BY_ITSELF = 'nothing; the next start takes care of it';
 const OTHER_PROGRAM = 'use the program that wrote it';
 /** The indexes built here are discarded, so they can be sparse. */
@@ -81,10 +82,11 @@ export const verifyDataDirectory = (fs: FileSystem, directory: string): Director
   }
   try {
     const meta = verifyMeta(fs, directory, problems);
+    const journal = lock === null ? null : verifyJournal(fs, directory, problems);
     const groups: GroupReport[] = [];
     for (const name of fs.readdirSync(directory)) {
       const group = parseGroupDirectoryName(name, NO_NODE)?.group;
-      if (group !== undefined) groups.push(new GroupVerifier(fs, `${directory}/${name}`, group, problems).run());
+      if (group !== undefined) groups.push(new GroupVerifier(fs, `${directory}/${name}`, group, problems).run(journal));
     }
     return {
       directory,
@@ -117,10 +119,33 @@ const verifyMeta = (fs: FileSystem, directory: string, problems: DirectoryProble
   }
 };
 
+/** Damage of the journal is only a warning, because the segments may have its records. A log that does lack some is reported as damaged. */
+const verifyJournal = (fs: FileSystem, directory: string, problems: DirectoryProblem[]): JournalReplay | null => {
+  const noLog = { group: null, fromOffset: null, toOffset: null };
+  try {
+    const journal = new JournalReplay(fs, directory);
+    const advice = 'check the disk; each log that lacks records because of this is listed as damaged';
+    for (const { file, position, reason: what } of journal.damage)
+      problems.push({ severity: 'warning', file, position, ...noLog, what, advice });
+    return journal;
+  } catch (error) {
+    if (!(error instanceof TidelineError)) throw error;
+    problems.push({
+      severity: 'damage',
+      file: directory,
+      position: null,
+      ...noLog,
+      what: error.message,
+      advice: OTHER_PROGRAM,
+    });
+    return null;
+  }
+};
+
 interface Details {
   readonly advice?: string;
   readonly position?: number;
-  readonly from?: Offset;
+  readonly from?: Offset | null;
   readonly to?: Offset;
 }
 
@@ -138,9 +163,14 @@ class GroupVerifier {
     this.overlay = new OverlayFileSystem(fs);
   }
 
-  run(): GroupReport {
-    const { group, directory } = this;
+  /** Without a journal, only the segments are checked. */
+  run(journal: JournalReplay | null): GroupReport {
+    const { overlay: fs, group, directory } = this;
     this.verifyState();
+    if (journal !== null && this.state?.journalFrom) {
+      journal.into({ fs, directory, group });
+      this.state = readStateSync(fs, directory, group);
+    } else if (journal === null && this.state !== null) ignoreJournal({ fs, directory, group });
     const segments = this.recover();
     this.verifyIndexes(segments);
     const checkpoints = this.verifyCheckpoints();
@@ -219,8 +249,14 @@ class GroupVerifier {
       this.report('warning', name, what, { position, from });
     } else if (finding.kind === 'corruption') {
       const to = asOffset(finding.toOffset - 1);
-      this.report('damage', name, finding.reason, { position, from, to, advice: FROM_PEERS });
-    } else this.report('damage', name, finding.reason, { position, from, advice: adviceOnLost(this.group) });
+      this.report('damage', name, finding.reason, {
+        position,
+        from,
+        to,
+        advice: `${FROM_PEERS} ${adviceWithoutPeers(this.state)}`,
+      });
+    } else
+      this.report('damage', name, finding.reason, { position, from, advice: adviceOnLost(this.group, this.state) });
   }
 
   private verifyIndexes(segments: readonly Segment[]): void {

@@ -28,6 +28,8 @@ export interface DiskFile {
   closeSync(): void;
 }
 
+export type ReadableFile = Pick<DiskFile, 'read' | 'readSync' | 'sizeSync'>;
+
 export interface OpenOptions {
   /** Every write is durable when it returns. */
   readonly synced?: boolean;

@@ -37,7 +37,7 @@ class OverlayFile implements DiskFile {
     if (kept > 0) this.readUnderlying((file) => file.readSync(kept, position).copy(bytes));
     for (const { position: at, bytes: written } of this.writes) {
       const from = Math.max(0, position - at);
-      if (at - position < bytes.length) written.copy(bytes, Math.max(0, at - position), from);
+      if (at - position < bytes.length && from < written.length) written.copy(bytes, Math.max(0, at - position), from);
     }
     return bytes;
   }

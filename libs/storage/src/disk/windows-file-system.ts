@@ -4,7 +4,7 @@ import type { DiskCallback, FileSystem } from './file-system.js';
 import type { SystemCalls } from './system-calls.js';
 
 /** Windows gives these codes while a virus scanner, an indexer or a sync client holds a file, and also for a lack of rights. */
-const BUSY_CODES = ['EBUSY', 'EPERM', 'EACCES'];
+export const BUSY_CODES = ['EBUSY', 'EPERM', 'EACCES'];
 /** The pauses between attempts, two seconds in all. Most of them block the event loop, which is better than a failed log. */
 const PAUSES_MS = [1, 2, 4, 8, 15, 30, 60, 130, 250, 500, 500, 500];
 /** An empty folder does no harm, and a terminal may hold it for hours. */

@@ -1,20 +1,32 @@
 import { META_GROUP, TidelineError, type GroupId } from '#kernel';
+import type { StateRecord } from './state-file.js';
 
 /** Advice for a lost directory. An older copy of the disk would not help: it lacks what the node has acknowledged since. */
 export const NEW_NODE =
   'keep this data directory and start with another, empty one: it joins as a new node, and tideline cluster replace gives it the replicas of the old one';
 export const RESTORE_BACKUP = 'tideline restore brings back a backup';
 
+/** Advice for a damaged log that no other node has. */
+export const adviceWithoutPeers = (state: StateRecord | null): string =>
+  state?.journalFrom || state?.hasJournalDamage
+    ? `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`
+    : RESTORE_BACKUP;
+
 /** Advice for a log that has lost its node's vote or acknowledged entries. */
-export const adviceOnLost = (group: GroupId): string =>
+export const adviceOnLost = (group: GroupId, state: StateRecord | null = null): string =>
   group === META_GROUP
     ? `${NEW_NODE}; if the cluster has no other nodes, ${RESTORE_BACKUP}`
-    : `other nodes replace this replica; if there are none, ${RESTORE_BACKUP}`;
+    : `other nodes replace this replica; if there are none, ${adviceWithoutPeers(state)}`;
 
 /** The error of a lost copy, which must not run again: an empty or shorter log would vote and acknowledge against its earlier promises. */
-export const lostLog = (group: GroupId, directory: string, why: string): TidelineError =>
+export const lostLog = (
+  group: GroupId,
+  directory: string,
+  why: string,
+  state: StateRecord | null = null,
+): TidelineError =>
   new TidelineError(
     'storage-damaged',
-    `${why}. What this node has promised there is not known any more, so it takes no part in it: ${adviceOnLost(group)}`,
+    `${why}. What this node has promised there is not known any more, so it takes no part in it: ${adviceOnLost(group, state)}`,
     { details: { group, directory } },
   );

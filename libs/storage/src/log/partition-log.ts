@@ -67,7 +67,8 @@ export type RecoveryFinding =
       readonly kind: 'loss';
       readonly file: string;
       readonly position: number;
-      readonly fromOffset: Offset;
+      /** Null if it is not known where the loss begins. */
+      readonly fromOffset: Offset | null;
       readonly reason: string;
     };
 

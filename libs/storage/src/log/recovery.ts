@@ -70,7 +70,8 @@ interface Candidate {
  *   4. the last segment is scanned: a torn write is saved aside and cut, damage is reported and left alone
  *   5. a gap between files is damage, too
  *
- * A log is lost if its end is damaged or it is shorter than the durable watermark: what this node acknowledged is then unknown.
+ * A log is lost if its end is damaged, if it is shorter than the durable watermark, or if it still needs the journal, which has been replayed
+ * by now (directory/journal-replay.ts). What this node acknowledged is then unknown.
  *
  * Recovery is idempotent: after a crash in the middle, it simply runs again.
  *
@@ -90,10 +91,13 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
   const candidates = liveCandidates(place, stateFile);
   const damaged: DamagedRange[] = [];
 
-  const lose = (at: { file: string; position: number; fromOffset: Offset; reason: string }, why: string): never => {
+  const lose = (
+    at: { file: string; position: number; fromOffset: Offset | null; reason: string },
+    why: string,
+  ): never => {
     findings.push({ kind: 'loss', ...at });
     stateFile.closeSync();
-    throw lostLog(group, directory, why);
+    throw lostLog(group, directory, why, record);
   };
   const corruption = (file: string, gap: Omit<SegmentGap, 'resumesAt'>): void => {
     const { position, fromOffset, toOffset, reason } = gap;
@@ -104,6 +108,11 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
     findings.push({ kind: 'corruption', file, position, fromOffset, toOffset, reason });
     damaged.push({ fromOffset, toOffset });
   };
+  if (record.journalFrom !== null) {
+    const reason = "its newest records were in the node's journal, which is missing or damaged";
+    const at = { file: `${directory}/${STATE_FILE}`, position: 0, fromOffset: null, reason };
+    lose(at, `${directory} is incomplete: ${reason}`);
+  }
   let expected = asOffset(record.baseOffset + 1);
   let previousTerm = record.baseTerm;
   let previousLogTime = record.baseLogTime;

@@ -137,7 +137,7 @@ export class SegmentList {
     const end = segment.sealed ? segment.lastOffset : asOffset(Math.min(segment.lastOffset, durable));
     const file = fs.openSync(segment.path, { readOnly: true });
     try {
-      const scan = scanSegment(file, {
+      const scan = scanSegment(segment.backlog.over(file), {
         group,
         base: segment.base,
         stopAfter: end,

@@ -16,6 +16,8 @@ import { batchFirstOffset, batchGroup, batchLastOffset, batchLength } from '#wir
 import { listCheckpointsSync, readCheckpointSync, writeCheckpoint } from './checkpoint-file.js';
 import { Damage } from './damage.js';
 import type { DiskCallback, FileSystem } from '../disk/file-system.js';
+import type { Journal } from '../journal/journal.js';
+import { JournalMembership } from './journal-membership.js';
 import { LogReader, type ReadCallback } from './log-reader.js';
 import {
   PARTITION_LOG_DEFAULTS,
@@ -45,6 +47,8 @@ export interface OpenPartitionLog {
   readonly group: GroupId;
   readonly scheduler?: Scheduler;
   readonly options?: Partial<PartitionLogOptions>;
+  /** The node's journal. Without it, every append is a synced write of the segment. */
+  readonly journal?: Journal | undefined;
 }
 
 /**
@@ -72,12 +76,14 @@ interface Persisting {
  *
  * Each step of an operation is durable before the next begins, so that recovery always finds a state between two steps:
  *
- *     append     one write of frames and batches into the last segment
- *     roll       footer · cut to size and sync · new segment aside, renamed, folder synced
+ *     append     one write of frames and batches into the last segment, or into the journal
+ *     roll       backlog · footer · cut to size and sync · new segment aside, renamed, folder synced
  *     truncate   state with `truncateAfter` · later segments removed, the last one cut and synced · state without it
  *     install    checkpoint · state with the new base (and, without suffix, a `minIncarnation` that kills all segments) · files removed
  *     trim       state with the new base · files removed, oldest first
  *     repair     the damaged segment written anew aside · renamed over it, folder synced
+ *
+ * Before truncate, install, repair and close, the log leaves the journal (journal-membership.ts).
  */
 export class SegmentedLog implements PartitionLog {
   readonly group: GroupId;
@@ -90,6 +96,7 @@ export class SegmentedLog implements PartitionLog {
   readonly damage: Damage;
   private readonly reader: LogReader;
   readonly appender: SegmentAppender;
+  readonly membership: JournalMembership | null;
   private current: DurableState;
   private persisting: Persisting | null = null;
   /** True within a call of `persist`. */
@@ -102,7 +109,7 @@ export class SegmentedLog implements PartitionLog {
   private closing = false;
   private cancelWatermark: (() => void) | null = null;
 
-  constructor({ fs, directory, group, scheduler, options }: OpenPartitionLog) {
+  constructor({ fs, directory, group, scheduler, options, journal }: OpenPartitionLog) {
     this.fs = fs;
     this.directory = directory;
     this.group = group;
@@ -119,6 +126,7 @@ export class SegmentedLog implements PartitionLog {
     this.damage.startAt(asOffset(baseOffset + 1));
     this.reader = new LogReader(this);
     this.appender = new SegmentAppender(this);
+    this.membership = journal ? new JournalMembership(this, journal) : null;
   }
 
   /* ---- state ---- */
@@ -138,6 +146,11 @@ export class SegmentedLog implements PartitionLog {
   /** The offset up to which the log would survive a crash now. */
   get durableOffset(): Offset {
     return this.stateFile.record.durable;
+  }
+
+  /** Whether the log has had an append since it last saved its watermark, and so within `watermarkDelayMs`. */
+  get wasJustWritten(): boolean {
+    return this.cancelWatermark !== null;
   }
 
   get findings(): readonly RecoveryFinding[] {
@@ -193,11 +206,13 @@ export class SegmentedLog implements PartitionLog {
       return;
     }
     this.checkRequest(request);
+    const { install } = request;
     this.whenIdle(() => {
       this.persisting = { request, done, next: 0 };
       this.starting = true;
       if (this.failure) this.finish();
-      else this.guarded(() => (request.install ? this.install(request.install) : this.persistState()));
+      else if (install) this.leaveJournal((error) => this.next(error, () => this.install(install)));
+      else this.guarded(() => this.persistState());
       this.starting = false;
     });
   }
@@ -206,6 +221,11 @@ export class SegmentedLog implements PartitionLog {
   private whenIdle(task: () => void): void {
     if (this.persisting || this.rewriting) this.idleWaiters.push(() => this.whenIdle(task));
     else task();
+  }
+
+  private leaveJournal(done: DiskCallback): void {
+    if (this.membership) this.membership.settle(null, done);
+    else done(null);
   }
 
   private endRewriting(): void {
@@ -329,8 +349,9 @@ export class SegmentedLog implements PartitionLog {
 
   private persistState(): void {
     const { truncateAfter, savesCommit = false } = this.persisting!.request;
+    if (truncateAfter !== undefined && truncateAfter < this.lastOffset)
+      return this.leaveJournal((error) => this.next(error, () => this.truncate(truncateAfter)));
     const mustSave = this.adoptState() || savesCommit;
-    if (truncateAfter !== undefined && truncateAfter < this.lastOffset) return this.truncate(truncateAfter);
     if (!mustSave) {
       if (this.persisting!.request.state) this.saveLater();
       return this.append();
@@ -342,6 +363,7 @@ export class SegmentedLog implements PartitionLog {
 
   private truncate(after: Offset): void {
     const { record } = this.stateFile;
+    this.adoptState();
     record.truncateAfter = after;
     record.durable = asOffset(Math.min(record.durable, after));
     this.stateFile.save((error) =>
@@ -469,7 +491,10 @@ export class SegmentedLog implements PartitionLog {
       const { failure } = this;
       return this.scheduler.defer(() => done(failure));
     }
-    writeCheckpoint(this.fs, this.directory, this.group, checkpoint, done);
+    // No checkpoint is ahead of the segments, so that a salvage can use them without the journal.
+    this.appender.writeBacklog((error) =>
+      error ? done(error) : writeCheckpoint(this.fs, this.directory, this.group, checkpoint, done),
+    );
   }
 
   get checkpoints(): readonly Checkpoint[] {
@@ -493,7 +518,7 @@ export class SegmentedLog implements PartitionLog {
     };
     const begin = (): void => {
       this.rewriting = true;
-      this.appender.whenIdle(() => this.reader.whenIdle(run));
+      this.whenAtRest(run);
     };
     this.scheduler.defer(() => this.whenIdle(begin));
   }
@@ -527,7 +552,11 @@ export class SegmentedLog implements PartitionLog {
       if (this.failure) this.stateFile.whenIdle(closeAll);
       else this.stateFile.save(() => this.stateFile.whenIdle(closeAll));
     };
-    const begin = (): void => this.appender.whenIdle(() => this.reader.whenIdle(save));
-    this.scheduler.defer(() => this.whenIdle(begin));
+    this.scheduler.defer(() => this.whenIdle(() => this.whenAtRest(save)));
+  }
+
+  /** Calls back when nothing reads or writes the segments, and they have every frame, unless the log has failed. */
+  private whenAtRest(then: () => void): void {
+    this.leaveJournal(() => this.appender.whenIdle(() => this.reader.whenIdle(then)));
   }
 }

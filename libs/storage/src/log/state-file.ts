@@ -18,6 +18,7 @@ import {
 } from '#kernel';
 import type { DiskCallback, DiskFile, FileSystem } from '../disk/file-system.js';
 import { writeWholeSync } from '../disk/whole-file.js';
+import type { JournalPoint } from '../journal/format.js';
 import { lostLog } from './lost-log.js';
 
 /**
@@ -41,8 +42,13 @@ import { lostLog } from './lost-log.js';
  *      64  u32  minIncarnation  segments below it are dead (a snapshot replaced them)
  *      68  u32  nextIncarnation
  *      72  u64  truncateAfter   2^53 − 1: none; else a cut was begun and is finished by recovery
- *      80       zeros
+ *      80  u64  journalFrom     0: the segments have everything; else they may lack chunks of the journal's writes from this number on
+ *      88  u32  journalRun      says which journal that is
+ *      92  u32  journalDamage   1: the last replay could not read all of this log's chunks
+ *      96       zeros
  *     124  u32  crc             CRC-32 of bytes 0 … 123
+ *
+ * The fields of the journal are zero until node.meta has level 8, which keeps out the programs that would ignore them.
  *
  * A save is one write of 8 KiB, two copies of the record in two pages; the next save goes to the other half. Each record lies in one
  * sector, so a crash leaves of every copy the old or the new, never a bad one: a copy that fails its checksum is damage. One
@@ -68,6 +74,8 @@ export interface StateRecord {
   minIncarnation: number;
   nextIncarnation: number;
   truncateAfter: Offset | null;
+  journalFrom: JournalPoint | null;
+  hasJournalDamage: boolean;
 }
 
 export const freshState = (): StateRecord => ({
@@ -81,6 +89,8 @@ export const freshState = (): StateRecord => ({
   minIncarnation: 1,
   nextIncarnation: 1,
   truncateAfter: null,
+  journalFrom: null,
+  hasJournalDamage: false,
 });
 
 const encode = (group: GroupId, sequence: number, state: StateRecord): Buffer => {
@@ -99,6 +109,9 @@ const encode = (group: GroupId, sequence: number, state: StateRecord): Buffer =>
   writeU32(bytes, 64, state.minIncarnation);
   writeU32(bytes, 68, state.nextIncarnation);
   writeU64(bytes, 72, state.truncateAfter ?? NO_TRUNCATION);
+  writeU64(bytes, 80, state.journalFrom?.number ?? 0);
+  writeU32(bytes, 88, state.journalFrom?.run ?? 0);
+  writeU32(bytes, 92, Number(state.hasJournalDamage));
   writeU32(bytes, 124, crc32(bytes.subarray(0, 124)));
   bytes.copy(bytes, PAGE_BYTES, 0, RECORD_BYTES);
   return bytes;
@@ -117,6 +130,7 @@ const decode = (bytes: Buffer, position: number): SlotCopy | null => {
   if (record.length < RECORD_BYTES || readU32(record, 0) !== STATE_MAGIC) return null;
   if (readU32(record, 124) !== crc32(record.subarray(0, 124))) return null;
   const truncateAfter = readU64(record, 72);
+  const journalFrom = readU64(record, 80);
   const sequence = readU64(record, 8);
   // A good record in the other half's place was misdirected.
   if (sequence % 2 !== (position < 2 * PAGE_BYTES ? 0 : 1)) return null;
@@ -136,6 +150,8 @@ const decode = (bytes: Buffer, position: number): SlotCopy | null => {
       minIncarnation: readU32(record, 64),
       nextIncarnation: readU32(record, 68),
       truncateAfter: truncateAfter === NO_TRUNCATION ? null : asOffset(truncateAfter),
+      journalFrom: journalFrom === 0 ? null : { number: journalFrom, run: readU32(record, 88) },
+      hasJournalDamage: readU32(record, 92) === 1,
     },
   };
 };
@@ -177,6 +193,19 @@ export const inspectState = (bytes: Buffer, group: GroupId): StateInspection => 
   const otherHalfIsBad = newest.position < 2 * PAGE_BYTES ? !copies[2] && !copies[3] : !copies[0] && !copies[1];
   if (otherHalfIsBad) return bad('both copies of one half are damaged; the newest vote may be among them');
   return { sequence: newest.sequence, state: newest.state, badCopies, uneven, unusable: null, version };
+};
+
+/** Returns the state of a log, or null if it is missing or unusable. The state is synced first, since a killed process may not have done so. */
+export const readStateSync = (fs: FileSystem, directory: string, group: GroupId): StateRecord | null => {
+  const path = `${directory}/${STATE_FILE}`;
+  if (!fs.existsSync(path)) return null;
+  const file = fs.openSync(path, {});
+  try {
+    file.syncSync();
+    return inspectState(file.readSync(STATE_BYTES, 0), group).state;
+  } finally {
+    file.closeSync();
+  }
 };
 
 export class StateFile {

@@ -1,6 +1,6 @@
 import { batchFirstOffset, batchLastOffset } from '#wire';
 import { asOffset, type Offset } from '#kernel';
-import type { DiskFile } from '../disk/file-system.js';
+import type { ReadableFile } from '../disk/file-system.js';
 import { FRAME_HEADER_BYTES, frameBatchLength, frameCrc } from './format.js';
 import { batchProblem, frameProblem } from './scan.js';
 import type { Segment } from './segment.js';
@@ -19,7 +19,7 @@ export type SegmentReadResult = { readonly batches: Buffer } | { readonly bad: s
  * place. The first batch is not moved, so a read of one batch copies nothing.
  */
 export const readSegment = (
-  file: DiskFile,
+  file: ReadableFile,
   segment: Segment,
   request: SegmentReadRequest,
   slackBytes: number,

@@ -7,7 +7,7 @@ import {
   batchPayloadIsValid,
 } from '#wire';
 import { asLogTime, asOffset, readU32, type GroupId, type Offset, type Term } from '#kernel';
-import type { DiskFile } from '../disk/file-system.js';
+import type { ReadableFile } from '../disk/file-system.js';
 import { advanceEnd, type SegmentEnd } from './segment-end.js';
 import {
   FOOTER_MAGIC_BYTES,
@@ -45,7 +45,7 @@ class ScanWindow {
   readonly size: number;
 
   constructor(
-    private readonly file: DiskFile,
+    private readonly file: ReadableFile,
     readonly windowBytes = WINDOW_BYTES,
   ) {
     this.size = file.sizeSync();
@@ -72,7 +72,7 @@ export const isZero = (bytes: Buffer): boolean => {
 };
 
 /** End of the last byte at or after `from` that is not zero; `from` when all are. */
-export const endOfData = (file: DiskFile, from: number): number => {
+export const endOfData = (file: ReadableFile, from: number): number => {
   const size = file.sizeSync();
   let end = from;
   for (let at = from; at < size; at += WINDOW_BYTES) {
@@ -130,7 +130,7 @@ export interface ScanOptions {
  * Reads a whole segment and checks everything in it: header, every frame and its place in the chain, every batch's header and payload, the
  * footer. After damage it continues at the next intact frame that belongs here.
  */
-export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan => {
+export const scanSegment = (file: ReadableFile, options: ScanOptions): SegmentScan => {
   const { group, base } = options;
   const window = new ScanWindow(file);
   const headerAt = window.at(0, SEGMENT_HEADER_BYTES);
@@ -377,7 +377,7 @@ export type FrameVisitor = (bytes: Buffer, at: number, position: number) => bool
  * Returns the position where it stopped: `range.to`, a frame that the visitor refused, or a bad frame.
  */
 export const walkFrames = (
-  file: DiskFile,
+  file: ReadableFile,
   identity: SegmentIdentity,
   range: { readonly from: number; readonly to: number },
   visit: FrameVisitor,

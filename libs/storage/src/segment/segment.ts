@@ -9,8 +9,9 @@ import {
   type Term,
   type TermStart,
 } from '#kernel';
-import type { DiskFile, FileSystem } from '../disk/file-system.js';
+import type { DiskFile, FileSystem, ReadableFile } from '../disk/file-system.js';
 import { writeWholeSync } from '../disk/whole-file.js';
+import { Backlog } from './backlog.js';
 import { OffsetIndex, indexPath, timeIndexPath } from './offset-index.js';
 import {
   FRAME_HEADER_BYTES,
@@ -41,6 +42,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
   termStarts: TermStart[] = [];
   sealed = false;
   index: OffsetIndex | null = null;
+  readonly backlog = new Backlog();
 
   private file: DiskFile | null = null;
   private readers = 0;
@@ -148,10 +150,10 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     return this.file;
   }
 
-  acquire(fs: FileSystem): DiskFile {
+  acquire(fs: FileSystem): ReadableFile {
     const file = this.openSync(fs);
     this.readers++;
-    return file;
+    return this.backlog.over(file);
   }
 
   release(): void {

@@ -49,7 +49,11 @@ const badLength = (
 };
 
 /** Whether a sector that [position, position + length) touches is zero from `position` on. Bytes beyond the file's end count as zero. */
-const hasZeroSector = (file: DiskFile, position: number, length: number): boolean => {
+export const hasZeroSector = (
+  file: Pick<DiskFile, 'readSync' | 'sizeSync'>,
+  position: number,
+  length: number,
+): boolean => {
   const firstSector = position - (position % SECTOR_BYTES);
   const end = Math.ceil((position + length) / SECTOR_BYTES) * SECTOR_BYTES;
   if (file.sizeSync() < position + length) return true;

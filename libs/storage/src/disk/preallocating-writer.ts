@@ -1,9 +1,7 @@
 import { assert } from '#kernel';
-import { BlockAppender, isRejection, openDirectSync, roundUp } from '../disk/block-appender.js';
-import { isNoSpace } from '../disk/disk-reserve.js';
-import type { DiskCallback, DiskFile, FileSystem } from '../disk/file-system.js';
-import { encodeSegmentFooter } from './format.js';
-import type { Segment } from './segment.js';
+import { BlockAppender, isRejection, openDirectSync, roundUp } from './block-appender.js';
+import { isNoSpace } from './disk-reserve.js';
+import type { DiskCallback, DiskFile, FileSystem } from './file-system.js';
 
 /** Zeros written at a time when preallocating through the page cache. */
 const ZEROS = Buffer.alloc(256 * 1024);
@@ -15,21 +13,23 @@ const PREALLOCATED_WRITE_BYTES_MAX = 256 * 1024;
 const FIRST_STEP_SHARE = 1 / 32;
 
 export interface PreallocationOptions {
-  readonly segmentBytes: number;
-  /** Bytes of a segment's first step. Later steps grow with the data written. */
+  /** Nothing is preallocated beyond this size. */
+  readonly fileBytes: number;
+  /** Bytes of a file's first step. Later steps grow with the data written. */
   readonly preallocateFirstBytes: number;
   /** Bytes of the largest step. */
   readonly preallocateBytes: number;
 }
 
 /**
- * Writes the last segment. Writing into blocks that are allocated and zero costs one disk write; growing a file costs a journal commit more
- * (measured: 0.17 ms against 0.33 ms). So a separate handle preallocates zeros ahead while data is written below them; data never enters a
+ * Appends to a log's last segment, or to a file of the journal. Writing into blocks that are allocated and zero costs one disk write, whereas
+ * growing a file also makes the file system commit its metadata (measured: 0.17 ms against 0.33 ms).
+ *
+ * So a separate handle preallocates zeros ahead while data is written below them; data never enters a
  * range that is being zeroed. Both bypass the page cache where possible (block-appender.ts). A write that overtakes the zeros, or is large,
  * grows the file itself. A full disk stops the preallocation, not the data.
  */
-export class SegmentWriter {
-  private readonly file: DiskFile;
+export class PreallocatingWriter {
   private readonly data: BlockAppender;
   private fillFile: DiskFile | null = null;
   /** The position up to which the file has room that is zero or data. */
@@ -43,13 +43,13 @@ export class SegmentWriter {
 
   constructor(
     private readonly fs: FileSystem,
-    readonly segment: Segment,
+    /** A handle that was opened `synced`. It stays the caller's. */
+    private readonly file: DiskFile,
     private readonly options: PreallocationOptions,
     private readonly onFailure: (error: Error) => void,
   ) {
-    this.file = segment.openSync(fs);
     this.data = BlockAppender.openSync(fs, this.file);
-    this.filledTo = this.wholeBlocks(Math.max(this.file.sizeSync(), segment.dataEnd));
+    this.filledTo = this.wholeBlocks(this.file.sizeSync());
   }
 
   /** Writes the buffers durably at `position`. */
@@ -79,12 +79,11 @@ export class SegmentWriter {
   }
 
   /** Writes the footer and frees the preallocated space after it. */
-  seal(done: DiskCallback): void {
+  seal(footer: Uint8Array, position: number, done: DiskCallback): void {
     this.whenNotFilling(() => {
-      const footer = encodeSegmentFooter(this.segment);
-      this.data.write([footer], this.segment.dataEnd, (error) => {
+      this.data.write([footer], position, (error) => {
         if (error) done(error);
-        else this.cut(this.segment.dataEnd + footer.length, done);
+        else this.cut(position + footer.length, done);
       });
     });
   }
@@ -94,7 +93,7 @@ export class SegmentWriter {
     else this.block(then);
   }
 
-  /** Requires that no preallocation is in flight. The data handle belongs to the segment and stays open. */
+  /** Requires that no preallocation is in flight. The caller's handle stays open. */
   closeSync(): void {
     this.closed = true;
     this.data.closeSync();
@@ -108,17 +107,17 @@ export class SegmentWriter {
   }
 
   private block(then: () => void): void {
-    assert(this.blocked === null, 'one operation waits for a segment');
+    assert(this.blocked === null, 'one operation waits for the preallocation');
     this.blocked = then;
   }
 
   private fillAhead(dataEnd: number): void {
-    const { segmentBytes, preallocateFirstBytes, preallocateBytes } = this.options;
-    if (this.fillingFrom >= 0 || this.fillStopped || this.closed || this.filledTo >= segmentBytes) return;
+    const { fileBytes, preallocateFirstBytes, preallocateBytes } = this.options;
+    if (this.fillingFrom >= 0 || this.fillStopped || this.closed || this.filledTo >= fileBytes) return;
     if (dataEnd < preallocateFirstBytes * FIRST_STEP_SHARE) return;
     const step = Math.min(preallocateBytes, Math.max(preallocateFirstBytes, dataEnd));
     if (step === 0 || this.filledTo - dataEnd > step / 2) return;
-    const to = this.wholeBlocks(Math.min(segmentBytes, this.filledTo + step));
+    const to = this.wholeBlocks(Math.min(fileBytes, this.filledTo + step));
     this.fillingFrom = this.filledTo;
     try {
       this.fillFile ??= this.openFillSync();
@@ -130,9 +129,9 @@ export class SegmentWriter {
 
   private openFillSync(): DiskFile {
     const staging = this.data.blockBytes > 1 ? this.fs.staging?.() : null;
-    const direct = staging ? openDirectSync(this.fs, this.segment.path, { preallocates: true }) : null;
+    const direct = staging ? openDirectSync(this.fs, this.file.path, { preallocates: true }) : null;
     this.zeros = direct ? staging!.zeros : ZEROS;
-    return direct ?? this.fs.openSync(this.segment.path, { preallocates: true });
+    return direct ?? this.fs.openSync(this.file.path, { preallocates: true });
   }
 
   private fill(file: DiskFile, from: number, to: number): void {
