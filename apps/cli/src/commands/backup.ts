@@ -89,7 +89,8 @@ wanted time or may have torn transactions are named (deviations with --json), an
       'after',
       `
 A partition whose log is missing or damaged keeps the entries of its last snapshot, or starts empty. A damaged
-log is moved to the folder unused of the data directory. tideline.yaml is not read.`,
+log is moved to the folder unused of the data directory. If only the journal is missing or damaged, each log
+keeps its records up to the first one that is lost. tideline.yaml is not read.`,
     )
     .option('-y, --yes', 'skip the confirmation prompt')
     .action((options: DirectoryOptions & { yes?: boolean }, command: Command) => salvage(command, options));
@@ -208,8 +209,9 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
   console.log(`${site.dataDir} is the only node of the new cluster ${clusterId}\n${nextSteps(site.dataDir)}`);
 };
 
-const lackOf = ({ log, damage, view }: SurveyedPartition): string | null => {
-  if (log !== null) return view === 'missing' ? 'its view: the log is trimmed, and there is no snapshot' : null;
+const lackOf = ({ log, damage, lacksJournal, view }: SurveyedPartition): string | null => {
+  if (log !== null && view === 'missing') return 'its view: the log is trimmed, and there is no snapshot';
+  if (log !== null) return lacksJournal ? 'its newest records: the journal is missing or damaged' : null;
   const why = damage ?? 'no replica is on this disk';
   return view === 'snapshot'
     ? `its records (${why}); a snapshot has its entries`

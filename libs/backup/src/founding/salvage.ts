@@ -24,6 +24,7 @@ import {
   readNodeMeta,
   type CopyFolder,
   removeTree,
+  salvageJournal,
   unlessInUse,
 } from '#storage';
 import { foundCluster, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
@@ -44,6 +45,8 @@ export interface SurveyedPartition {
   readonly log: { readonly firstOffset: number; readonly lastOffset: Offset; readonly logTime: number } | null;
   /** Why a log that is on the disk cannot be used; null if there is no such log. */
   readonly damage: string | null;
+  /** Whether the log may lack its newest records, because the journal that had them is missing or damaged. */
+  readonly lacksJournal: boolean;
   /** The origin of the map view: its log, a snapshot that is ahead of the log, or nothing. Null if the topic has no view. */
   readonly view: 'log' | 'snapshot' | 'missing' | null;
 }
@@ -113,6 +116,7 @@ class Salvage {
     const { metadata, site } = this;
     const { clusterId, nodeId: node } = this.membership;
     await this.readMetadata();
+    const shortened = salvageJournal(this.dryRun.fs, site.dataDir);
     const folders = site.fs.readdirSync(site.dataDir).flatMap((name) => parseGroupDirectoryName(name, node) ?? []);
     for (const entry of metadata.topics.values()) {
       const { name: topic, partitions, view } = entry;
@@ -126,15 +130,17 @@ class Salvage {
         const own = chosen.kept.filter((kept) => kept.view === topic);
         const origin = view.kind === 'map' ? originOfView(own, found.log) : null;
         for (const { offset, logTime } of chosen.kept) this.note(offset, logTime);
-        this.findings.push({ topic, partition, ...found, ...chosen, view: origin });
+        const lacksJournal = shortened.includes(`${site.dataDir}/${groupDirectoryName(group, found.copy.name)}`);
+        this.findings.push({ topic, partition, ...found, ...chosen, lacksJournal, view: origin });
       }
     }
     const nodes = [...metadata.members.nodes.values()].filter(({ id, state }) => id !== node && state !== 'gone');
-    const partitions = this.findings.map(({ topic, partition, log, damage, view }) => ({
+    const partitions = this.findings.map(({ topic, partition, log, damage, lacksJournal, view }) => ({
       topic,
       partition,
       log,
       damage,
+      lacksJournal,
       view,
     }));
     return { clusterId, node, others: nodes.map(({ id }) => id), users: metadata.users.all.size, partitions };
@@ -218,6 +224,7 @@ class Salvage {
   async found(): Promise<string> {
     const { site, metadata, latest, catalog } = this;
     markUnfinished(site, 'salvage');
+    salvageJournal(site.fs, site.dataDir);
     const copies = new Map<GroupId, NodeId>();
     for (const { copy, spare, log, isCut, kept, dropped } of this.findings) {
       for (const unused of spare) this.setAside(unused);
