@@ -1,5 +1,5 @@
 import { randomBelow, randomChance } from '#kernel';
-import { nodeFileSystem, verifyDataDirectory } from '#storage';
+import { nodeFileSystem, replayJournal, verifyDataDirectory } from '#storage';
 import type { ChaosCluster, ChaosNode } from './chaos-cluster.js';
 import { Countdown } from './countdown.js';
 import { withVictim, type Fault, type FaultContext } from './fault.js';
@@ -204,6 +204,8 @@ const flip = async (context: FaultContext): Promise<boolean> => {
   let done = false;
   await withVictim(followers[randomBelow(rng, followers.length)], async (node) => {
     await node.process.stop(randomChance(rng, 0.5) ? 'SIGKILL' : 'SIGTERM');
+    // A replay after the flips would mend those in the newest frames, and the node would have nothing to repair.
+    replayJournal(nodeFileSystem, node.dataDir);
     const flipped = flipBytes(node.dataDir, rng);
     done = flipped.length > 0;
     for (const { file, position, bytes } of flipped)

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { asGroupId, asOffset, systemScheduler, type Offset } from '#kernel';
-import { nodeFileSystem, openPartitionLog, verifyDataDirectory, type GroupReport } from '#storage';
+import { nodeFileSystem, openPartitionLog, replayJournal, verifyDataDirectory, type GroupReport } from '#storage';
 import { batchLastOffset, forEachBatch } from '#wire';
 import { checkLinearizability } from '../support/linearizability.js';
 import type { ChaosClient } from './chaos-client.js';
@@ -303,6 +303,8 @@ export const checkDisks = async (
     const report = verifyDataDirectory(nodeFileSystem, node.dataDir);
     for (const { severity, file, position, what } of report.problems)
       if (severity === 'damage') verify.push(`${node.name}: ${file} at ${position}: ${what}`);
+    // A node that was killed has left a journal, without which its logs do not open.
+    replayJournal(nodeFileSystem, node.dataDir);
     for (const group of report.groups) {
       const list = groups.get(group.group);
       if (list) list.push({ node, report: group });

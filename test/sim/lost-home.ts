@@ -121,6 +121,7 @@ class HomeNode {
           connectionsMax: 1000,
           requestTimeoutMs: 4000,
           segmentBytes: 65_536,
+          journal: true,
           electionTimeoutMs: 1000,
           heartbeatMs: 100,
           readMode: 'barrier',

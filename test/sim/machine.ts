@@ -68,6 +68,9 @@ export class Machine {
   private moves = 0;
   /** The address of a lost machine that this one stands in for. */
   inheritedAddress: string | null = null;
+  /** The option `--journal` of the next start. */
+  hasJournal = true;
+  private earlierJournalAppends = 0;
   /** False: the process starts without the world's projection. */
   runsProjection = true;
   /** Views that only this machine has, from its next start on. */
@@ -398,6 +401,7 @@ export class Machine {
         connectionsMax: 1000,
         requestTimeoutMs: 4000,
         segmentBytes: swarm.segmentBytes,
+        journal: this.hasJournal,
         electionTimeoutMs: swarm.electionTimeoutMs,
         heartbeatMs: 100,
         readMode: swarm.readLease ? 'lease' : 'barrier',
@@ -414,6 +418,7 @@ export class Machine {
       openLog: (place) => this.logs.open(place),
       scale: {
         log: { preallocateFirstBytes: 4096, preallocateBytes: 8192, indexIntervalBytes: 2048 },
+        journal: swarm.journal,
         reserve: { reserveBytes: 32_768, keptBelowBytes: Number.POSITIVE_INFINITY },
         countDirectoriesEveryMs: COUNT_MS,
         splitPauseMs: -Infinity,
@@ -577,7 +582,13 @@ export class Machine {
     }
   }
 
+  /** The appends that all processes of this machine have made through the journal. */
+  get journalAppends(): number {
+    return this.earlierJournalAppends + (this.log?.disk.journal.counters.appends ?? 0);
+  }
+
   private down(): void {
+    this.earlierJournalAppends = this.journalAppends;
     this.life++;
     this.log = null;
     this.directory = null;

@@ -1,6 +1,7 @@
 import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { JOURNAL_MUTANTS } from './journal-mutants.js';
 import { STREAM_MUTANTS, STREAM_SCENARIO_OF } from './streams/mutants.js';
 import { CUT_MUTANTS, CUT_SCENARIO_OF } from './transactions/cut-mutants.js';
 import { ROUND_MUTANTS, ROUND_SCENARIO_OF } from './transactions/round-mutants.js';
@@ -21,6 +22,7 @@ const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
   ...CUT_MUTANTS,
+  ...JOURNAL_MUTANTS,
   ...ROUND_MUTANTS,
   ...STREAM_MUTANTS,
   ...TRANSACTION_MUTANTS,

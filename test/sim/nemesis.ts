@@ -2,6 +2,7 @@ import type { Rng } from '#kernel';
 import { DirectoryFaults } from './faults/directory-faults.js';
 import { DiskFaults } from './faults/disk-faults.js';
 import type { Faults, Scene } from './faults/faults.js';
+import { JournalFaults } from './faults/journal-faults.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { OperatorFaults } from './faults/operator-faults.js';
 import { ProcessFaults } from './faults/process-faults.js';
@@ -12,7 +13,7 @@ import type { World } from './world.js';
 const RESTART_MS = 500;
 
 /** Every fault has a method in one of these classes. */
-type AllFaults = ProcessFaults & NetworkFaults & DiskFaults & DirectoryFaults & OperatorFaults;
+type AllFaults = ProcessFaults & NetworkFaults & DiskFaults & JournalFaults & DirectoryFaults & OperatorFaults;
 
 /** Injects faults at the swarm's rates until it is stopped, and then heals them. */
 export class Nemesis {
@@ -32,6 +33,7 @@ export class Nemesis {
       new ProcessFaults(scene),
       new NetworkFaults(scene),
       new DiskFaults(scene),
+      new JournalFaults(scene),
       new DirectoryFaults(scene),
       this.operators,
     ];

@@ -193,6 +193,7 @@ export const runSeed = (
     faults: nemesis?.done ?? {},
     coverage: {
       installs: world?.keptSuffix.installs ?? 0,
+      journalAppends: world?.machines.reduce((total, machine) => total + machine.journalAppends, 0) ?? 0,
       trims: world?.neededLogs.trims ?? 0,
       deletedCopies: world?.topicFolders.deletions ?? 0,
       membershipEntries: world?.oneChange.changes ?? 0,

@@ -117,6 +117,7 @@ export class SalvagedNode {
         connectionsMax: 1000,
         requestTimeoutMs: 4000,
         segmentBytes: 4096,
+        journal: true,
         electionTimeoutMs: 1000,
         heartbeatMs: 100,
         readMode: 'barrier',
@@ -130,7 +131,11 @@ export class SalvagedNode {
       onFatal: (error) => must(false, 54, `${this.name} ends: ${error.message}`),
       onRefused: (error) => run.refused(this, error),
       onDamage: (group, state) => must(false, 54, `the log of group ${group} on ${this.name} is ${state}`),
-      scale: { log: { preallocateFirstBytes: 4096, preallocateBytes: 4096 }, countDirectoriesEveryMs: 1000 },
+      scale: {
+        log: { preallocateFirstBytes: 4096, preallocateBytes: 4096 },
+        journal: { preallocateFirstBytes: 4096, soloAppendsMax: Infinity },
+        countDirectoriesEveryMs: 1000,
+      },
     });
     const node = directory.membership!.nodeId;
     const host = `node ${node}`;

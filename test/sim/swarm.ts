@@ -1,4 +1,5 @@
 import { REQUEST_BYTES_MAX, randomBelow, randomChance, type Rng } from '#kernel';
+import type { JournalLimits } from '#storage';
 import type { ViewDeclaration } from '#views';
 import type { DiskFaults } from '../../libs/storage/src/testing/index.js';
 import type { MutantName } from './mutants.js';
@@ -68,6 +69,7 @@ export interface Swarm {
   readonly driftMax: number;
   readonly checkpointBytes: number;
   readonly segmentBytes: number;
+  readonly journal: JournalLimits;
   readonly messageBytesMax: number;
   /** 1: each record of a transaction is a batch. */
   readonly batchBytesMax: number;
@@ -116,6 +118,8 @@ export const FAULT_KINDS = [
   'olderDisk',
   'region',
   'home',
+  'journalSwitch',
+  'journalDamage',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
@@ -123,6 +127,16 @@ export const between = (rng: Rng, min: number, max: number): number => min + (rn
 export const oneOf = <T>(rng: Rng, values: readonly T[]): T => values[randomBelow(rng, values.length)];
 
 export const NODES_MAX = 7;
+
+/** The journal is so small that a run replaces its files many times. */
+const SMALL_JOURNAL: JournalLimits = {
+  fileBytes: 16_384,
+  fileMs: 3000,
+  preallocateFirstBytes: 4096,
+  chunkBytesMax: 2048,
+  backlogBytes: 4096,
+  soloAppendsMax: Infinity,
+};
 
 /** `size` is the number of nodes; null draws it, too. */
 export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | null = null): Swarm => {
@@ -161,6 +175,8 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     olderDisk: 0,
     region: 0,
     home: 0,
+    journalSwitch: 0,
+    journalDamage: 0,
   };
   const slow = randomChance(rng, 0.3);
   const swarm: Swarm = {
@@ -206,6 +222,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     readLease: randomChance(rng, 0.4),
     directWrites: oneOf(rng, ['done', 'done', 'refused-at-open', 'refused-at-write'] as const),
     snapshotEveryMs: randomChance(rng, 0.5) ? between(rng, 1000, 8000) : 0,
+    journal: SMALL_JOURNAL,
     archive: 'none',
     evictions: false,
     copies: 'all',
@@ -213,21 +230,21 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     replaceAfterMs: 600_000,
     batchBytesMax: oneOf(rng, [1, REQUEST_BYTES_MAX]),
   };
-  return mutant === null
-    ? withChain(
-        withSplits(
-          withScripts(
-            withConsumers(
-              withRegions(withOlderDisk(withCopies(withTopics(withArchive(swarm, rng), rng), rng), rng), rng),
-              rng,
-            ),
-            rng,
-          ),
-          rng,
-        ),
-        rng,
-      )
-    : forMutant(swarm, mutant, rng);
+  if (mutant !== null) return forMutant(swarm, mutant, rng);
+  // A new step goes last, so that the earlier ones draw the same for each seed.
+  const steps = [
+    withArchive,
+    withTopics,
+    withCopies,
+    withOlderDisk,
+    withRegions,
+    withConsumers,
+    withScripts,
+    withSplits,
+    withChain,
+    withJournal,
+  ];
+  return steps.reduce((sofar, step) => step(sofar, rng), swarm);
 };
 
 /** Two runs of three have an archive, and its database has outages in most of them. */
@@ -311,6 +328,22 @@ const withChain = (swarm: Swarm, rng: Rng): Swarm => ({
   chain: maySplit(swarm) && !swarm.hasStreams && randomChance(rng, 0.5) ? oneOf(rng, CHAIN_STARTS) : null,
 });
 
+const withJournal = (swarm: Swarm, rng: Rng): Swarm => ({
+  ...swarm,
+  journal: {
+    ...SMALL_JOURNAL,
+    fileBytes: oneOf(rng, [4096, 16_384, 65_536]),
+    fileMs: oneOf(rng, [500, 3000, 10_000]),
+    backlogBytes: oneOf(rng, [1024, 4096, 16_384]),
+    soloAppendsMax: oneOf(rng, [8, Infinity]),
+  },
+  everyMs: {
+    ...swarm.everyMs,
+    journalSwitch: randomChance(rng, 0.2) ? between(rng, 3000, 12_000) : 0,
+    journalDamage: randomChance(rng, 0.3) ? between(rng, 3000, 12_000) : 0,
+  },
+});
+
 /** Adds the faults and settings that a mutant needs to show. */
 const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
   const nodes = swarm.nodes < 3 ? 3 : swarm.nodes;
@@ -320,6 +353,7 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     for (const kind of kinds) if (everyMs[kind] === 0) everyMs[kind] = between(rng, 2000, 6000);
     return { ...base, everyMs };
   };
+  if (mutant.startsWith('journal-')) return forJournal(base, mutant);
   switch (mutant) {
     case 'truncate-on-any-checksum-error':
       return { ...more('corruption', 'crash'), everyMs: { ...more('corruption', 'crash').everyMs, membership: 0 } };
@@ -539,6 +573,25 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
 
 const without = (kinds: readonly FaultKind[]): Swarm['everyMs'] =>
   Object.fromEntries(kinds.map((kind) => [kind, 0])) as Swarm['everyMs'];
+
+/** Returns a swarm with slow disks that often lose power. Logs are cut only after partitions, and the journal must outlive such a cut. */
+const forJournal = (base: Swarm, mutant: MutantName): Swarm => {
+  const needsCuts = mutant === 'journal-replayed-from-its-start';
+  const needsDamage = mutant === 'journal-damage-taken-for-torn' || mutant === 'journal-may-be-missing';
+  const faults = needsDamage ? { journalDamage: 1500 } : { crashAtOperation: 1500, partition: needsCuts ? 2000 : 0 };
+  return {
+    ...base,
+    nodes: 3,
+    voters: 3,
+    copies: 3,
+    thinkMs: 30,
+    segmentBytes: 65_536,
+    network: { ...base.network, lossRate: 0 },
+    disk: { ...base.disk, latencyMsMax: 20 },
+    journal: needsCuts ? { ...SMALL_JOURNAL, fileBytes: 1024 ** 2, fileMs: 60_000 } : { ...SMALL_JOURNAL, fileMs: 200 },
+    everyMs: { ...without(FAULT_KINDS), ...faults },
+  };
+};
 
 /** Returns a swarm in which copies move all the time. */
 const moving = (swarm: Swarm, rng: Rng): Swarm => ({

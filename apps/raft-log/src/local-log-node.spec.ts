@@ -46,6 +46,7 @@ const start = async (): Promise<LogProcess> => {
         connectionsMax: 10,
         requestTimeoutMs: 10_000,
         segmentBytes: 16 * MIB,
+        journal: true,
         electionTimeoutMs: 1000,
         heartbeatMs: 100,
         readMode: 'barrier',

@@ -1,25 +1,34 @@
 import { mostToFree, type TopicEntry } from '#cluster';
-import type { Clock, Scheduler } from '#kernel';
+import { LEVEL_OF, type Clock, type Scheduler } from '#kernel';
 import type { ReplicaNode } from '#replica';
-import { DiskReserve, type FileSystem } from '#storage';
+import { DiskReserve, Journal, replayJournal, type DataDirectory, type FileSystem, type JournalLimits } from '#storage';
 
 /** The advice is cached for this long: log sizes change slowly, and many writes may be rejected at once. */
 const ADVICE_MS = 1000;
+const DAMAGE_LINES_MAX = 10;
 
 export interface LogDiskOptions {
   readonly fs: FileSystem;
   readonly directory: string;
-  /** The topics and groups of this node. */
-  readonly log: { readonly topics: readonly TopicEntry[]; readonly node: ReplicaNode };
+  /** The topics, groups and data directory of this node. */
+  readonly log: {
+    readonly topics: readonly TopicEntry[];
+    readonly node: ReplicaNode;
+    readonly directory: DataDirectory;
+  };
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly say: (message: string) => void;
+  readonly onFatal: (error: Error) => void;
+  readonly hasJournal: boolean;
+  readonly journalLimits?: Partial<JournalLimits> | undefined;
   readonly reserveBytes?: number;
   readonly keptBelowBytes?: number;
 }
 
-/** The disk of the data directory: says when it becomes full, and what to do about it. */
+/** The disk that a node's logs share, with their journal. It says when it becomes full, and what to do about it. */
 export class LogDisk {
+  readonly journal: Journal;
   private readonly reserve: DiskReserve;
   private lastAdvice = '';
   private reported = '';
@@ -27,6 +36,18 @@ export class LogDisk {
 
   constructor(private readonly options: LogDiskOptions) {
     this.reserve = new DiskReserve({ ...options, onChange: () => this.report() });
+    const { directory, scheduler, log, hasJournal, onFatal } = options;
+    this.journal = new Journal({
+      fs: this.fileSystem,
+      directory,
+      scheduler,
+      run: log.directory.runs.id,
+      limits: options.journalLimits,
+      // The directory's level is durable, so no earlier release can open it any more. A full disk has no room to write anything twice.
+      isAllowed: () => hasJournal && log.directory.level >= LEVEL_OF.journal && !this.isFull,
+      onFailure: (cause) =>
+        onFatal(new Error(`the logs in ${directory} cannot be written any more: ${cause.message}`, { cause })),
+    });
   }
 
   /** The file system that all logs are written through. */
@@ -57,11 +78,19 @@ export class LogDisk {
     say(`the disk of ${directory} ${state}${isFull ? `. ${this.advice}` : ''}`);
   }
 
+  /** Replays the journal of an earlier process, even if this one keeps none. No log may be opened before. */
   start(): void {
+    const { directory, say } = this.options;
+    for (const { file, position, reason } of replayJournal(this.fileSystem, directory).slice(0, DAMAGE_LINES_MAX))
+      say(
+        `${file} is damaged at byte ${position}: ${reason}. Check the disk. A log that lacks records says so when it is opened`,
+      );
     this.reserve.start();
   }
 
-  close(): void {
+  /** The logs must have been closed. */
+  async close(): Promise<void> {
+    await new Promise<void>((resolve) => this.journal.close(resolve));
     this.reserve.close();
   }
 }

@@ -47,6 +47,7 @@ import {
   openPartitionLog,
   type DataDirectory,
   type FileSystem,
+  type JournalLimits,
   type Membership,
   type PartitionLogOptions,
 } from '#storage';
@@ -98,6 +99,7 @@ export interface LogProcessOptions {
     | 'connectionsMax'
     | 'requestTimeoutMs'
     | 'segmentBytes'
+    | 'journal'
     | 'electionTimeoutMs'
     | 'heartbeatMs'
     | 'readMode'
@@ -127,6 +129,7 @@ export interface LogProcessOptions {
 
 export interface LogScale {
   readonly log?: Partial<PartitionLogOptions>;
+  readonly journal?: Partial<JournalLimits>;
   readonly limits?: Partial<ReplicaLimits>;
   readonly reserve?: { readonly reserveBytes: number; readonly keptBelowBytes: number };
   readonly countDirectoriesEveryMs?: number;
@@ -142,7 +145,7 @@ export interface LogScale {
  */
 export class LogProcess implements LogCopies, LogNodes {
   readonly directory: DataDirectory;
-  private readonly disk: LogDisk;
+  readonly disk: LogDisk;
   readonly clocks: ClockWatch;
   readonly otherClusters: OtherClusters;
   readonly node: ReplicaNode;
@@ -185,6 +188,9 @@ export class LogProcess implements LogCopies, LogNodes {
       clock,
       scheduler,
       say: parts.say,
+      onFatal: parts.onFatal,
+      hasJournal: options.journal,
+      journalLimits: scale.journal,
       ...scale.reserve,
     });
     const hello = { nodeId, clusterId, software: SOFTWARE, addresses, directory: this.directory.directoryId };
@@ -220,6 +226,8 @@ export class LogProcess implements LogCopies, LogNodes {
           group,
           scheduler,
           options: { segmentBytes: options.segmentBytes, ...scale.log },
+          // The metadata stay outside, so that a damaged journal costs at most replicas, and never the node.
+          journal: group === META_GROUP ? undefined : this.disk.journal,
         }),
       onFatal: (group, error) =>
         parts.onFatal(
@@ -587,7 +595,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.follower?.close();
     await waitAtMost(this.environment.scheduler, connectionsMs, Promise.all([listenerClosed, this.network.close()]));
     await new Promise<void>((resolve) => this.node.close(resolve));
-    this.disk.close();
+    await this.disk.close();
     this.directory.close();
   }
 }

@@ -142,6 +142,8 @@ export class LogService implements OnModuleInit {
         }
       }),
       metrics.collect('tideline_raft_frames_dropped_total', (series) => series.set({}, log.network.framesDropped)),
+      metrics.collect('tideline_journal_syncs_total', (series) => series.set({}, log.disk.journal.counters.writes)),
+      metrics.collect('tideline_journal_appends_total', (series) => series.set({}, log.disk.journal.counters.appends)),
       metrics.collect('tideline_backup_last_success_timestamp_seconds', (series) => {
         const { members, lastBackupAt } = log.follower?.metadata ?? {};
         if ((members?.level ?? 0) >= LEVEL_OF.lastBackup) series.set({}, (lastBackupAt ?? 0) / 1000);

@@ -34,7 +34,8 @@ export class RaftLogModule {
             const filesMax = machine.files.max;
             const environment = { ...machine, fs, transport, ...(filesMax < Infinity && { filesMax }) };
             const log: LogProcess = new LogProcess(environment, {
-              options,
+              // Without syncs there are none to share.
+              options: { ...options, journal: options.journal && options.durability === 'sync' },
               directory,
               addresses: addressesOf(options),
               holds: partsOf(options),

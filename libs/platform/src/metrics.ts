@@ -69,6 +69,8 @@ export const METRICS = {
   tideline_storage_sync_seconds: histogram('duration of a synced write to the log', PARTITION, SYNC_SECONDS),
   tideline_storage_bytes_written_total: counter('bytes written to the log', PARTITION),
   tideline_storage_segments: gauge('log segment files on disk', PARTITION),
+  tideline_journal_syncs_total: counter("synced writes of the node's journal", []),
+  tideline_journal_appends_total: counter("appends of partitions that have shared the journal's synced writes", []),
   tideline_transactions_open: gauge('open transactions, in a partition that has had any', PARTITION),
   tideline_transactions_open_seconds: gauge('age of the open transaction before which readers stop, or 0', PARTITION),
   tideline_transactions_bytes: gauge('size of the open records, and of the list of aborted ones', PARTITION),

@@ -51,12 +51,9 @@ export class DiskFaults extends Faults {
    * looks like a write that never happened, and no protocol survives a disk that takes back its last sync.
    */
   corruption(): void {
-    // With fewer than three voters, or voters that change, one bad disk may be one too many.
-    if (this.world.swarm.voters < 3 || this.world.swarm.everyMs.membership > 0) return;
     const { victim } = this;
     const { disk, life } = victim;
-    if (!victim.isUp || victim.hasLostFirstDisk || disk.faults.stallRate > 0) return;
-    if (this.world.topicFolders.isNeeded(victim.id)) return;
+    if (!this.mayDamageVictim() || disk.faults.stallRate > 0) return;
     const files = new Map<string, number>();
     for (const path of disk.files()) {
       if (!/\.(log|index|timeindex|checkpoint|snap)$|\/state$/.test(path)) continue;

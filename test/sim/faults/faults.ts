@@ -49,6 +49,13 @@ export abstract class Faults {
     });
   }
 
+  protected mayDamageVictim(): boolean {
+    const { world, victim } = this;
+    // With fewer than three voters, or voters that change, one bad disk may be one too many.
+    if (world.swarm.voters < 3 || world.swarm.everyMs.membership > 0) return false;
+    return victim.isUp && !victim.hasLostFirstDisk && !world.topicFolders.isNeeded(victim.id);
+  }
+
   /** Picks a running machine: a leader half of the time, since faults on leaders test more. */
   protected machine(): Machine | null {
     const { up } = this.world;

@@ -332,6 +332,12 @@ export const OPTION_TABLE = {
     'sync',
     'sync: a write is synced to disk before it is acknowledged; os: the operating system flushes it later, so a power failure can lose it',
   ),
+  journal: log(
+    LOG,
+    kind.flag,
+    true,
+    'small writes to different partitions share one sync, in DATA_DIR/journal; with false, each partition syncs its own writes. Both are equally durable',
+  ),
   'election-timeout-ms': log(
     LOG,
     kind.durationMs({ min: 100, max: MINUTE_MS }),
