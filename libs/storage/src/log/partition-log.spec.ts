@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import { SeededRng, asGroupId, systemScheduler } from '#kernel';
 import { nodeFileSystem } from '../disk/node-file-system.js';
 import { partitionLogConformance, type ConformanceDisk } from '../testing/partition-log.conformance.js';
+import { JournaledLogs } from '../testing/journaled-logs.js';
 import { MemoryFileSystem } from '../testing/memory-file-system.js';
 import { SimulatedDisk } from '../testing/simulated-disk.js';
 import { VirtualTime } from '../../../kernel/src/testing/index.js';
@@ -42,6 +43,11 @@ for (const directWrites of ['done', 'refused-at-open', 'refused-at-write'] as co
     return { fs, directory: 'data', scheduler, until: stepped(scheduler), dispose: () => undefined };
   });
 }
+
+partitionLogConformance('a simulated disk with a journal', () => {
+  const { disk, time, journal } = new JournaledLogs({ logs: 0 });
+  return { fs: disk, directory: 'data', scheduler: time, journal, until: stepped(time), dispose: () => undefined };
+});
 
 test('repeated attempts to create a log on a full disk leave no file open', () => {
   const scheduler = new VirtualTime();

@@ -11,6 +11,7 @@ import {
   stampBatch,
 } from '#wire';
 import type { FileSystem } from '../disk/file-system.js';
+import type { Journal } from '../journal/journal.js';
 import type { PartitionLogOptions } from '../log/partition-log.js';
 import type { Checkpoint, DurableState, PartitionLog, PersistRequest } from '../log/partition-log.js';
 import { openPartitionLog } from '../log/segmented-log.js';
@@ -22,6 +23,7 @@ export interface ConformanceDisk {
   /** Parent of the partition's folder; exists. */
   readonly directory: string;
   readonly scheduler: Scheduler;
+  readonly journal?: Journal;
   /** Lets time pass until the condition holds. */
   until(condition: () => boolean): Promise<void>;
   dispose(): void;
@@ -41,6 +43,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
         directory: `${disk.directory}/log`,
         group: GROUP,
         scheduler: disk.scheduler,
+        journal: disk.journal,
         options: {
           segmentBytes: 16 * 1024,
           preallocateFirstBytes: 4096,
