@@ -106,10 +106,14 @@ const start = (node: number, ...options: readonly string[]): Promise<WindowsComm
     for (const view of ['orders', 'counts', 'con']) await ask('snapshot', 'create', '--view', view);
     await ask('topic', 'trim', 'orders', '--before', 'latest', '--yes');
     await untilTrue('a deleted segment', async () => segments.some((name) => !files().includes(name)));
+    for (let n = 1; n <= 20; n++)
+      await Promise.all(['orders', 'con'].map((topic) => client!.set(topic, 'bob', String(n))));
     await node.stop('SIGKILL');
+    expect(files()).toContainEqual(expect.stringMatching(/\.journal$/));
     addStrayFiles(nodeFileSystem, join(folder, 'var'));
     node = await start(0, dataDir, ...options);
     expect(await count()).toBe(30);
+    expect(String((await client.get('con', 'bob'))?.value)).toBe('20');
 
     expect(await new WindowsCommand('backup', 'backups\\shop', address).ended).toBe(0);
     const logs = (): string[] => files().filter((name) => /\/group-\d+$/.test(name));
