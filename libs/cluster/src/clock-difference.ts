@@ -15,7 +15,7 @@ const distanceOf = ({ logTime, clockTime }: WrongClock): string =>
 
 const describeDifference = (distance: string, clock: string): string =>
   `log time is ${distance} ${clock}. Times to live are kept, but times that are shown or given are off by as much; ` +
-  'the difference goes by a tenth of the time that passes, or when a wrong clock is set right';
+  'set a wrong clock right, or else wait: the difference shrinks by one minute in ten';
 
 /** Says how far log time is from the clock of this machine, and what follows. */
 export const clockDifference = (wrongClock: WrongClock): string =>

@@ -331,14 +331,14 @@ const problemsOf = (id: NodeId, beat: Beat, places: ReadonlyMap<GroupId, string>
     const refused = `writes that would grow them are refused at ${roughByteSize(viewBytesMax)} (--memory-max)`;
     problems.push({ code: 'memory-full', detail: `${filled}, and ${refused}. ${MEMORY_REMEDY}` });
   } else if (isMemoryNearlyFull(memory)) {
-    const helps = 'start another node with --join, or give them more';
-    const detail = `${filled}: it takes no replicas of others; ${helps}`;
+    const helps = 'start another node with --join, or raise --memory';
+    const detail = `${filled}: the node takes no more replicas; ${helps}`;
     problems.push({ code: 'memory-nearly-full', detail });
   }
   for (const { group, state } of logs) {
     const place = places.get(group) ?? 'the metadata';
     if (state === 'lost') {
-      const detail = `node ${id} cannot open its log of ${place}: its own log says why, tideline verify what is damaged`;
+      const detail = `node ${id} cannot open its replica of ${place}. The reason is in that node's log output. To find the damage, run: tideline verify DATA_DIR`;
       problems.push({ code: 'copy-lost', detail });
     }
     if (state === 'damaged') {

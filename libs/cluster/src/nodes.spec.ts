@@ -252,8 +252,8 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(problems.map(({ code, detail }) => `${code}: ${detail}`)).toEqual([
       'no-leader: orders/0 has no leader: one is being elected',
       'disk-nearly-full: the disk of node 1 is 99 % full, 1.0 GiB are free: give it more room',
-      'memory-nearly-full: the views of node 1 fill 95 % of the memory that they may take (--memory): it takes no replicas of others; start another node with --join, or give them more',
-      expect.stringMatching(/^copy-lost: node 1 cannot open its log of orders\/0/),
+      'memory-nearly-full: the views of node 1 fill 95 % of the memory that they may take (--memory): the node takes no more replicas; start another node with --join, or raise --memory',
+      expect.stringMatching(/^copy-lost: node 1 cannot open its replica of orders\/0/),
       expect.stringMatching(/^view-halted: view totals@1 has halted on node 1 at events of orders\/0/),
     ]);
     expect(topics[0].partitions[0].hosts).toEqual([2, 3]);
