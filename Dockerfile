@@ -21,6 +21,7 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json nest-cli.json .swcrc ./
 COPY libs libs
 COPY apps apps
+COPY docs/troubleshooting.md docs/
 RUN npm run build && npm prune --omit=dev --ignore-scripts
 
 FROM node:24-bookworm-slim

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from '@jest/globals';
+import { PROBLEM_KINDS } from '#kernel';
 
 const read = (file: string): string => readFileSync(file, 'utf8');
 const filesIn = (folder: string): string[] =>
@@ -65,4 +66,21 @@ test('the index lists every page', () => {
   const listed = linksOf(read('docs/README.md')).map((link) => join('docs', link));
   const pages = filesIn('docs').filter((name) => name.endsWith('.md'));
   expect(pages.filter((page) => !listed.includes(page))).toEqual([join('docs', 'README.md')]);
+});
+
+test('Troubleshooting has a symptom, a cause and a remedy for each problem of the status, and for no other', () => {
+  const sections = read('docs/troubleshooting.md').split(/^### /m).slice(1);
+  const outlines = sections.map((text) =>
+    [text.split(/\s/)[0], ...(text.match(/(?<=^\*\*).+?(?=\.\*\*)/gm) ?? [])].join(', '),
+  );
+  const wanted = Object.entries(PROBLEM_KINDS).map(
+    ([code, kind]) => `${code}, Symptom${kind === 'warning' ? ' (warning)' : ''}, Cause, Remedy`,
+  );
+  expect(outlines.toSorted()).toEqual(wanted.toSorted());
+});
+
+test('the servers use every code in the table of problems', () => {
+  const sources = files.filter((file) => /^(apps.(?!cli|console)|libs).*(?<!\.spec|problem-codes)\.ts$/.test(file));
+  const words = new Set(sources.flatMap((file) => read(file).match(/'[a-z-]+'/g) ?? []));
+  expect(Object.keys(PROBLEM_KINDS).filter((code) => !words.has(`'${code}'`))).toEqual([]);
 });

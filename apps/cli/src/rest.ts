@@ -118,8 +118,10 @@ export const restJson = async <T>(
   path: string,
   json?: object,
   { untilBody = false } = {},
-): Promise<T> => {
-  const response = await askRest(command, method, path, { untilBody, ...(json && { json }) });
+): Promise<T> => jsonOf<T>(await askRest(command, method, path, { untilBody, ...(json && { json }) }));
+
+/** @throws (rejects) TidelineError `connection-lost` */
+export const jsonOf = async <T>(response: Response): Promise<T> => {
   const text = await response.text().catch((cause: unknown) => {
     throw new TidelineError('connection-lost', `the answer from ${response.url} is incomplete`, { cause });
   });

@@ -2,7 +2,7 @@ import { Logger } from '@nestjs/common';
 import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
-import { toTidelineError, shownViewOf } from '#kernel';
+import { toTidelineError, shownViewOf, type ProblemCode } from '#kernel';
 import { FaultJudge, sharedCheck, type CheckResult, type Fault, type HealthRegistry, type Machine } from '#platform';
 import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
@@ -129,7 +129,7 @@ export class ViewHealth {
 
   private get problems(): NodeProblem[] {
     const { catalogError, views } = this;
-    const of = (code: string, detail: string): NodeProblem[] => [{ code, view: '', detail }];
+    const of = (code: ProblemCode, detail: string): NodeProblem[] => [{ code, view: '', detail }];
     const { heapProblem } = this.memory;
     const [archiveFault] = this.archiveFaults;
     const isLagging = (views.lagRecords ?? 0) > LAG_RECORDS_MAX;

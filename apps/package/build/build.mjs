@@ -83,7 +83,7 @@ const consoleInputs = join(out, 'console-inputs.json');
 const consoleIsStale = () => {
   if (!existsSync(consolePage) || !existsSync(consoleInputs)) return true;
   const built = statSync(consolePage).mtimeMs;
-  return consoleFiles.some((file) => statSync(file).mtimeMs > built);
+  return [...consoleFiles, join(root, 'docs/troubleshooting.md')].some((file) => statSync(file).mtimeMs > built);
 };
 if (existsSync(consoleFolder) && consoleIsStale()) {
   const { build } = await tool('vite');

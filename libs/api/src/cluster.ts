@@ -78,7 +78,13 @@ export interface Cluster {
     readonly percent: number;
   }[];
   /** A warning names a danger, while everything works. */
-  readonly problems: readonly { readonly code: string; readonly detail: string; readonly isWarning?: true }[];
+  readonly problems: readonly {
+    readonly code: string;
+    readonly detail: string;
+    readonly isWarning?: true;
+    /** The path at which the answering node explains the problem. */
+    readonly help?: string;
+  }[];
   /** The newest event is first. */
   readonly events: readonly { readonly at: string; readonly code: string; readonly detail: string }[];
 }

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import type { ProblemCode } from '#kernel';
 import type { Beat } from '#wire';
 import { ownProblemsOf, reportedProblems } from './node-problems.js';
 import { beatOf, logCopyOf } from './testing/index.js';
@@ -18,7 +19,11 @@ test.each<[string, Partial<Beat>[], string[]]>([
 });
 
 test('a problem of one view is named once for all nodes', () => {
-  const halted = (view: string, offset: number) => ({ code: 'view-halted', view, detail: `${view} at ${offset}` });
+  const halted = (view: string, offset: number) => ({
+    code: 'view-halted' as const,
+    view,
+    detail: `${view} at ${offset}`,
+  });
   expect(
     reportedProblems(beatsOf({ problems: [halted('a', 1)] }, { problems: [halted('a', 2), halted('b', 3)] })),
   ).toEqual([
@@ -28,8 +33,8 @@ test('a problem of one view is named once for all nodes', () => {
 });
 
 test("a stream's wait is left out if a stream before it has stopped on any node", () => {
-  const waiting = { code: 'view-waiting', view: 'c', detail: 'c waits', causes: ['b', 'a'] };
-  const codesBeside = (code: string, view: string): string[] =>
+  const waiting = { code: 'view-waiting' as const, view: 'c', detail: 'c waits', causes: ['b', 'a'] };
+  const codesBeside = (code: ProblemCode, view: string): string[] =>
     reportedProblems(beatsOf({ problems: [waiting] }, { problems: [{ code, view, detail: '' }] })).map(
       (each) => each.code,
     );

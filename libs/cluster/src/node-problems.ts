@@ -1,4 +1,4 @@
-import type { NodeId } from '#kernel';
+import type { NodeId, ProblemCode } from '#kernel';
 import type { Beat, ClusterStatus } from '#wire';
 
 /* The problems that nodes report of themselves: which ones a node has alone, and how the status names them. Pure. */
@@ -19,7 +19,7 @@ const STOPS = new Set(['view-halted', 'view-rejected', 'view-stalled', 'view-unb
 
 /** One problem for all nodes that report the same code for the same view, in the words of the first. One that another explains is left out. */
 export const reportedProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'] => {
-  const found = new Map<string, { readonly code: string; readonly detail: string; readonly nodes: Set<NodeId> }>();
+  const found = new Map<string, { readonly code: ProblemCode; readonly detail: string; readonly nodes: Set<NodeId> }>();
   const all = [...beats.values()].flatMap(({ problems = [] }) => problems);
   const stopped = new Set(all.filter(({ code }) => STOPS.has(code)).map(({ view }) => view));
   for (const [id, { problems = [] }] of [...beats].toSorted(([a], [b]) => a - b)) {

@@ -119,8 +119,8 @@ export const viewProblems = (metadata: ClusterMetadata, reported: ReportedCopies
     hostless.add(partition.name, hostlessText(metadata, reported, partition));
   }
   return [
-    ...hostless.sentences.map((detail) => ({ code: 'no-host', detail })),
-    ...held.sentences.map((detail) => ({ code: 'move-held', detail })),
+    ...hostless.sentences.map((detail): Problem => ({ code: 'no-host', detail })),
+    ...held.sentences.map((detail): Problem => ({ code: 'move-held', detail })),
     ...missingViewProblems(reported),
     ...largeTopicProblems(metadata, reported),
   ];

@@ -25,6 +25,7 @@ export * from './lineage.js';
 export * from './turn-budget.js';
 export * from './names.js';
 export * from './limited-lines.js';
+export * from './problem-codes.js';
 export * from './problem-log.js';
 export * from './restart-loop.js';
 export * from './retry-delay.js';

@@ -1,3 +1,5 @@
+import type { ClusterProblem } from './problem-codes.js';
+
 /**
  * The port of a system whose changes an *intake* appends to topics (apps/materializer intake/). libs/postgres implements it.
  *
@@ -166,7 +168,7 @@ export interface SourceFigures {
   /** The bytes that the source keeps on its disk for the intake. */
   readonly retainedBytes: number | null;
   /** Dangers to the source, as problems of the cluster's status. */
-  readonly warnings: readonly { readonly code: string; readonly detail: string }[];
+  readonly warnings: readonly ClusterProblem[];
 }
 
 /** One attempt to follow the source. Every call rejects with a TidelineError that has no secret. */

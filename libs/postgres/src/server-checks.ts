@@ -1,3 +1,4 @@
+import type { ProblemCode } from '#kernel';
 import { quotedName, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './table-shapes.js';
 
@@ -15,7 +16,7 @@ export interface ServerProblem extends DatabaseProblem {
   /** True if the stream may go on, but no table can be copied. */
   readonly stopsCopies?: true;
   /** The code under which the cluster's status has this warning. Without one, only the dry run shows it. */
-  readonly code?: string;
+  readonly code?: ProblemCode;
 }
 
 const SERVER = `
@@ -95,13 +96,13 @@ export const serverProblemsOf = async (connection: PostgresConnection, slot: str
         ? warning(`${unbounded}. Set an alert on the server's storage`)
         : {
             ...ofSetting(unbounded, "max_slot_wal_keep_size = '10GB'", ' SELECT pg_reload_conf();'),
-            code: 'slot-unbounded',
+            code: 'slot-unbounded' as const,
           }),
     isOutdated(version) && {
       ...warning(
         `PostgreSQL ${major}.${version % 10_000} can stream wrong or no changes of a table after somebody has altered the publication or an enum while that table was written. Upgrade the server to version ${major}.${FIRST_SOUND_MINOR[major]} or later`,
       ),
-      code: 'postgres-outdated',
+      code: 'postgres-outdated' as const,
     },
     server['may_send_messages'] !== 't' &&
       warning(

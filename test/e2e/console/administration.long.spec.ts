@@ -114,12 +114,12 @@ withBrowser('the console for operators', () => {
     await page.getByText('catalog: the database does not answer').waitFor();
   });
 
-  test('counts the problems that it lists, says each once, and puts the code before the text', async () => {
+  test('counts the problems that it lists, says each once, and puts the code before the text, as a link to its remedy', async () => {
     const page = await console.open('');
     const detail = 'view stats is not hosted; give it a migration';
     const problems = [
       { code: 'view-rejected', detail: `node 1: ${detail}` },
-      { code: 'topic-differs', detail: 'run tideline apply FILE' },
+      { code: 'topic-differs', detail: 'run tideline apply FILE', help: '/troubleshooting#topic-differs' },
     ];
     const status = (await (await console.call('GET', '/v1/cluster')).json()) as object;
     const checks = [{ name: 'projections', ok: false, detail }];
@@ -130,6 +130,8 @@ withBrowser('the console for operators', () => {
     expect(await page.getByText('2 cluster problems').count()).toBe(2);
     expect(await page.getByText(detail).count()).toBe(1);
     await page.getByText('Problem topic-differs: run tideline apply FILE', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'topic-differs' }).click();
+    expect(await page.locator('h3:target').textContent()).toBe('topic-differs');
   });
 
   test('does not break a line inside an option of a command', async () => {

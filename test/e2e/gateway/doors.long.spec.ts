@@ -37,6 +37,7 @@ const MANAGE = 'admin';
 const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'GET /': 'open',
   'GET /assets/:file': 'open',
+  'GET /troubleshooting': 'open',
   'GET /livez': 'open',
   'GET /readyz': 'open',
   'GET /docs': 'anybody',

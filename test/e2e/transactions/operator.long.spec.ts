@@ -67,7 +67,11 @@ describe('one node', () => {
     await node.advance('5s');
     await untilProblem('transaction-open');
     expect(await problems()).toEqual([
-      { code: 'transaction-open', detail: expect.stringContaining('reads of orders/0 wait') },
+      {
+        code: 'transaction-open',
+        detail: expect.stringContaining('reads of orders/0 wait'),
+        help: '/troubleshooting#transaction-open',
+      },
     ]);
     const places = ['mails', 'orders'].map((topic) => ({ topic, partition: 0, firstOffset: expect.any(Number) }));
     expect(await listed()).toMatchObject([

@@ -114,9 +114,12 @@ test(
     database.warnings = [{ code: 'slot-unbounded', detail: 'set a limit' }];
     await until('the warning', async () => (await codes()).includes('slot-unbounded'));
     expect((await status()).problems).toEqual([
-      { code: 'slot-unbounded', detail: expect.any(String), isWarning: true },
+      { code: 'slot-unbounded', detail: expect.any(String), isWarning: true, help: '/troubleshooting#slot-unbounded' },
     ]);
     expect(await run('cluster status')).toMatch(/no problems, 1 warning\n[^]*warning: node \d: set a limit/);
+    const [{ help }] = JSON.parse(await run('cluster status --json')).problems;
+    expect(await run('cluster status')).toContain(`set a limit\nhelp: ${help}`);
+    expect(await (await fetch(help)).text()).toContain(`<h3 id="${new URL(help).hash.slice(1)}">slot-unbounded<`);
     database.isDown = true;
     database.loseSlot();
     await until('the stop', async () => (await codes()).includes('intake-stopped'));

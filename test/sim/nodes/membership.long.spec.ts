@@ -71,6 +71,7 @@ test(
     for (const key of keys) expect(await get(second, key)).toBe(`value of ${key}`);
     expect((await statusOf(second)).problems).toContainEqual({
       code: 'directory-outdated',
+      help: '/troubleshooting#directory-outdated',
       detail: expect.stringMatching(/^node 3 came back with an older copy .*tideline cluster replace 3$/),
     });
   }),

@@ -31,7 +31,9 @@ test(
     await list();
     await untilNamed('more than half');
     const detail = expect.stringContaining("Add ['team', 'at'] to the option by of issues");
-    expect(await problems()).toEqual([{ code: 'index-missing', detail, isWarning: true }]);
+    expect(await problems()).toEqual([
+      { code: 'index-missing', detail, isWarning: true, help: '/troubleshooting#index-missing' },
+    ]);
 
     await add(5_100);
     await expect(list()).rejects.toMatchObject({ code: 'no-index' });

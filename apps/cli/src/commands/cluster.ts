@@ -5,7 +5,7 @@ import { registerMemberCommands } from './cluster-members.js';
 import { registerMayStopCommand } from './may-stop.js';
 import { intakeLines, outletText } from '../intake-texts.js';
 import { countText, printObject, printRows, sizeText } from '../output.js';
-import { restJson } from '../rest.js';
+import { askRest, jsonOf, restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 import { splitText } from './split.js';
@@ -18,6 +18,18 @@ type NodeStatus = Optional<ClusterNode, 'version'>;
 interface ClusterStatus extends Omit<Optional<Cluster, 'level' | 'regions' | 'home'>, 'nodes'> {
   readonly nodes: readonly NodeStatus[];
 }
+
+/** Asks for the status. Its links become URLs of the node that has answered, since the other nodes of `--address` may be down. */
+const statusOf = async (command: Command): Promise<ClusterStatus> => {
+  const path = '/v1/cluster';
+  const response = await askRest(command, 'GET', path);
+  const status = await jsonOf<ClusterStatus>(response);
+  const node = response.url.slice(0, -path.length);
+  const problems = status.problems.map((each) =>
+    each.help === undefined ? each : { ...each, help: node + each.help },
+  );
+  return { ...status, problems };
+};
 
 const agoText = (since: string): string => {
   const seconds = Math.max(0, Math.round((Date.now() - Date.parse(since)) / 1000));
@@ -94,7 +106,7 @@ export const registerClusterCommands = (program: Command): void => {
       'after',
       `
 A node that has been silent for ten seconds is away. The exit code is 0 in spite of problems, which --json
-lists under problems.`,
+lists under problems. Each problem links to its cause and remedy, on a page that the node itself serves.`,
     )
     .option(
       '--join-secret',
@@ -102,7 +114,7 @@ lists under problems.`,
     )
     .action(async ({ joinSecret = false }: { joinSecret?: boolean }, command: Command) => {
       const format = formatOf(command);
-      const status = await restJson<ClusterStatus>(command, 'GET', '/v1/cluster');
+      const status = await statusOf(command);
       if (joinSecret) {
         const { secret } = await restJson<{ readonly secret: string }>(command, 'GET', '/v1/cluster/join-secret');
         if (format === 'json') printObject(format, { secret });
@@ -126,6 +138,8 @@ lists under problems.`,
       for (const outlet of status.outlets ?? []) console.log(outletText(outlet));
       for (const { detail, isWarning } of status.problems)
         console.log(`${isWarning ? 'warning: ' : ''}${terminalText(detail, '\n')}`);
+      for (const url of new Set(status.problems.flatMap(({ help }) => help ?? [])))
+        console.log(`help: ${terminalText(url)}`);
     });
 
   registerMayStopCommand(cluster);

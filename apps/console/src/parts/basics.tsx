@@ -1,5 +1,6 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Cluster } from '#api';
 import type { Problem } from '../api';
 import type { Commands } from '../commands';
 import { figureText } from '../display';
@@ -84,17 +85,22 @@ export const ErrorNotice = ({
   );
 
 /** Lists the problems of the cluster. */
-export const Problems = ({
-  of: problems,
-}: {
-  of: readonly { readonly code: string; readonly detail: string; readonly isWarning?: true }[];
-}): JSX.Element => (
+export const Problems = ({ of: problems }: { of: Cluster['problems'] }): JSX.Element => (
   <>
-    {distinctProblems(problems).map(({ code, detail, isWarning }) => {
+    {distinctProblems(problems).map(({ code, detail, isWarning, help }) => {
+      // The link is relative to the page, which a proxy may serve below a prefix.
+      const name =
+        help === undefined ? (
+          <code>{code}</code>
+        ) : (
+          <a href={`.${help}`} title="Cause and remedy">
+            <code>{code}</code>
+          </a>
+        );
       if (code === LEFT_OUT_CODE)
         return (
           <p class="notice bad" key={code}>
-            <b>Problem</b> <code>{code}</code>: Views lack what their code has failed on.{' '}
+            <b>Problem</b> {name}: Views lack what their code has failed on.{' '}
             <a href={link(['projections'])}>Computed views</a> lists each skipped event and left-out row.
           </p>
         );
@@ -102,11 +108,11 @@ export const Problems = ({
       const at = code === 'transaction-open' ? detail.indexOf(ABORT_COMMAND) : -1;
       return at < 0 ? (
         <p class={`notice ${isWarning ? 'busy' : 'bad'}`} key={detail}>
-          <b>{isWarning ? 'Warning' : 'Problem'}</b> <code>{code}</code>: {detail}
+          <b>{isWarning ? 'Warning' : 'Problem'}</b> {name}: {detail}
         </p>
       ) : (
         <div class="notice bad" key={detail}>
-          <b>Problem</b> <code>{code}</code>: {detail.slice(0, at)}
+          <b>Problem</b> {name}: {detail.slice(0, at)}
           <Command text={detail.slice(at)} name="Command that aborts the transaction" />
         </div>
       );

@@ -104,12 +104,12 @@ export class ConstraintStatus implements StoredEntries {
         : (this.gap ?? (this.audited?.subject === this.subject ? [] : unaudited));
     const pending = [reason, ...shapeProblems(constrained, topics.map(shapeOf))].flat();
     return [
-      ...pending.map((why) => ({
+      ...pending.map((why): NodeProblem => ({
         code: 'constraints-pending',
         view: '',
         detail: `unique and belongsTo do not hold yet: ${why}`,
       })),
-      ...this.breaches.map(({ topic, constraint, count, of, example }) => ({
+      ...this.breaches.map(({ topic, constraint, count, of, example }): NodeProblem => ({
         code: 'constraint-broken',
         view: `${topic} ${constraint}`,
         detail: `${count} of ${of} entries of topic ${topic} break ${constraint}: ${example}. Change or delete such entries`,

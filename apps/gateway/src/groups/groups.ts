@@ -1,6 +1,15 @@
-import type { Cluster, GroupProgress, GroupSummary, PartitionProgress } from '#api';
+import type { GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import type { GroupCalls } from '#command-log';
-import { GROUPS_TOPIC, NO_NODE, TidelineError, asOffset, firstOffsetOf, waitAtMost, type Offset } from '#kernel';
+import {
+  GROUPS_TOPIC,
+  NO_NODE,
+  TidelineError,
+  asOffset,
+  firstOffsetOf,
+  waitAtMost,
+  type Offset,
+  type ClusterProblem,
+} from '#kernel';
 import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
 import type { FailureReport } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
@@ -52,7 +61,7 @@ export class Groups {
   readonly children: HeldChildren;
   /** The coordinator's side of members' calls. Null if there is no coordinator. */
   readonly consumers: MemberCalls | null = null;
-  private knownProblems: Cluster['problems'] = [];
+  private knownProblems: readonly ClusterProblem[] = [];
 
   constructor(private readonly parts: GroupsParts) {
     const { system, topics, time, calls } = parts;
@@ -131,7 +140,7 @@ export class Groups {
   }
 
   /** Returns a problem for each stuck group. The cluster's status must answer in an outage too, and then has the last known ones. */
-  async problems(): Promise<Cluster['problems']> {
+  async problems(): Promise<readonly ClusterProblem[]> {
     const { system, time } = this.parts;
     if (system.topics.known(GROUPS_TOPIC) === null) return [];
     const find = async (): Promise<void> => {

@@ -1,5 +1,5 @@
 import type { GroupSummary, HandlerFailure, PartitionProgress } from '#api';
-import { confidential, shellWord } from '#kernel';
+import { confidential, shellWord, type ClusterProblem } from '#kernel';
 import type { Failure, Setback } from './setbacks.js';
 
 /** Whether the group is still where it was when the setback was noted. */
@@ -52,7 +52,7 @@ const causeOf = ({ topic, failure }: PartitionProgress): string => {
 export const problemsOf = ({
   group,
   partitions = [],
-}: Pick<GroupSummary, 'group' | 'partitions'>): { readonly code: string; readonly detail: string }[] => {
+}: Pick<GroupSummary, 'group' | 'partitions'>): ClusterProblem[] => {
   const stuck = partitions.filter(({ stuckSince }) => stuckSince !== undefined);
   if (stuck.length === 0) return [];
   const first = stuck.find(({ failure }) => failure !== undefined) ?? stuck[0];

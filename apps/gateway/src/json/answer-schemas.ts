@@ -481,6 +481,11 @@ export const components = {
     problems: array(
       object(all(string, 'code', 'detail'), {
         isWarning: { ...boolean, description: 'The problem names a danger, while everything works' },
+        help: {
+          ...string,
+          description:
+            'The path at which this node explains the cause and the remedy, such as /troubleshooting#node-away',
+        },
       }),
     ),
     events: {

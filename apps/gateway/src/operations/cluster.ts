@@ -3,12 +3,15 @@ import type { Cluster, Recovery, StopVerdict } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
 import {
   FIRST_PROGRAM,
+  PROBLEM_KINDS,
   TidelineError,
   asNodeId,
+  isProblemCode,
   isReservedName,
   toTidelineError,
   disclosedJson,
   type NodeId,
+  type ClusterProblem,
 } from '#kernel';
 import { checkPartition } from '#view-reads';
 import type { ClusterStatus } from '#wire';
@@ -19,18 +22,6 @@ import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;
-/** The codes of the problems that name a danger, while everything works. */
-const WARNINGS: ReadonlySet<string> = new Set([
-  'slot-unbounded',
-  'postgres-outdated',
-  'index-missing',
-  'intake-filter',
-  'kafka-no-timestamps',
-  'outlet-skipped',
-  'outlet-throttled',
-  'view-held',
-  'view-not-whole',
-]);
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
@@ -215,7 +206,7 @@ const statusOf = async (cluster: ClusterAdmin): Promise<ClusterStatus> => {
   }
 };
 
-const CUT_OFF = {
+const CUT_OFF: ClusterProblem = {
   code: 'region-cut-off',
   detail:
     'no node of another region answers: topics whose home is elsewhere take stale and session reads here, but no writes and no linearizable reads. ' +
@@ -258,7 +249,7 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
     problems: [
       {
         code: 'no-leader',
-        detail: `the metadata have no leader, so nothing is created or changed, and nobody knows how the nodes are${start}${away.length > 0 ? SALVAGE : ''}`,
+        detail: `the metadata have no leader, so topics and settings cannot change, and this status shows only what one node sees${start}${away.length > 0 ? SALVAGE : ''}`,
       },
       ...(isCutOff(description) ? [CUT_OFF] : []),
     ],
@@ -269,6 +260,14 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
     regions: [],
   };
 };
+
+/** A code that only a later release knows has no section on this node's page, and so gets no link. */
+const problemToJson = ({ code, detail }: ClusterProblem): Cluster['problems'][number] => ({
+  code,
+  detail,
+  ...(PROBLEM_KINDS[code] === 'warning' && { isWarning: true }),
+  ...(isProblemCode(code) && { help: `/troubleshooting#${code}` }),
+});
 
 /** Versions come from the node's own description, because an older leader of group 0 does not collect them. */
 const statusToJson = (
@@ -286,6 +285,6 @@ const statusToJson = (
   })),
   topics: topics.filter(({ name }) => !isReservedName(name)),
   ...(intakes && { intakes: intakes.map(({ node, status: report }) => ({ node, ...report })) }),
-  problems: problems.map((problem) => (WARNINGS.has(problem.code) ? { ...problem, isWarning: true } : problem)),
+  problems: problems.map(problemToJson),
   events: events.map(({ at, ...event }) => ({ at: new Date(at).toISOString(), ...event })),
 });

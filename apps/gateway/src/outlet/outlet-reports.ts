@@ -1,3 +1,4 @@
+import type { ProblemCode } from '#kernel';
 import type { SkippedRecord } from '#api';
 
 /* The findings of an outlet that do not stop it. They are part of its stored state, and the status has them until they are accepted. Pure. */
@@ -81,7 +82,7 @@ export const asAccepted = (reports: OutletReports): OutletReports => ({
 });
 
 export interface OpenReport {
-  readonly code: string;
+  readonly code: ProblemCode;
   readonly finding: string;
   readonly advice: string;
 }

@@ -35,7 +35,7 @@ interface File {
 
 const readFiles = (folder: string): ReadonlyMap<string, File> => {
   const assets = readdirSync(`${folder}assets`).filter((name) => !isStrayName(name));
-  const names = ['index.html', ...assets.map((name) => `assets/${name}`)];
+  const names = ['index.html', 'troubleshooting.html', ...assets.map((name) => `assets/${name}`)];
   return new Map(
     names.map((name) => {
       const bytes = readFileSync(folder + name);
@@ -68,5 +68,13 @@ export const registerConsole = (
     // An asset's name changes with its content, so it can be cached for ever.
     return send(file, request, reply.header('cache-control', 'public, max-age=31536000, immutable'));
   });
+  // The page says nothing about this cluster, and an operator may need it while nobody can log in.
+  const help = probeSchema(
+    "The symptom, the cause and the remedy of each problem that the cluster's status can name",
+    'text/html',
+  );
+  fastify.get('/troubleshooting', { ...open, schema: help }, (request, reply) =>
+    send(files.get('troubleshooting.html')!, request, reply.header('cache-control', 'no-cache')),
+  );
   return (request, reply) => send(files.get('index.html')!, request, reply.header('cache-control', 'no-cache'));
 };

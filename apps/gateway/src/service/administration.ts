@@ -1,6 +1,14 @@
 import type { Action } from '#access';
 import type { ClusterAdmin, Target } from '#command-log';
-import { LEVEL_OF, TidelineError, assertLevel, ownerOfPartials, disclosedJson, type NodeId } from '#kernel';
+import {
+  LEVEL_OF,
+  TidelineError,
+  assertLevel,
+  ownerOfPartials,
+  disclosedJson,
+  type NodeId,
+  type ClusterProblem,
+} from '#kernel';
 import type { MetricsHistory, NodeHistory } from '#platform';
 import { checkPartition } from '#view-reads';
 import { type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
@@ -77,7 +85,7 @@ export class Administration {
   }
 
   /** Names the projections whose states may be wrong, because earlier releases gave them rejected writes. */
-  async projectionProblems(): Promise<{ readonly code: string; readonly detail: string }[]> {
+  async projectionProblems(): Promise<ClusterProblem[]> {
     const projections = await this.parts.views.projections().catch(() => []);
     return projections
       .filter(({ missedOutcomes }) => missedOutcomes)

@@ -355,7 +355,11 @@ export class DerivedVersions implements ServedView {
     const problems =
       rejection !== '' && rejection !== NOT_UPGRADED
         ? [rejectionProblem(view, this.older && version, rejection)]
-        : halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
+        : halted.map(({ reason }) => ({
+            code: 'view-halted' as const,
+            view,
+            detail: `view ${view} has halted: ${reason}`,
+          }));
     const deadLetter = (): ParkedEvent | undefined =>
       this.serving()?.dataflow.deadRows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0];
     return { description, problems, deadLetter };

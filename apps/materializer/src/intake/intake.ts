@@ -104,7 +104,7 @@ export class Intake {
       if (intake === KAFKA_INTAKE) return this.kafka?.names(name) ? [] : this.lackOfKafka(name);
       return this.postgres === null ? this.lackOfSource : [];
     });
-    const stops = [...new Set(lacks)].map((detail) => ({ code: 'intake-stopped', view: '', detail }));
+    const stops = [...new Set(lacks)].map((detail): NodeProblem => ({ code: 'intake-stopped', view: '', detail }));
     return [...stops, ...(this.postgres?.problems ?? []), ...(this.kafka?.problems ?? [])];
   }
 

@@ -6,7 +6,7 @@ import {
   type TailChunk,
   type Target,
 } from '#command-log';
-import { toTidelineError, type LogTime, type Offset } from '#kernel';
+import { toTidelineError, type LogTime, type Offset, type ClusterProblem } from '#kernel';
 import type { MapView, ExternalRecords } from '#maps';
 import { batchFirstOffset, batchTerm, forEachBatch, type RecordCursor } from '#wire';
 import { Subject, tap, type Observable } from 'rxjs';
@@ -133,7 +133,7 @@ export class ExternalOrigin implements ExternalRecords {
   }
 
   /** Returns a problem for each flaw. `name` is that of the view's partition. */
-  problemsOf(name: string): { readonly code: string; readonly detail: string }[] {
+  problemsOf(name: string): ClusterProblem[] {
     const { topic } = this.target;
     return [...this.flaws].map((flaw) =>
       flaw !== 'moved-keys'

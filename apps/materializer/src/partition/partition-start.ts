@@ -8,6 +8,7 @@ import {
   shownViewOf,
   type Offset,
   type Scheduler,
+  type ClusterProblem,
 } from '#kernel';
 import { ViewState, type MapViewOptions } from '#maps';
 import {
@@ -343,7 +344,7 @@ export class PartitionStart {
   }
 
   /** The reason why the view is not served, does not follow its log or may be wrong, with a code for the cluster's status. */
-  get fault(): { readonly code: string; readonly detail: string } | null {
+  get fault(): ClusterProblem | null {
     const { served, problem, sources } = this;
     if (served === null && problem !== null) {
       const { message } = problem;

@@ -92,7 +92,7 @@ export class QueryHints {
     for (const [subject, { askedAtMs }] of this.reports) if (askedAtMs <= oldestMs) this.reports.delete(subject);
     return Array.from(this.reports.values(), ({ view, missing, refusedAtMs }) => {
       const detail = reportText(view, confidential([view], codeOf(missing)), refusedAtMs > oldestMs);
-      return { code: 'index-missing', view: '', detail };
+      return { code: 'index-missing' as const, view: '', detail };
     }).sort((a, b) => (a.detail < b.detail ? -1 : 1));
   }
 

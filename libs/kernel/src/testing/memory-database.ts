@@ -1,4 +1,5 @@
 import { assert, randomBelow, type Clock, type Rng, type Scheduler } from '../index.js';
+import type { ClusterProblem } from '../problem-codes.js';
 
 /** Positions are multiples of this, as in PostgreSQL's log. */
 const ALIGNMENT = 8;
@@ -152,7 +153,7 @@ export class MemoryDatabase {
   clockOffsetMs = 0;
   /** While it is true, new slots and snapshots wait. */
   hasOpenTransaction = false;
-  warnings: readonly { readonly code: string; readonly detail: string }[] = [];
+  warnings: readonly ClusterProblem[] = [];
   /** Gets each position that moves the slot, before it does. */
   onConfirm: (position: number) => void = () => undefined;
   /** The position at which the present history has left that of each earlier identity. */

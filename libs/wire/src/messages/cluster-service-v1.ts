@@ -1,4 +1,4 @@
-import { LEVEL_OF, NO_OFFSET, type PartitionId } from '#kernel';
+import { LEVEL_OF, NO_OFFSET, type PartitionId, type ProblemCode } from '#kernel';
 import {
   bool,
   choice,
@@ -137,9 +137,12 @@ const nodeLimits = joined(
   optionalField(LEVEL_OF.nodeLimits, 'filesMax', u64),
 );
 
+/** The type keeps this release from reporting a code that the manual lacks. Any text is decoded, since a later release may have more codes. */
+const problemCode = text as Codec<ProblemCode>;
+
 /** A fault that only the node itself can see. `view` is empty unless it concerns one view. A stop of one of the views `causes` explains it. */
 const nodeProblem = joined(
-  message({ code: text, view: text, detail: text }),
+  message({ code: problemCode, view: text, detail: text }),
   optionalField<'causes', readonly string[]>(LEVEL_OF.streamReports, 'causes', list(text)),
 );
 export type NodeProblem = Decoded<typeof nodeProblem>;
@@ -290,7 +293,7 @@ const clusterFigures = message({
   moves: list(
     message({ topic: text, partition: varint, from: optional(nodeId), to: optional(nodeId), percent: varint }),
   ),
-  problems: list(message({ code: text, detail: text })),
+  problems: list(message({ code: problemCode, detail: text })),
   /** The latest events, newest first; `at` is log time. The list is empty if the leader of group 0 is not known. */
   events: list(message({ at: u64, code: text, detail: text })),
   /** Null if the leader of group 0 is not known. */

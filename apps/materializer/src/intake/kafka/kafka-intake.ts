@@ -80,7 +80,7 @@ export class KafkaIntake {
       );
     return [
       ...[...this.running.values()].flatMap(({ problem }) => problem ?? []),
-      ...undeclared.map((detail) => ({ code: 'intake-unbound', view: '', detail })),
+      ...undeclared.map((detail): NodeProblem => ({ code: 'intake-unbound', view: '', detail })),
     ];
   }
 

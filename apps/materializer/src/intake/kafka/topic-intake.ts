@@ -1,6 +1,6 @@
 import { logTopicOf, phraseOfTransaction } from '#command-log';
 import type { ClusterAdmin, PartitionEnd, Target, TopicDescription } from '#command-log';
-import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAtMost } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAtMost, type ProblemCode } from '#kernel';
 import type { AttemptEnd, GroupId, LoopAttempt, NodeId } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
@@ -65,7 +65,7 @@ export class TopicIntake implements TopicFollower {
 
   get problem(): NodeProblem | null {
     const { obstacle, name, stoppage } = this;
-    const [code, detail] =
+    const [code, detail]: [ProblemCode, string | null] =
       obstacle?.name === 'gap'
         ? [
             'intake-gap',

@@ -8,6 +8,7 @@ import {
   pause,
   retryDelayMs,
   toTidelineError,
+  type ClusterProblem,
 } from '#kernel';
 import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
 import { rowFilterOf, type RowFilter } from '#view-files';
@@ -169,24 +170,24 @@ export class PostgresIntake {
     const topics = shown?.topics ?? [];
     const gaps = topics
       .filter(({ stored }) => stored.gap !== null)
-      .map(({ stored: { follows, gap } }) => ({
+      .map(({ stored: { follows, gap } }): ClusterProblem => ({
         code: 'intake-gap',
         detail: `topic ${follows.name} may lack events: ${gap}. To accept that: tideline intake accept-gap ${follows.name}`,
       }));
     const undeclared = topics
       .filter(({ follows }) => !this.isDeclared(follows.name))
-      .map(({ follows: { name } }) => ({
+      .map(({ follows: { name } }): ClusterProblem => ({
         code: 'intake-unbound',
         detail: `topic ${name} follows ${this.parts.source.label}, and is not declared so. To end that: tideline intake remove ${name}`,
       }));
     const stops = [stoppage, ...topics.map(({ problem }) => problem)].flatMap((detail) =>
-      detail === null ? [] : { code: 'intake-stopped', detail },
+      detail === null ? [] : { code: 'intake-stopped' as const, detail },
     );
     const ofRows = topics.flatMap(({ follows: { name }, leftOut: { report }, filter }) => [
-      ...(report === null ? [] : [{ code: 'intake-left-out', detail: `topic ${name} ${report}` }]),
+      ...(report === null ? [] : [{ code: 'intake-left-out' as const, detail: `topic ${name} ${report}` }]),
       ...(filter?.idProblem === undefined
         ? []
-        : [{ code: 'intake-filter', detail: `topic ${name}: ${filter.idProblem}` }]),
+        : [{ code: 'intake-filter' as const, detail: `topic ${name}: ${filter.idProblem}` }]),
     ]);
     return [...stops, ...gaps, ...ofRows, ...undeclared, ...(shown?.lag.warnings ?? [])].map((each) => ({
       ...each,
