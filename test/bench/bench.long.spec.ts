@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from '@jest/globals';
+import { hasPostgres } from '../support/postgres-server.js';
 import { median, quantile, type Benchmark, type Contender, type Sample } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
 import { chartOf } from './chart.js';
@@ -76,6 +77,18 @@ describe('the benchmark program', () => {
     const processes = ['servers', 'leader', 'follower-1', 'follower-2', 'load'];
     expect(Object.keys(answer.runs[0].ours.cpuUs!)).toEqual(processes);
     expect(Object.keys(answer.runs[0].peer!.cpuUs!)).toEqual(processes);
+  });
+
+  const testWithPostgres = hasPostgres('put-spread') ? test : test.skip;
+  testWithPostgres('compares writes over many topics with PostgreSQL and its two standbys', async () => {
+    const { code, stdout, stderr } = await bench('put-spread', ...SHORT_RUN, '--vs', 'postgres');
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+    expect(stdout).toMatch(/PostgreSQL \S+ ×3, synced/);
+    const [{ ours, peer }] = (JSON.parse(stdout) as ResultJson).runs;
+    for (const side of [ours, peer!]) {
+      expect(side.value).toBeGreaterThan(0);
+      expect(Object.keys(side.cpuUs!)).toEqual(['servers', 'load']);
+    }
   });
 
   // To run all benchmarks briefly: npm run bench -- all --first --seconds 0.2 --runs 1

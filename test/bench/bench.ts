@@ -76,6 +76,8 @@ export interface Benchmark {
   readonly onRequest?: readonly string[];
   /** The cases that no other system can run. The last release runs them too, if it is among the peers. */
   readonly alone?: readonly string[];
+  /** Set if the benchmark needs a longer warm-up than the others. */
+  readonly warmUpSeconds?: number;
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;
   /** Starts a peer other than the release. Returns null if it is not installed. */
   peer?(settings: BenchmarkSettings, which: string, peer: PeerName): Promise<Contender | null>;

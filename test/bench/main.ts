@@ -111,7 +111,7 @@ const main = async (): Promise<number> => {
       const result = await runCase(benchmark, which, {
         vs: usable,
         // A short run only shows that a benchmark works, so it warms up no longer than it runs.
-        warmUpSeconds: seconds < FULL_SIZE_SECONDS ? seconds : WARM_UP_SECONDS,
+        warmUpSeconds: seconds < FULL_SIZE_SECONDS ? seconds : (benchmark.warmUpSeconds ?? WARM_UP_SECONDS),
         seconds,
         runs,
         rows,

@@ -1,4 +1,4 @@
-import type { ChildProcess } from 'node:child_process';
+import { execFileSync, type ChildProcess } from 'node:child_process';
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Sample } from './bench.js';
@@ -35,6 +35,12 @@ export const stopAll = async (children: readonly ChildProcess[]): Promise<void> 
         }),
     ),
   );
+};
+
+/** Returns the id of a process that has children, and their ids. */
+export const withChildren = (pid: number): number[] => {
+  const children = execFileSync('pgrep', ['-P', String(pid)], { encoding: 'utf8' });
+  return [pid, ...children.trim().split('\n').map(Number)];
 };
 
 const TICKS_PER_SECOND = 100;

@@ -26,6 +26,7 @@ import { putGrpc } from './put-grpc.js';
 import { putDeclared } from './put-declared.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
+import { putSpread } from './put-spread.js';
 import { postgres } from './postgres.js';
 import { queries } from './queries.js';
 import { quota } from './quota.js';
@@ -46,6 +47,7 @@ export const benchmarks: readonly Benchmark[] = [
   putRest,
   getRest,
   putNative,
+  putSpread,
   putDeclared,
   getNative,
   putGrpc,
