@@ -4,6 +4,7 @@ import { getNative } from './benchmarks/get-native.js';
 import { getRest } from './benchmarks/get-rest.js';
 import { putNative } from './benchmarks/put-native.js';
 import { putRest } from './benchmarks/put-rest.js';
+import { putSpread } from './benchmarks/put-spread.js';
 import { redis } from './benchmarks/redis.js';
 import { cpuGrowthOf } from './cpu-growth.js';
 import { findOnPath } from './processes.js';
@@ -24,6 +25,7 @@ interface Load {
 const LOADS: readonly Load[] = [
   { benchmark: putNative, which: '1 in flight' },
   { benchmark: putNative, which: '256 in flight' },
+  { benchmark: putSpread, which: '3 nodes' },
   { benchmark: getNative, which: '256 in flight' },
   { benchmark: putRest, which: '64 connections', tool: 'wrk', needsSecond: true },
   { benchmark: getRest, which: '64 connections, linearizable', tool: 'wrk', needsSecond: true },
