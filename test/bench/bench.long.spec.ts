@@ -91,6 +91,19 @@ describe('the benchmark program', () => {
     }
   });
 
+  test('compares a grouped join with db-ivm, and both have the right totals', async () => {
+    const { code, stdout, stderr } = await bench(
+      'derived',
+      ...SHORT_RUN,
+      '--case',
+      'grouped join, distinct values',
+      '--vs',
+      'db-ivm',
+    );
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+    expect((JSON.parse(stdout) as ResultJson).ratio).toBeGreaterThan(0);
+  });
+
   // To run all benchmarks briefly: npm run bench -- all --first --seconds 0.2 --runs 1
   test('runs several benchmarks in one invocation', async () => {
     const names = ['append-batches', 'tail', 'replay'];

@@ -8,6 +8,7 @@ export const PEER_NAMES = [
   'postgres',
   'kafka',
   'kafka-unsynced',
+  'db-ivm',
   'bare',
   'open',
   RELEASE.version,
@@ -76,6 +77,8 @@ export interface Benchmark {
   readonly onRequest?: readonly string[];
   /** The cases that no other system can run. The last release runs them too, if it is among the peers. */
   readonly alone?: readonly string[];
+  /** The cases that the last release cannot run, although it is among the peers. */
+  readonly notInRelease?: readonly string[];
   /** Set if the benchmark needs a longer warm-up than the others. */
   readonly warmUpSeconds?: number;
   ours(settings: BenchmarkSettings, which: string): Promise<Contender>;

@@ -2,11 +2,11 @@ import { setTimeout } from 'node:timers/promises';
 import { quantile, type Sample } from './bench.js';
 import { measuringCpu } from './processes.js';
 
-/** The load of the benchmark `derived`, which is the same for Tideline and for Kafka Streams. */
+/** The load of the benchmark `derived`, which is the same for Tideline and for its peers. */
 
 export const PARTITIONS = 8;
 export const AIRPORTS = 200;
-const BATCH_RECORDS = 4000;
+export const BATCH_RECORDS = 4000;
 const PROBES = 20;
 const PAUSE_MS = 100;
 
@@ -18,10 +18,10 @@ export interface Row {
 export const airportRows = (): Row[] =>
   Array.from({ length: AIRPORTS }, (_, n) => ({ key: `A${n}`, value: `{"name":"Airport ${n}"}` }));
 
-/** In each round, every flight gets another origin, and the round's number as its delay. */
-export const flightRow = (n: number, round: number): Row => ({
+/** In each round, every flight gets another origin, and by default the round's number as its delay. */
+export const flightRow = (n: number, round: number, delay = round): Row => ({
   key: `flight-${n}`,
-  value: `{"origin":"A${(n + round) % AIRPORTS}","destination":"SJC","delay":${round},"miles":${n % 2000}}`,
+  value: `{"origin":"A${(n + round) % AIRPORTS}","destination":"SJC","delay":${delay},"miles":${n % 2000}}`,
 });
 
 /** A system that keeps one view of the flights. */

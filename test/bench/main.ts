@@ -104,7 +104,7 @@ const main = async (): Promise<number> => {
     }
     const vs = (values.vs as PeerName | undefined) ?? null;
     for (const which of cases) {
-      const isAlone = vs !== RELEASE.version && benchmark.alone?.includes(which);
+      const isAlone = (vs === RELEASE.version ? benchmark.notInRelease : benchmark.alone)?.includes(which);
       const usable = vs && benchmark.peers.includes(vs) && !isAlone ? vs : null;
       if (vs && !usable && chosen.length === 1)
         console.error(`${benchmark.name} ${which} is not measured against ${vs}`);

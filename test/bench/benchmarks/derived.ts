@@ -1,4 +1,5 @@
 import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { TidelineClient } from '#client';
 import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/node-flags.js';
@@ -15,6 +16,7 @@ import {
 } from '../derived-load.js';
 import { runInFlight } from '../in-flight.js';
 import { startFlightViews } from '../peers/kafka-streams.js';
+import { stopAll } from '../processes.js';
 import { startTideline } from '../tideline-cluster.js';
 import { RELEASE } from '../release.js';
 
@@ -25,6 +27,19 @@ const WARM_UP_ROUNDS = 3;
 const READS_IN_FLIGHT = 64;
 const WAIT = { timeoutMs: 60_000 };
 const CASES = ['aggregate', 'join', 'events', 'projection'];
+/**
+ * These cases have no server, so that they can be compared with a library. Each has its number of different delays in a group, since
+ * db-ivm adds up a changed group's different values anew.
+ */
+const IN_PROCESS: Readonly<Record<string, number>> = {
+  'grouped join, equal values': 1,
+  'grouped join, distinct values': ROWS / AIRPORTS,
+};
+const IN_PROCESS_DESCRIPTIONS = {
+  tideline: "Tideline's views on a log in memory",
+  'db-ivm': '@tanstack/db-ivm and a Map of the rows',
+  bare: 'three Maps, for this view alone',
+};
 
 const rowsFor = (seconds: number, rows: number): number => (seconds >= FULL_SIZE_SECONDS ? rows : ROWS_OF_A_SHORT_RUN);
 
@@ -70,14 +85,41 @@ const contender = (
   };
 };
 
+const inProcess = (
+  name: keyof typeof IN_PROCESS_DESCRIPTIONS,
+  { seconds }: BenchmarkSettings,
+  which: string,
+): Contender => {
+  const args = [name, String(rowsFor(seconds, ROWS)), String(IN_PROCESS[which])];
+  const child = fork(new URL('../grouped-join-probe.js', import.meta.url), args, { execArgv: [...SERVER_NODE_FLAGS] });
+  const ended = new AbortController();
+  child.once('exit', (code) => ended.abort(new Error(`the probe of ${name} ended with ${code}`)));
+  const run = async (): Promise<Sample> => {
+    ended.signal.throwIfAborted();
+    child.send('change');
+    const [value] = (await once(child, 'message', { signal: ended.signal })) as [number];
+    return { value };
+  };
+  return {
+    description: IN_PROCESS_DESCRIPTIONS[name],
+    run,
+    warmUp: async () => {
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) await run();
+    },
+    stop: () => stopAll([child]),
+  };
+};
+
 export const derived: Benchmark = {
   name: 'derived',
   unit: 'µs/change',
   higherIsBetter: false,
   summary: 'CPU time of all servers per change of a view’s source; p50 and p99 are from a write to a read that has it',
-  cases: CASES,
-  peers: ['kafka', RELEASE.version],
+  cases: [...CASES, ...Object.keys(IN_PROCESS)],
+  notInRelease: Object.keys(IN_PROCESS),
+  peers: ['kafka', 'db-ivm', 'bare', RELEASE.version],
   ours: async (settings, which) => {
+    if (which in IN_PROCESS) return inProcess('tideline', settings, which);
     const { cluster, client, stop } = await start(settings, 1, { durability: 'os' });
     const underLoad = (topic: string, view: string): ViewUnderLoad => ({
       pids: cluster.launcher.processes.map(({ pid }) => pid),
@@ -95,8 +137,10 @@ export const derived: Benchmark = {
       stop,
     });
   },
-  peer: async ({ directory, seconds }, which) => {
-    const view = which === 'projection' ? null : await startFlightViews(directory, which);
+  peer: async (settings, which, peer) => {
+    if (peer === 'db-ivm' || peer === 'bare') return which in IN_PROCESS ? inProcess(peer, settings, which) : null;
+    const { directory, seconds } = settings;
+    const view = which === 'projection' || which in IN_PROCESS ? null : await startFlightViews(directory, which);
     if (view === null) return null;
     const description = 'Kafka Streams and one broker, not synced';
     return contender({ view }, { description, which, rows: rowsFor(seconds, ROWS), stop: view.stop });
