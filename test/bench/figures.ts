@@ -1,6 +1,5 @@
 import { FULL_SIZE_SECONDS, type PeerName } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
-import { RELEASE } from './release.js';
 import { tableOf } from './result.js';
 import { runCase, type CaseOptions } from './run-case.js';
 
@@ -13,97 +12,66 @@ const USUAL: CaseOptions = { vs: null, warmUpSeconds: 10, seconds: FULL_SIZE_SEC
 const ONCE = { runs: 1 };
 /** Single runs of these loads differ widely. */
 const SCATTERED = { warmUpSeconds: 20, runs: 5 };
-const RELEASED = { vs: RELEASE.version };
+const SPREAD = { vs: 'postgres', warmUpSeconds: 20 } as const;
 const KAFKA = { vs: 'kafka-unsynced' } as const;
 const compiledPeer = (vs: PeerName): Partial<CaseOptions> => ({ vs, peerWarmUpSeconds: 2 });
 const eachOf = (benchmark: string, cases: readonly string[], options: Partial<CaseOptions>): Figure[] =>
   cases.map((which) => [benchmark, which, options]);
 
-export const FIGURES: readonly Figure[] = [
-  // The fold runs in this process, where an earlier load would shape the compiled code of our side alone.
-  ['fold', null, { ...RELEASED, warmUpSeconds: FULL_SIZE_SECONDS }],
-  ['transfers', '64 in flight', { ...RELEASED, warmUpSeconds: 40, runs: 7 }],
-  ['transfers', '1 in flight', { ...RELEASED, seconds: 1, runs: 9 }],
-  ['kafka-produce', '48 partitions with keys', { ...KAFKA, ...SCATTERED }],
-  ['kafka-produce', '48 partitions with keys', { ...RELEASED, ...SCATTERED }],
-  ['kafka-consume', '48 partitions', KAFKA],
-  ['kafka-consume', '48 partitions', RELEASED],
-  ['kafka-latency', '48 partitions', { ...KAFKA, ...SCATTERED }],
-  ['kafka-latency', '48 partitions', { ...RELEASED, ...SCATTERED }],
-  ['streams', 'sessions', { vs: 'kafka' }],
-  ['streams', 'sessions', RELEASED],
-  ['growth', 'restarts', { ...RELEASED, ...ONCE }],
+/** No figure begins later than this. The last ones take about a minute each, so a run ends within 28 minutes. */
+const LAST_START_SECONDS = 26.5 * 60;
 
+export const FIGURES: readonly Figure[] = [
+  // The README has these figures.
+  ['put-spread', '3 nodes', SPREAD],
+  ['put-native', null, compiledPeer('nats')],
   ['put-rest', null, compiledPeer('etcd')],
   ['get-rest', null, compiledPeer('etcd')],
-  ['put-native', null, compiledPeer('nats')],
-  ['get-native', null, compiledPeer('nats')],
   ['latency', null, compiledPeer('etcd')],
-  ['put-grpc', null, compiledPeer('etcd')],
-  ['put-growth', '64 partitions'],
-  ['append-batches'],
-  ['tail', '1 subscriber, decoded', compiledPeer('nats')],
-  ['quota', '4 processes'],
-  ['validation', 'zod'],
+  ['transfers', '64 in flight', { ...SCATTERED, warmUpSeconds: 40 }],
+  ['derived', 'aggregate', { vs: 'kafka' }],
+  ['kafka-produce', '48 partitions with keys', { ...KAFKA, ...SCATTERED }],
+  ['kafka-consume', '48 partitions', KAFKA],
+  ['redis', 'SET, 50 connections', compiledPeer('redis')],
+  ['bullmq', null, { vs: 'redis' }],
   ['leader-kill', null, ONCE],
 
-  ['redis', 'SET, 50 connections', compiledPeer('redis')],
+  ['put-spread', '1 node', SPREAD],
+  ...eachOf('derived', ['grouped join, equal values', 'grouped join, distinct values'], { vs: 'db-ivm' }),
+  ['derived', 'grouped join, distinct values', { vs: 'bare' }],
+
+  // docs/sizing.md rests on these.
+  ['growth', 'restarts', ONCE],
+  ['append-batches'],
   ['redis', 'SET, 50 connections, 16 together', compiledPeer('redis')],
-  ['redis', 'ZADD on a key of 10,000 members', compiledPeer('redis')],
-  ['bullmq', null, { vs: 'redis' }],
-  ['kafka-produce', 'defaults', KAFKA],
-  ['kafka-consume', 'from the beginning', KAFKA],
-  ['kafka-commits', '16 producers', { vs: 'kafka' }],
-  ['kafka-exactly-once', 'word count', { vs: 'kafka' }],
-
-  ['derived', 'aggregate', { vs: 'kafka' }],
-  ['derived', 'join', { vs: 'kafka' }],
-  ['streams', 'latency', { vs: 'kafka' }],
-  ['streams', 'steady hop', RELEASED],
-  ['streams', 'replay 1 M', ONCE],
-  ...eachOf('growth', ['plain 1 M', 'count 1 M', 'max 1 M', 'grouped join 1 M', 'join 1 M', 'projection 1 M'], ONCE),
-  ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
-  ['queries', 'live'],
-  ['queries', 'one viewer'],
-  ['queries', '1,000 viewers'],
-
-  ['postgres', 'copy', ONCE],
-  ['postgres', 'pgbench', compiledPeer('postgres')],
-  ['postgres', 'read'],
-  ['kafka-follow', 'reads'],
-
   ...eachOf('memory', ['1 M entries', '1 M expiring entries'], ONCE),
   ...eachOf('idle', ['1 partition', '1000 partitions on 1 node'], { ...ONCE, seconds: 10 }),
-  ['start', '1000 partitions', ONCE],
-  ['replay', null, { ...ONCE, warmUpSeconds: FULL_SIZE_SECONDS }],
-  ['snapshot', 'host starts from its snapshot', ONCE],
-  ['view-map', '3 M entries', ONCE],
-  ['archive', null, ONCE],
-  ['split', '1 M entries', ONCE],
-  ['backup', null, ONCE],
-  ...eachOf('regions', ['stale', 'session', 'linearizable', 'write'], ONCE),
-  ['far-copy', 'from disk', { ...ONCE, seconds: 20 }],
+  ...eachOf('growth', ['plain 1 M', 'count 1 M', 'join 1 M'], ONCE),
 
-  // Each of these takes minutes.
-  ['kafka-follow', 'sessions', { vs: 'kafka' }],
-  ['growth', 'restarts and load', ONCE],
-  ['postgres', 'memory of a repair', ONCE],
-  ['tpch', null, ONCE],
-  ['kafka-load', null, ONCE],
-  ['scale', null, ONCE],
+  ['postgres', 'read'],
 ];
+
+const secondsSince = (beganMs: number): number => Math.round((performance.now() - beganMs) / 1000);
 
 /** Prints each figure as soon as it is taken, and returns the program's exit code. One that fails does not cost the others. */
 export const runFigures = async (): Promise<number> => {
-  let failures = 0;
+  const runBeganMs = performance.now();
+  let taken = 0;
   for (const [name, which, options] of FIGURES) {
+    if (secondsSince(runBeganMs) > LAST_START_SECONDS) {
+      console.error(`${name} ${which ?? ''} is skipped, since the run is out of time`);
+      continue;
+    }
     const benchmark = benchmarks.find((each) => each.name === name)!;
+    const beganMs = performance.now();
     try {
       console.log(tableOf(await runCase(benchmark, which ?? benchmark.cases[0], { ...USUAL, ...options })));
+      taken++;
     } catch (error) {
-      failures++;
       console.error(`${name} ${which ?? ''} has failed:`, error);
     }
+    console.log(`  took ${secondsSince(beganMs)} s`);
   }
-  return failures === 0 ? 0 : 1;
+  console.log(`${taken} of ${FIGURES.length} figures took ${(secondsSince(runBeganMs) / 60).toFixed(1)} minutes`);
+  return taken === FIGURES.length ? 0 : 1;
 };
