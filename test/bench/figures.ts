@@ -18,9 +18,6 @@ const compiledPeer = (vs: PeerName): Partial<CaseOptions> => ({ vs, peerWarmUpSe
 const eachOf = (benchmark: string, cases: readonly string[], options: Partial<CaseOptions>): Figure[] =>
   cases.map((which) => [benchmark, which, options]);
 
-/** No figure begins later than this. The last ones take about a minute each, so a run ends within 28 minutes. */
-const LAST_START_SECONDS = 26.5 * 60;
-
 export const FIGURES: readonly Figure[] = [
   // The README has these figures.
   ['put-spread', '3 nodes', SPREAD],
@@ -49,6 +46,11 @@ export const FIGURES: readonly Figure[] = [
   ...eachOf('growth', ['plain 1 M', 'count 1 M', 'join 1 M'], ONCE),
 
   ['postgres', 'read'],
+  ['postgres', 'copy', ONCE],
+  ['streams', 'sessions', { vs: 'kafka' }],
+  ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
+  ...eachOf('regions', ['session', 'linearizable', 'write'], ONCE),
+  ['tpch', null, ONCE],
 ];
 
 const secondsSince = (beganMs: number): number => Math.round((performance.now() - beganMs) / 1000);
@@ -58,10 +60,6 @@ export const runFigures = async (): Promise<number> => {
   const runBeganMs = performance.now();
   let taken = 0;
   for (const [name, which, options] of FIGURES) {
-    if (secondsSince(runBeganMs) > LAST_START_SECONDS) {
-      console.error(`${name} ${which ?? ''} is skipped, since the run is out of time`);
-      continue;
-    }
     const benchmark = benchmarks.find((each) => each.name === name)!;
     const beganMs = performance.now();
     try {
