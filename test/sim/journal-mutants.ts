@@ -34,7 +34,7 @@ export const JOURNAL_MUTANTS = {
   'journal-files-replayed-backwards': [
     { file: REPLAY, find: 'new JournalContents(fs, files)', replace: 'new JournalContents(fs, files.toReversed())' },
   ],
-  'journal-replay-not-synced': [{ file: REPLAY, find: 'file.syncSync();', replace: '' }],
+  'journal-replay-not-synced': [{ file: REPLAY, find: '  file.syncSync();', replace: '' }],
   'journal-damage-taken-for-torn': [
     { file: CONTENTS, find: ' && hasZeroSector(file, position, end - position)', replace: '' },
   ],

@@ -19,6 +19,7 @@ export interface LogDiskOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly say: (message: string) => void;
+  readonly sayError: (message: string) => void;
   readonly onFatal: (error: Error) => void;
   readonly hasJournal: boolean;
   readonly journalLimits?: Partial<JournalLimits> | undefined;
@@ -80,9 +81,9 @@ export class LogDisk {
 
   /** Replays the journal of an earlier process, even if this one keeps none. No log may be opened before. */
   start(): void {
-    const { directory, say } = this.options;
+    const { directory, sayError } = this.options;
     for (const { file, position, reason } of replayJournal(this.fileSystem, directory).slice(0, DAMAGE_LINES_MAX))
-      say(
+      sayError(
         `${file} is damaged at byte ${position}: ${reason}. Check the disk. A log that lacks records says so when it is opened`,
       );
     this.reserve.start();

@@ -188,6 +188,7 @@ export class LogProcess implements LogCopies, LogNodes {
       clock,
       scheduler,
       say: parts.say,
+      sayError: parts.sayError ?? parts.say,
       onFatal: parts.onFatal,
       hasJournal: options.journal,
       journalLimits: scale.journal,

@@ -296,7 +296,7 @@ const noLeaderProblems = (
       ...(away.length > 0 ? [`start node ${away.join(' or ')}`] : []),
       ...(lost.length > 0
         ? [
-            'create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
+            'first run tideline verify on the data directory of a lost replica, which may name a way back. Otherwise create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
           ]
         : []),
     ];

@@ -299,7 +299,7 @@ describe('the metadata leader, tracking nodes,', () => {
     expect((await leading().leader.status()).problems).toContainEqual({
       code: 'no-leader',
       detail:
-        'orders/0 takes no writes: most replicas are missing; create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
+        'orders/0 takes no writes: most replicas are missing; first run tideline verify on the data directory of a lost replica, which may name a way back. Otherwise create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
     });
   });
 

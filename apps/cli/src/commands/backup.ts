@@ -211,7 +211,8 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
 
 const lackOf = ({ log, damage, lacksJournal, view }: SurveyedPartition): string | null => {
   if (log !== null && view === 'missing') return 'its view: the log is trimmed, and there is no snapshot';
-  if (log !== null) return lacksJournal ? 'its newest records: the journal is missing or damaged' : null;
+  if (log !== null)
+    return lacksJournal ? 'its newest records: the journal or the last log file is missing or damaged' : null;
   const why = damage ?? 'no replica is on this disk';
   return view === 'snapshot'
     ? `its records (${why}); a snapshot has its entries`

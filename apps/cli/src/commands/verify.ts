@@ -35,6 +35,8 @@ const reportLines = (report: DirectoryReport): string[] => {
   const lines = [
     `${report.directory}: node ${report.nodeId ?? '?'} of cluster ${report.clusterId ?? '?'}${report.inUse ? ' (in use: what is being written may look torn)' : ''}`,
   ];
+  if (report.inUse)
+    lines.push("  the journal of a running node is not read, so the logs' newest records may be left out");
   for (const group of report.groups) {
     lines.push(
       `  group ${group.group}: offsets ${group.baseOffset + 1} … ${group.lastOffset} in ${group.segments} segments, ${group.batches} batches, ${group.bytes} bytes; term ${group.term}, committed at least ${group.commit}`,

@@ -178,12 +178,25 @@ describe('a salvage', () => {
     expect(outcome(node)).toEqual([2, 2, 1]);
   });
 
+  test('keeps the records before the end of a journal that was cut short, which the watermark reveals', () => {
+    const node = written();
+    node.time.pass(2000);
+    node.powerCycle();
+    const [path] = node.files;
+    node.disk.cutShort(path, node.disk.contents(path).indexOf('key-10'));
+    expect(node.damage[0].what).toContain('journal');
+    expect(outcome(node)).toEqual(['lost', 'lost', 1]);
+    expect(salvageJournal(node.disk, 'data')).toHaveLength(2);
+    expect(outcome(node)).toEqual([9, 9, 1]);
+  });
+
   test('keeps the records before a damaged one, also after a start has deleted the journal', () => {
     const { node, disk, path, bytes } = crashed();
     disk.flipBit(path, bytes.indexOf('key-10'), 0);
     outcome(node);
     expect(salvageJournal(disk, 'data')).toEqual(['data/group-0000000001']);
     expect(outcome(node)).toEqual([9, 30, 1]);
+    expect(disk.contents(disk.files('.torn')[0]).includes('key-30')).toBe(true);
   });
 });
 

@@ -9,6 +9,7 @@ import {
 } from '../journal/contents.js';
 import { JOURNAL_FOLDER } from '../journal/format.js';
 import { listCheckpointsSync } from '../log/checkpoint-file.js';
+import { cutTornTail } from '../log/recovery.js';
 import { StateFile, readStateSync, type StateRecord } from '../log/state-file.js';
 import { framePosition, frameSegment, parseSegmentFileName, segmentFileName } from '../segment/format.js';
 import { scanSegment } from '../segment/scan.js';
@@ -55,10 +56,13 @@ export class JournalReplay {
     writeChunks(folder, intact);
     const last = chunks.at(-1);
     if ((last ?? from).number < journal.knownFrom) return;
+    const lastOffset = last?.lastOffset ?? 0;
     changeState(folder, (state) => {
       state.journalFrom = null;
-      state.hasJournalDamage = intact.length < chunks.length || from.number < journal.knownFrom;
-      state.durable = asOffset(Math.max(state.durable, last?.lastOffset ?? 0));
+      // A watermark beyond the last chunk comes from writes to the segment itself, or shows that the journal has lost its end.
+      state.mayLackChunks =
+        intact.length < chunks.length || from.number < journal.knownFrom || state.durable > lastOffset;
+      state.durable = asOffset(Math.max(state.durable, lastOffset));
     });
   }
 }
@@ -136,27 +140,33 @@ const writeChunks = ({ fs, directory }: LogFolder, chunks: readonly FoundChunk[]
   }
 };
 
-/** Has the log's next recovery cut it, and returns whether it will. Only the last segment can lack frames of the journal. */
+/** Cuts a log before its first missing frame, keeps the rest aside, and returns whether it did. Only the last segment can lack chunks. */
 const cutBeforeLoss = (folder: LogFolder): boolean => {
   const { fs, directory, group } = folder;
   const known = readStateSync(fs, directory, group);
-  if (known === null || (known.journalFrom === null && !known.hasJournalDamage)) return false;
+  if (known === null || (known.journalFrom === null && !known.mayLackChunks)) return false;
   const base = fs
     .readdirSync(directory)
     .map(parseSegmentFileName)
     .findLast((each) => each !== null);
   if (base === undefined) return false;
-  const file = fs.openSync(`${directory}/${segmentFileName(base)}`, { readOnly: true });
-  const { gaps, lastOffset } = scanSegment(file, { group, base });
-  file.closeSync();
-  const end = gaps.length > 0 ? asOffset(gaps[0].fromOffset - 1) : lastOffset;
-  if (known.journalFrom === null && end >= known.durable) return false;
-  // A checkpoint is saved only after the backlog, so a gap before a checkpoint is damage of the segment itself.
-  if (listCheckpointsSync(fs, directory).some((offset) => offset > end)) return false;
-  changeState(folder, (state) => {
-    state.journalFrom = null;
-    state.truncateAfter = state.durable = end;
-    state.commit = asOffset(Math.min(state.commit, end));
-  });
-  return true;
+  const path = `${directory}/${segmentFileName(base)}`;
+  const file = fs.openSync(path, {});
+  try {
+    const { gaps, lastOffset } = scanSegment(file, { group, base });
+    const end = gaps.length > 0 ? asOffset(gaps[0].fromOffset - 1) : lastOffset;
+    if (known.journalFrom === null && end >= known.durable) return false;
+    // A checkpoint is saved only after the backlog, so a gap before a checkpoint is damage of the segment itself.
+    if (listCheckpointsSync(fs, directory).some((offset) => offset > end)) return false;
+    if (gaps.length > 0) cutTornTail(folder, file, path, gaps[0]);
+    else file.syncSync();
+    changeState(folder, (state) => {
+      state.journalFrom = null;
+      state.durable = end;
+      state.commit = asOffset(Math.min(state.commit, end));
+    });
+    return true;
+  } finally {
+    file.closeSync();
+  }
 };

@@ -70,7 +70,7 @@ export class JournalContents {
       readSync: (length: number, at: number) => bytes.subarray(at, at + length),
     };
     const reach = (number: number, position: number): void => {
-      if (number !== this.expected) {
+      if (number > this.expected) {
         if (this.expected > 0)
           report(position, `writes ${this.expected} to ${number - 1} of the journal cannot be read`);
         this.knownFrom = this.expected = number;

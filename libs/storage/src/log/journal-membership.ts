@@ -70,7 +70,6 @@ export class JournalMembership implements JournalMember {
     log.appender.writeBacklog((error) => {
       if (error) return saved(error);
       log.stateFile.record.journalFrom = journalFrom;
-      log.stateFile.record.hasJournalDamage = false;
       log.stateFile.save(saved);
     });
   }

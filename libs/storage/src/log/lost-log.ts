@@ -7,10 +7,12 @@ export const NEW_NODE =
 export const RESTORE_BACKUP = 'tideline restore brings back a backup';
 
 /** Advice for a damaged log that no other node has. */
-export const adviceWithoutPeers = (state: StateRecord | null): string =>
-  state?.journalFrom || state?.hasJournalDamage
-    ? `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`
-    : RESTORE_BACKUP;
+export const adviceWithoutPeers = (state: StateRecord | null): string => {
+  const salvage = `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`;
+  if (state?.journalFrom)
+    return `stop the node and put back any files that were moved out of the folder journal. Otherwise ${salvage}`;
+  return state?.mayLackChunks ? salvage : RESTORE_BACKUP;
+};
 
 /** Advice for a log that has lost its node's vote or acknowledged entries. */
 export const adviceOnLost = (group: GroupId, state: StateRecord | null = null): string =>

@@ -160,7 +160,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
       position: last?.dataEnd ?? 0,
       fromOffset: asOffset(lastOffset + 1),
       toOffset: null,
-      reason: `it was durable up to ${record.durable}`,
+      reason: `it was durable up to ${record.durable}${record.mayLackChunks ? ", and the node's journal lacks the rest too" : ''}`,
     });
   }
   if (record.truncateAfter !== null) {
@@ -169,6 +169,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
   }
   // The records that were found have been made durable, and may be saved as committed.
   record.durable = asOffset(lastOffset);
+  if (damaged.length === 0) record.mayLackChunks = false;
   // Directory entries, too, may not be durable yet. That of a new state file already is.
   if (!isNew) fs.syncDirectorySync(directory);
   return { stateFile, segments, findings, damaged };
@@ -420,8 +421,9 @@ const restoreHeader = (
   return header;
 };
 
-const cutTornTail = (
-  place: RecoveryPlace,
+/** Moves everything from a gap on into a file of its own. */
+export const cutTornTail = (
+  place: Pick<RecoveryPlace, 'fs' | 'directory'>,
   file: DiskFile,
   path: string,
   { position, fromOffset }: SegmentGap,

@@ -44,7 +44,7 @@ import { lostLog } from './lost-log.js';
  *      72  u64  truncateAfter   2^53 − 1: none; else a cut was begun and is finished by recovery
  *      80  u64  journalFrom     0: the segments have everything; else they may lack chunks of the journal's writes from this number on
  *      88  u32  journalRun      says which journal that is
- *      92  u32  journalDamage   1: the last replay could not read all of this log's chunks
+ *      92  u32  mayLackChunks   1: a replay may not have found all of this log's chunks, and no recovery has found the log whole since
  *      96       zeros
  *     124  u32  crc             CRC-32 of bytes 0 … 123
  *
@@ -75,7 +75,7 @@ export interface StateRecord {
   nextIncarnation: number;
   truncateAfter: Offset | null;
   journalFrom: JournalPoint | null;
-  hasJournalDamage: boolean;
+  mayLackChunks: boolean;
 }
 
 export const freshState = (): StateRecord => ({
@@ -90,7 +90,7 @@ export const freshState = (): StateRecord => ({
   nextIncarnation: 1,
   truncateAfter: null,
   journalFrom: null,
-  hasJournalDamage: false,
+  mayLackChunks: false,
 });
 
 const encode = (group: GroupId, sequence: number, state: StateRecord): Buffer => {
@@ -111,7 +111,7 @@ const encode = (group: GroupId, sequence: number, state: StateRecord): Buffer =>
   writeU64(bytes, 72, state.truncateAfter ?? NO_TRUNCATION);
   writeU64(bytes, 80, state.journalFrom?.number ?? 0);
   writeU32(bytes, 88, state.journalFrom?.run ?? 0);
-  writeU32(bytes, 92, Number(state.hasJournalDamage));
+  writeU32(bytes, 92, Number(state.mayLackChunks));
   writeU32(bytes, 124, crc32(bytes.subarray(0, 124)));
   bytes.copy(bytes, PAGE_BYTES, 0, RECORD_BYTES);
   return bytes;
@@ -151,7 +151,7 @@ const decode = (bytes: Buffer, position: number): SlotCopy | null => {
       nextIncarnation: readU32(record, 68),
       truncateAfter: truncateAfter === NO_TRUNCATION ? null : asOffset(truncateAfter),
       journalFrom: journalFrom === 0 ? null : { number: journalFrom, run: readU32(record, 88) },
-      hasJournalDamage: readU32(record, 92) === 1,
+      mayLackChunks: readU32(record, 92) === 1,
     },
   };
 };
