@@ -49,6 +49,15 @@ describe('the simulator', () => {
     expect(other.hash).not.toBe(hash);
   });
 
+  test('replays a seed of a series exactly, although its streams throw and only the replay has stack traces', async () => {
+    const hashOf = async (...seeds: string[]): Promise<string> => {
+      const run = await simulate('--scenario', 'stream-late-fence', ...seeds);
+      expectNoFailure(run);
+      return /^trace hash (\w+)$/m.exec(run.output)![1];
+    };
+    expect(await hashOf('--seed', '1')).toBe(await hashOf('--seeds', '1'));
+  });
+
   test('recovers in another region after the home region is lost', async () => {
     expect((await passedRun(LOST_HOME_SEED)).coverage).toMatchObject({ recoveries: 1 });
   });
