@@ -62,6 +62,7 @@ export class Machine {
   readonly disk: SimulatedDisk;
   /** The error of this machine's wall clock, which faults may change at any time. */
   wallOffsetMs = 0;
+  private suspendedMs = 0;
   /** The speed of its clocks and timers. */
   readonly rate: number;
   life = 0;
@@ -118,6 +119,12 @@ export class Machine {
 
   get address(): string {
     return this.inheritedAddress ?? `node-${this.id}.${this.moves}`;
+  }
+
+  /** Sets the wall clock as after a suspension, which a running node counts at once. */
+  skipClockTo(wallMs: number): void {
+    this.suspendedMs += Math.max(0, wallMs - (this.replicaNode?.wallClocks.wallMs() ?? wallMs));
+    this.wallOffsetMs = Math.ceil(wallMs - EPOCH_MS - this.world.queue.now * this.rate);
   }
 
   /** Gives the machine a new address for its next start. */
@@ -266,6 +273,7 @@ export class Machine {
     const clock: Clock = {
       wallMs: () => Math.floor(EPOCH_MS + queue.now * this.rate + this.wallOffsetMs),
       monotonicMs: () => queue.now * this.rate,
+      suspendedMs: () => this.suspendedMs,
     };
     const scheduler = queue.scheduler(id, isAlive, this.rate);
     const transport = new ProcessTransport(world.connections, id, isAlive);

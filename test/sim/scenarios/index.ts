@@ -9,7 +9,14 @@ import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
 import { CHAIN_CHANGES, CHAIN_LAGS, CHAIN_UNDER_FAULTS } from './chains.js';
-import { STREAM_STALLS, STREAMS_UNDER_FAULTS, STREAM_CHANGES, STREAM_LATE_FENCE, STREAM_MIRROR } from './streams.js';
+import {
+  STREAM_STALLS,
+  STREAMS_UNDER_FAULTS,
+  STREAM_CHANGES,
+  STREAM_CLOCK_GAP,
+  STREAM_LATE_FENCE,
+  STREAM_MIRROR,
+} from './streams.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
@@ -62,6 +69,7 @@ export const SCENARIOS = {
   'versions-across-a-split': versionsOfView(true),
   'stream-changes': STREAM_CHANGES,
   'stream-stalls': STREAM_STALLS,
+  'stream-clock-gap': STREAM_CLOCK_GAP,
   'stream-mirror': STREAM_MIRROR,
   'stream-late-fence': STREAM_LATE_FENCE,
   'stream-faults': STREAMS_UNDER_FAULTS,

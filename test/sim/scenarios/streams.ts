@@ -2,8 +2,8 @@ import { randomBelow, viewOfStream } from '#kernel';
 import { STREAM_SIZES } from '#views';
 import { batchBookmark, batchHasBookmark } from '#wire';
 import type { Script } from '../run.js';
-import { COUNT, GAP_MS, ITEMS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
-import { SMALL_SIZES } from '../streams/stream-sizes.js';
+import { COUNT, GAP_MS, ITEMS, MIRROR, ORDERS, PRICED, PRICES, TOTALS, VISITS } from '../streams/pipeline.js';
+import { REAL_SIZES, SMALL_SIZES } from '../streams/stream-sizes.js';
 import type { Swarm } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
@@ -118,6 +118,26 @@ export const STREAM_LATE_FENCE: Script = {
     world.run(3 * GAP_MS);
     isBusy = false;
     for (const backlog of backlogs) backlog.resume('turn');
+    streams.settle();
+  },
+};
+
+/** The sole voter of one partition of the orders restarts with its clock ten minutes ahead. Reads wait until the other clocks are as far. */
+export const STREAM_CLOCK_GAP: Script = {
+  swarm: (given) => ({ ...swarm(given), nodes: 4, voters: 4, regions: 3 }),
+  play(world) {
+    const streams = world.streams!;
+    Object.assign(STREAM_SIZES, REAL_SIZES);
+    streams.settle();
+    const ahead = world.leader(until(world, ORDERS, 'known', () => true).partitions[0])!;
+    ahead.kill();
+    ahead.wallOffsetMs += 600_000;
+    ahead.start();
+    world.run(6000);
+    const before = streams.client.reads.length;
+    streams.client.order(MIRROR);
+    world.run(6000);
+    must(streams.client.reads.length === before, 74, 'a read is answered while earlier orders wait for their time');
     streams.settle();
   },
 };

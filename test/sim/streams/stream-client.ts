@@ -10,7 +10,7 @@ import { ARTICLES, MIRROR, ORDERS, PER_ORDER, PRICES, type Order } from './pipel
 
 /** The owner of the client's events. */
 const OWNER = 760;
-const PATIENCE_MS = 5000;
+export const PATIENCE_MS = 5000;
 const THINK_MS_MAX = 600;
 const CUSTOMERS = 8;
 const PARTS_MAX = 4;

@@ -6,11 +6,12 @@ import { FreshLookupsChecker } from '../checkers/fresh-lookups.js';
 import { checkStreamRecords } from '../checkers/stream-records.js';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { World } from '../world.js';
+import { closeClockGap } from './clock-gap.js';
 import { counted, priced, rekeyed, type Made } from './naive-streams.js';
-import { COUNT, IS_BAD, ITEMS, MIRROR, PIPELINE, PRICE, PRICED, PRICES, REKEY, VISITS } from './pipeline.js';
+import { COUNT, IS_BAD, ITEMS, MIRROR, ORDERS, PIPELINE, PRICE, PRICED, PRICES, REKEY, VISITS } from './pipeline.js';
 import type { Item, Order, Priced, Visit } from './pipeline.js';
 import { timedRecordsOf } from './send-times.js';
-import { StreamClient } from './stream-client.js';
+import { PATIENCE_MS, StreamClient } from './stream-client.js';
 import { ARRIVAL_MS, StreamHosts } from './stream-hosts.js';
 import { StreamOperator } from './stream-operator.js';
 import { drawSizes, sizesAfterFaults } from './stream-sizes.js';
@@ -57,6 +58,7 @@ export class Streams {
     let polls = 0;
     hosts.within(ARRIVAL_MS, 74, () => {
       if (client.reads.length > before) return '';
+      closeClockGap(this.world, ORDERS, PATIENCE_MS);
       if (polls++ % POLLS_PER_PROBE === 0) client.order(MIRROR);
       return `no read succeeds: ${client.problem}`;
     });
