@@ -27,14 +27,14 @@ export class JournalFaults extends Faults {
     if (files.length === 0) return;
     victim.hasBadDisk = true;
     const path = this.any(files);
-    if (randomChance(rng, 0.75)) return this.damage(path);
+    if (randomChance(rng, 0.75)) return this.damageFile(path);
     for (const lost of randomChance(rng, 0.5) ? files : [path]) {
       this.note(`node ${victim.id} loses ${lost}`);
       disk.lose(lost);
     }
   }
 
-  private damage(path: string): void {
+  private damageFile(path: string): void {
     const { victim, rng } = this;
     const { disk } = victim;
     const bytes = disk.contents(path);
