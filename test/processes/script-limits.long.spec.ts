@@ -38,7 +38,8 @@ const leadership = async ({ url }: LaunchedProcess): Promise<unknown> => {
   return { leader, term };
 };
 
-const IN_PARTS = ". Do the work in parts: BullMQ's queue.clean(0, 0, state) removes any number of jobs";
+const IN_PARTS =
+  ". Do the work in parts: BullMQ's queue.clean(0, 0, state) removes all jobs of that state, in several scripts";
 const stopped = (excess: string): string =>
   `-ERR the script ${excess} and was stopped; it has had no effect${/(keys|writes|bytes)$/.test(excess) ? IN_PARTS : ''}\r\n`;
 

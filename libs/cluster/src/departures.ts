@@ -74,7 +74,7 @@ const checkMajorities = (id: NodeId, now: NodesNow): void => {
   const more = without.length > names.length ? ` and ${without.length - names.length} more` : '';
   throw new TidelineError(
     'majority-lost',
-    `most replicas of ${names.join(', ')}${more} would be given up: start the other nodes that are away first`,
+    `most replicas of ${names.join(', ')}${more} would be given up: start the other nodes that are away first. If those replicas are lost for good, delete their topics first`,
     { details: { partitions: without.map(({ name }) => name).slice(0, LISTED_MAX) } },
   );
 };

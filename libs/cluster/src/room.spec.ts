@@ -39,10 +39,10 @@ test('the advice for a full disk names the topic that frees the most, and the co
   const events = topic('events', [3], 'none');
   const sessions = topic('sessions', [4], 'map', 'state');
   expect(mostToFree([sessions, events, orders], bytesOf)).toBe(
-    'Give the node a larger disk, or let go of old records of orders, up to 600 MiB: tideline topic alter orders --retention state',
+    'Give the node a larger disk, or keep the entries of orders and delete its records, even those that no consumer has read. That frees up to 600 MiB: tideline topic alter orders --retention state',
   );
   expect(mostToFree([sessions, events], bytesOf)).toBe(
-    'Give the node a larger disk, or let go of old records of events, up to 450 MiB: tideline topic alter events --retention 450MiB',
+    'Give the node a larger disk, or delete the older half of the records of events. That frees up to 450 MiB: tideline topic alter events --retention 450MiB',
   );
   expect(mostToFree([sessions], bytesOf)).toBe('Give the node a larger disk.');
 });

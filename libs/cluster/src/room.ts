@@ -158,5 +158,9 @@ export const mostToFree = (topics: Iterable<StoredTopic>, bytesOf: (group: Group
   if (most.topic === '') return 'Give the node a larger disk.';
   const { topic, kept } = most;
   const command = `tideline topic alter ${topic} --retention ${kept}`;
-  return `Give the node a larger disk, or let go of old records of ${topic}, up to ${Math.ceil(most.frees / MIB)} MiB: ${command}`;
+  const loss =
+    kept === 'state'
+      ? `keep the entries of ${topic} and delete its records, even those that no consumer has read`
+      : `delete the older half of the records of ${topic}`;
+  return `Give the node a larger disk, or ${loss}. That frees up to ${Math.ceil(most.frees / MIB)} MiB: ${command}`;
 };

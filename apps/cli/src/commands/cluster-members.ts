@@ -125,9 +125,8 @@ with no-room if the others cannot take its replicas.`,
     .addHelpText(
       'after',
       `
-What only that node had is lost. A partition whose only replica it had keeps the node in the status, in case
-its disk is found. A node that still answers is refused with node-up, and a loss of most replicas of a
-partition with majority-lost.`,
+What only that node had is lost. The command fails with node-up if the node still answers. It fails with
+majority-lost if the other nodes lack a majority of a partition's replicas, as with a topic that has only one.`,
     )
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);

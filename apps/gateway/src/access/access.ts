@@ -254,7 +254,7 @@ export class Access {
     });
   }
 
-  /** Returns the verifier of the user's newest password, for a SCRAM login. @throws (rejects) TidelineError as `identify` */
+  /** Returns the verifier of the user's oldest password, for a SCRAM login. @throws (rejects) TidelineError as `identify` */
   async verifierFor(name: string, { address }: Visitor): Promise<PasswordVerifier> {
     await this.until(() => this.caughtUp, STARTING.message);
     await this.catchUp();

@@ -141,7 +141,7 @@ export class ExternalOrigin implements ExternalRecords {
             code: 'view-incomplete',
             detail:
               `${name} may lack events, since Kafka has ${flaw} topic ${topic} before this node read them. Raise the topic's ${flaw === 'trimmed' ? 'retention.ms' : 'min.compaction.lag.ms'}. ` +
-              "A restart takes another node's complete states; a higher version with from: 'retained' begins with what Kafka has",
+              "A restart takes another node's complete states; a higher version with from: 'retained' forgets the events that Kafka no longer has",
           }
         : {
             code: 'view-keys-moved',

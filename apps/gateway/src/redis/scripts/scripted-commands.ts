@@ -39,7 +39,8 @@ const EMPTY_KEY = emptyKey().message;
 const ALL_KEYS = [Buffer.from('keys'), Buffer.from('*')];
 
 /* The scripts of a job queue are not its user's own, so the remedies name the queue's calls. */
-const WORK_IN_PARTS = "Do the work in parts: BullMQ's queue.clean(0, 0, state) removes any number of jobs";
+const WORK_IN_PARTS =
+  "Do the work in parts: BullMQ's queue.clean(0, 0, state) removes all jobs of that state, in several scripts";
 
 const tooMuch = (excess: string): ScriptStopped => new ScriptStopped('size', excess, WORK_IN_PARTS);
 const tooManyKeys = (): ScriptStopped => tooMuch(`used more than ${ENTRIES_MAX} keys`);
