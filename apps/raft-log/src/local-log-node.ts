@@ -275,13 +275,10 @@ export class LocalLogNode implements LogNode, LocalNode {
     });
   }
 
-  tail(
-    group: GroupId,
-    from: Offset,
-    options: { readonly creditBytes: number } & LogReadOptions,
-  ): Observable<TailChunk> {
+  tail(group: GroupId, from: Offset, options: Parameters<LogNode['tail']>[2]): Observable<TailChunk> {
     return new Observable((subscriber) => {
       const hosted = this.group(group);
+      const { onCommit } = options;
       let position = from;
       let credit = options.creditBytes;
       let reading = false;
@@ -322,7 +319,7 @@ export class LocalLogNode implements LogNode, LocalNode {
         });
       };
       // When the group closes, the error makes the reader continue on another copy.
-      const unfollow = this.follow(hosted, pump, (why) => subscriber.error(why));
+      const unfollow = this.follow(hosted, onCommit ? () => onCommit(pump) : pump, (why) => subscriber.error(why));
       pump();
       return unfollow;
     });

@@ -7,7 +7,15 @@ import type { RecoveryCalls } from './recovery.js';
 import type { RosterCalls } from './roster.js';
 import type { ScriptCalls } from './scripts.js';
 import type { ClusterDescription, ControllerCalls, PartitionLeader } from './cluster-admin.js';
-import type { AppendResult, Barrier, FetchResult, LogExtent, LogReadOptions, TailChunk } from './command-log.js';
+import type {
+  AppendResult,
+  Barrier,
+  FetchResult,
+  LogExtent,
+  LogReadOptions,
+  TailChunk,
+  TailOptions,
+} from './command-log.js';
 
 /** `node` is the leader of `term`. For a duplicate, `term` is the term in which the batch was first appended. */
 export type NodeAppendResult = AppendResult & PartitionLeader;
@@ -40,7 +48,11 @@ export interface LogNode {
     from: Offset,
     options: { readonly maxBytes: number; readonly maxWaitMs: number } & LogReadOptions,
   ): Promise<FetchResult>;
-  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number } & LogReadOptions): Observable<TailChunk>;
+  tail(
+    group: GroupId,
+    from: Offset,
+    options: { readonly creditBytes: number } & Pick<TailOptions, 'onCommit'> & LogReadOptions,
+  ): Observable<TailChunk>;
   barrier(group: GroupId, options?: NodeBarrierOptions): Promise<NodeBarrier>;
   /** Opens a session; resolves with its id when that is committed. */
   openSession(group: GroupId): Promise<number>;

@@ -160,7 +160,7 @@ export class RemoteLogNode implements LogNode {
   tail(
     group: GroupId,
     from: Offset,
-    { creditBytes, ...options }: Parameters<LogNode['tail']>[2],
+    { creditBytes, onCommit: _onCommit, ...options }: Parameters<LogNode['tail']>[2],
   ): Observable<TailChunk> {
     return defer(() => this.connect()).pipe(
       switchMap((to) => new Observable(readChunks(to, logServiceV1.tail, { group, from, ...options }, creditBytes))),

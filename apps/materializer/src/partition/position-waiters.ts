@@ -36,6 +36,8 @@ export class PositionWaiters {
     private readonly clock: Clock,
     private readonly scheduler: Scheduler,
     private readonly cause: StallCause | null = null,
+    /** Called after a reader has begun to wait. */
+    private readonly onWaiting?: () => void,
   ) {}
 
   get size(): number {
@@ -50,6 +52,7 @@ export class PositionWaiters {
     this.waiters.push({ offset, deadlineMs: this.clock.monotonicMs() + timeoutMs, done });
     if (offset < this.lowest) this.lowest = offset;
     if (this.cancelSweep === null) this.sweepLater();
+    this.onWaiting?.();
   }
 
   /** Everything up to `offset` is applied. */

@@ -46,6 +46,7 @@ export class LogView implements ServedView {
           if (pollMs !== null && (untilMs ??= clock.monotonicMs() + timeoutMs) > clock.monotonicMs())
             return void scheduler.after(pollMs, attempt);
           const hosted = views.partition(name, partition, request.versionMin);
+          hosted.gathering?.hurry();
           const { haltedError } = hosted;
           if (isMisrouted(hosted, request)) return reject(repartitioned(hosted.view.partitions));
           if (hosted.external === null) assertCount(name, request.statedCount, hosted.view.partitions);
