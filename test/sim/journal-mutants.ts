@@ -39,6 +39,10 @@ export const JOURNAL_MUTANTS = {
     { file: CONTENTS, find: ' && hasZeroSector(file, position, end - position)', replace: '' },
   ],
   'journal-may-be-missing': [
-    { file: 'libs/storage/src/log/recovery.js', find: 'if (record.journalFrom !== null) {', replace: 'if (false) {' },
+    {
+      file: 'libs/storage/src/log/recovery.js',
+      find: 'if (record.journalFrom !== null && !record.mayLackChunks) {',
+      replace: 'if (false) {',
+    },
   ],
 } as const;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { asGroupId, asNodeId, asOffset, copyName, isTidelineError } from '#kernel';
 import { removeTree } from '../disk/folders.js';
+import { writeWholeSync } from '../disk/whole-file.js';
 import { JournaledLogs } from '../testing/journaled-logs.js';
 import { readBack } from '../testing/log-model.js';
 import { sampleBatches } from '../testing/sample-batch.js';
@@ -149,6 +150,50 @@ describe('a damaged journal', () => {
     expect(outcome(node)).toEqual(['lost', 'lost', 1]);
     node.append(9, { logs: [node.open(asGroupId(3))] });
     expect(outcome(node)).toEqual(['lost', 'lost', 10]);
+  });
+
+  test.each([
+    ['is empty', () => 0, ['lost', 'lost', 1]],
+    ['is cut short', (bytes: Buffer) => bytes.indexOf('key-10'), ['lost', 'lost', 1]],
+    ['has a flipped bit', null, ['needs repair', 30, 1]],
+  ])('costs nothing if an intact copy is put back after a start with one that %s', (_, lengthOf, before) => {
+    const node = written();
+    node.time.pass(2000);
+    node.powerCycle();
+    const [path] = node.files;
+    const intact = Buffer.from(node.disk.contents(path));
+    if (lengthOf === null) node.disk.flipBit(path, intact.indexOf('key-10'), 0);
+    else node.disk.cutShort(path, lengthOf(intact));
+    expect(outcome(node)).toEqual(before);
+    expect(node.damage[0].advice).toContain('put them back');
+    writeWholeSync(node.disk, path, intact);
+    expect(outcome(node)).toEqual([30, 30, 1]);
+  });
+
+  test('is ignored if it is put back after its log was repaired, or cut', () => {
+    const { node, disk, path, bytes } = crashed();
+    const intact = Buffer.from(bytes);
+    disk.flipBit(path, bytes.indexOf('key-10'), 0);
+    disk.flipBit(path, bytes.indexOf('key-5'), 0);
+    node.start(0);
+    const [repaired, cut] = [1, 2].map((group) => node.open(asGroupId(group)));
+    for (const firstOffset of [5, 10])
+      node.await((done) => repaired.repair(sampleBatches(1, { group: repaired.group, firstOffset }), done));
+    node.await((done) => cut.persist({ truncateAfter: asOffset(10), batches: [] }, done));
+    writeWholeSync(disk, path, intact);
+    expect(outcome(node)).toEqual([30, 10, 1]);
+  });
+
+  test('is missed by a log that was repaired after the replay of an earlier one', () => {
+    const { node, disk, path, bytes } = crashed();
+    disk.flipBit(path, bytes.indexOf('key-10'), 0);
+    node.start();
+    const [log] = node.logs;
+    node.await((done) => log.repair(sampleBatches(1, { group: log.group, firstOffset: 10, valueBytes: 100 }), done));
+    node.append(9, { logs: [log] });
+    node.powerCycle();
+    disk.lose(node.files[0]);
+    expect(outcome(node)).toEqual(['lost', 30, 1]);
   });
 
   test('costs its members if its newest file is missing', () => {

@@ -41,11 +41,12 @@ export class JournalReplay {
   }
 
   /**
-   * Copies a log's intact chunks into its segments, and then saves that the log no longer needs the journal, and how long it must be. The
-   * log's recovery treats a chunk that is still missing like any damage of a segment.
+   * Copies a log's intact chunks into its segments, and then saves how long the log must be. The log's recovery treats a chunk that is still
+   * missing like any damage of a segment. While chunks may be missing, the state goes on naming this journal, so that an operator can bring
+   * a better copy of it.
    *
-   * If an unreadable write may have had the log's last chunk, nobody knows how long the log must be. Its state then goes on naming this
-   * journal, and so recovery refuses the log as lost.
+   * If an unreadable write may have had the log's last chunk, nobody knows how long the log must be. Its state then stays as it is, and so
+   * recovery refuses the log as lost.
    */
   into(folder: LogFolder): void {
     const from = readStateSync(folder.fs, folder.directory, folder.group)?.journalFrom;
@@ -58,10 +59,10 @@ export class JournalReplay {
     if ((last ?? from).number < journal.knownFrom) return;
     const lastOffset = last?.lastOffset ?? 0;
     changeState(folder, (state) => {
-      state.journalFrom = null;
       // A watermark beyond the last chunk comes from writes to the segment itself, or shows that the journal has lost its end.
       state.mayLackChunks =
         intact.length < chunks.length || from.number < journal.knownFrom || state.durable > lastOffset;
+      if (!state.mayLackChunks) state.journalFrom = null;
       state.durable = asOffset(Math.max(state.durable, lastOffset));
     });
   }
@@ -155,7 +156,7 @@ const cutBeforeLoss = (folder: LogFolder): boolean => {
   try {
     const { gaps, lastOffset } = scanSegment(file, { group, base });
     const end = gaps.length > 0 ? asOffset(gaps[0].fromOffset - 1) : lastOffset;
-    if (known.journalFrom === null && end >= known.durable) return false;
+    if (known.mayLackChunks && end >= known.durable) return false;
     // A checkpoint is saved only after the backlog, so a gap before a checkpoint is damage of the segment itself.
     if (listCheckpointsSync(fs, directory).some((offset) => offset > end)) return false;
     if (gaps.length > 0) cutTornTail(folder, file, path, gaps[0]);

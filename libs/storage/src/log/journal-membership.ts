@@ -69,7 +69,7 @@ export class JournalMembership implements JournalMember {
     };
     log.appender.writeBacklog((error) => {
       if (error) return saved(error);
-      log.stateFile.record.journalFrom = journalFrom;
+      Object.assign(log.stateFile.record, { journalFrom, mayLackChunks: false });
       log.stateFile.save(saved);
     });
   }

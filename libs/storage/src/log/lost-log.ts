@@ -10,7 +10,7 @@ export const RESTORE_BACKUP = 'tideline restore brings back a backup';
 export const adviceWithoutPeers = (state: StateRecord | null): string => {
   const salvage = `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`;
   if (state?.journalFrom)
-    return `stop the node and put back any files that were moved out of the folder journal. Otherwise ${salvage}`;
+    return `if you have intact copies of the files in the folder journal, stop the node and put them back. Otherwise ${salvage}`;
   return state?.mayLackChunks ? salvage : RESTORE_BACKUP;
 };
 

@@ -108,7 +108,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
     findings.push({ kind: 'corruption', file, position, fromOffset, toOffset, reason });
     damaged.push({ fromOffset, toOffset });
   };
-  if (record.journalFrom !== null) {
+  if (record.journalFrom !== null && !record.mayLackChunks) {
     const reason = "its newest records were in the node's journal, which is missing or damaged";
     const at = { file: `${directory}/${STATE_FILE}`, position: 0, fromOffset: null, reason };
     lose(at, `${directory} is incomplete: ${reason}`);
@@ -169,7 +169,6 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
   }
   // The records that were found have been made durable, and may be saved as committed.
   record.durable = asOffset(lastOffset);
-  if (damaged.length === 0) record.mayLackChunks = false;
   // Directory entries, too, may not be durable yet. That of a new state file already is.
   if (!isNew) fs.syncDirectorySync(directory);
   return { stateFile, segments, findings, damaged };

@@ -124,6 +124,8 @@ export class SegmentedLog implements PartitionLog {
     const { term, vote, commit, baseOffset } = stateFile.record;
     this.current = { term, vote, commit };
     this.damage.startAt(asOffset(baseOffset + 1));
+    // Every step that changes stored frames saves the state first, so the whole log need not save now that it has no more use for the journal.
+    if (this.damaged.length === 0) Object.assign(stateFile.record, { journalFrom: null, mayLackChunks: false });
     this.reader = new LogReader(this);
     this.appender = new SegmentAppender(this);
     this.membership = journal ? new JournalMembership(this, journal) : null;
@@ -528,6 +530,12 @@ export class SegmentedLog implements PartitionLog {
     const range = batches.length > 0 && damage.ranges.find((each) => each.fromOffset === batchFirstOffset(batches[0]));
     if (!range) {
       throw new TidelineError('bad-request', `group ${this.group}: no damaged range begins at the first batch`);
+    }
+    const { record } = this.stateFile;
+    // The frames of an earlier process's journal would not fit into the rewritten segment.
+    if (record.journalFrom !== null) {
+      record.journalFrom = null;
+      this.stateFile.saveSync();
     }
     const rewritten = rewriteDamaged(this, range, batches);
     segments.epoch++;

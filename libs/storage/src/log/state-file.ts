@@ -44,7 +44,7 @@ import { lostLog } from './lost-log.js';
  *      72  u64  truncateAfter   2^53 − 1: none; else a cut was begun and is finished by recovery
  *      80  u64  journalFrom     0: the segments have everything; else they may lack chunks of the journal's writes from this number on
  *      88  u32  journalRun      says which journal that is
- *      92  u32  mayLackChunks   1: a replay may not have found all of this log's chunks, and no recovery has found the log whole since
+ *      92  u32  mayLackChunks   1: that journal was replayed, perhaps without some of this log's chunks; `durable` says how long the log must be
  *      96       zeros
  *     124  u32  crc             CRC-32 of bytes 0 … 123
  *
