@@ -442,7 +442,7 @@ export class LogProcess implements LogCopies, LogNodes {
 
   private follow(group: Group): void {
     const { clock, scheduler } = this.environment;
-    const { options, say, onDamage, onRefused, scale } = this.parts;
+    const { options, say, sayError = say, onDamage, onRefused, scale } = this.parts;
     const isFounder = this.membership.founders.has(this.directory.directoryId);
     const follower = new MetadataFollower({
       node: this.node,
@@ -453,7 +453,7 @@ export class LogProcess implements LogCopies, LogNodes {
       program: THIS_PROGRAM,
       onOpenFailed: ({ group: lost }, error) => {
         onDamage?.(lost, 'lost', error);
-        say(`the log of group ${lost} cannot be opened: ${error.message}`);
+        sayError(`the log of group ${lost} cannot be opened: ${error.message}`);
       },
       onOutdated: onRefused,
     });

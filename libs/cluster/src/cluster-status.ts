@@ -1,4 +1,5 @@
 import {
+  GROUPS_TOPIC,
   INTAKE_TOPIC,
   KAFKA_INTAKE,
   LEVEL_OF,
@@ -308,10 +309,14 @@ const noLeaderProblems = (
   return [...places].map(([help, [first, ...more]]) => {
     const which = more.length === 0 ? first : `${first} and ${more.length} more`;
     const [has, takes] = more.length === 0 ? ['has', 'takes'] : ['have', 'take'];
+    const stopsGroups = [first, ...more].includes(`${GROUPS_TOPIC}/0`);
+    const also = stopsGroups
+      ? `. All consumer groups, and transactions across partitions, wait for ${GROUPS_TOPIC}/0, which cannot be created anew`
+      : '';
     const detail =
       help === ''
         ? `${which} ${has} no leader: one is being elected`
-        : `${which} ${takes} no writes: most replicas are missing; ${help}`;
+        : `${which} ${takes} no writes: most replicas are missing; ${help}${also}`;
     return { code: 'no-leader', detail };
   });
 };
