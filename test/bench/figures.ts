@@ -49,7 +49,6 @@ export const FIGURES: readonly Figure[] = [
   ['postgres', 'copy', ONCE],
   ['streams', 'sessions', { vs: 'kafka' }],
   ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
-  ...eachOf('regions', ['session', 'linearizable', 'write'], ONCE),
   ['tpch', null, ONCE],
 ];
 
