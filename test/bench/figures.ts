@@ -19,7 +19,6 @@ const eachOf = (benchmark: string, cases: readonly string[], options: Partial<Ca
   cases.map((which) => [benchmark, which, options]);
 
 export const FIGURES: readonly Figure[] = [
-  // The README has these figures.
   ['put-spread', '3 nodes', SPREAD],
   ['put-native', null, compiledPeer('nats')],
   ['put-rest', null, compiledPeer('etcd')],
@@ -49,7 +48,6 @@ export const FIGURES: readonly Figure[] = [
   ['postgres', 'copy', ONCE],
   ['streams', 'sessions', { vs: 'kafka' }],
   ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
-  ['tpch', null, ONCE],
 ];
 
 const secondsSince = (beganMs: number): number => Math.round((performance.now() - beganMs) / 1000);

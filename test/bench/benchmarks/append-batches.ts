@@ -2,6 +2,7 @@ import { TidelineClient } from '#client';
 import type { Benchmark } from '../bench.js';
 import { runInFlight } from '../in-flight.js';
 import { leadingNumber } from '../looping.js';
+import { RELEASE } from '../release.js';
 import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 
 /** Records in a batch, of 100 bytes each. */
@@ -13,9 +14,9 @@ export const appendBatches: Benchmark = {
   higherIsBetter: true,
   summary: `ingest of 100-byte records in batches of ${RECORDS}, replicated and synced`,
   cases: ['16 in flight', '32 in flight'],
-  peers: [],
-  ours: async ({ directory }, which) => {
-    const cluster = await startTideline(directory);
+  peers: [RELEASE.version],
+  ours: async ({ directory, release }, which) => {
+    const cluster = await startTideline(directory, { release });
     const client = await TidelineClient.connect({ addresses: [...cluster.addresses] });
     const value = Buffer.alloc(100, 'v');
     const records = Array.from({ length: RECORDS }, () => ({ value }));
