@@ -20,7 +20,9 @@ export const drawSizes = (rng: Rng): void => {
   Object.assign(STATE_SIZES, SMALL_STATES);
 };
 
-/** With two records for each round trip between regions, a healthy stream is too slow for the backlog of the faults. */
-export const sizesAfterFaults = ({ regions }: Swarm): void => {
-  if (regions > 1) Object.assign(STREAM_SIZES, REAL_SIZES);
+const SLOW_NETWORK_MS = 20;
+
+/** With two records for each round trip between regions or on a slow network, a healthy stream is too slow for the backlog of the faults. */
+export const sizesAfterFaults = ({ regions, network }: Swarm): void => {
+  if (regions > 1 || network.delayMsMax > SLOW_NETWORK_MS) Object.assign(STREAM_SIZES, REAL_SIZES);
 };
