@@ -274,6 +274,8 @@ test(
     const [node] = await site.start();
     for (let i = 0; i < 10; i++) site.click('ann');
     await site.untilFollowed();
+    // The intake saves its position once the topic has come to rest. Before that, it must take Kafka's deletion for a gap.
+    await pause(1_000);
     await node.stop();
     for (const partition of site.partitions) partition.firstOffset = partition.stable + 1;
     const second = `${SITE_VIEWS}
