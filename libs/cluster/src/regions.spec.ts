@@ -108,6 +108,14 @@ describe('copies in other regions', () => {
     expect(decideFarCopies(complete, { home: 'au', far: ['eu', 'us'] }, farNodes())).toBeNull();
   });
 
+  test('leave their node also in a new home region, which may have too few nodes to take the voters', () => {
+    const [moving, leaving] = [{ home: 'au', far: ['eu', 'us'] }, [far(4)]];
+    const both = decideFarCopies(complete, moving, farNodes({ leaving }))!;
+    expect(both.far['au']).toEqual([far(4), far(5, 3)]);
+    expect(decideFarCopies(both, moving, farNodes({ leaving, ready: [far(5, 3)] }))!.far['au']).toEqual([far(5, 3)]);
+    expect(decideFarCopies(place([1, 2, 3], { far: { us: [far(6, 2)] } }), moving, farNodes())).toBeNull();
+  });
+
   test('become voters when their region becomes home, and one old voter stays as a learner', () => {
     const move = { in: [far(4), far(5, 3)], out: [1, 2, 3].map(asNodeId) };
     const after = farAfterMove(complete, move, { regions: { far: ['eu', 'us'] }, nodes: farNodes() });

@@ -103,17 +103,18 @@ export const decideFarCopies = (
   const isHomeMoving = [...votes].some((region) => region !== home);
   const far: Record<string, readonly NodeId[]> = {};
   let { added } = place;
-  for (const region of regions.filter((each) => !votes.has(each))) {
+  // While home moves, the new home region keeps the learner that it has, because that is to become a voter.
+  const comingHome = home !== null && isHomeMoving ? [home] : [];
+  for (const region of [...regions.filter((each) => !votes.has(each)), ...comingHome]) {
     const names = place.far[region] ?? [];
     const staying = names.filter((name) => !nodes.isLeaving(name));
     const ready = staying.findLast((name) => nodes.isReady(name));
-    const next = staying.length === 0 ? nodes.next(region) : null;
+    const needsCopy = region !== home || (names.length > 0 && !votes.has(region));
+    const next = staying.length === 0 && needsCopy ? nodes.next(region) : null;
     if (ready !== undefined) far[region] = [ready];
     else if (next !== null) far[region] = [...names, copyName(next, ++added)];
     else if (staying.length > 0) far[region] = names;
   }
-  // While home moves, the learner in the new home region is kept, because it is to become a voter.
-  if (home !== null && isHomeMoving && place.far[home] !== undefined) far[home] = place.far[home];
   const isUnchanged = String(copiesIn(far).sort()) === String(copiesIn(place.far).sort());
   return isUnchanged ? null : { ...place, far, added };
 };
