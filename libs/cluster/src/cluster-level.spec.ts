@@ -1,5 +1,5 @@
-import { afterEach, describe, expect, test } from '@jest/globals';
-import { FIRST_PROGRAM, THIS_PROGRAM, asNodeId, type NodeId, type Program } from '#kernel';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
+import { FIRST_PROGRAM, THIS_PROGRAM, TidelineError, asNodeId, type NodeId, type Program } from '#kernel';
 import type { Newcomer } from '#wire';
 import { ReplicaCluster, type ClusterMachine } from '../../replica/src/testing/index.js';
 import { LEASE_MS } from './reports.js';
@@ -86,6 +86,20 @@ describe('the feature level of a cluster', () => {
     expect(metadata.members.level).toBe(THIS_PROGRAM.level);
     const founder = { ...beatOf(1), directory: follower.parts.directory.directoryId };
     expect(await leader.join(founder)).toMatchObject({ level: THIS_PROGRAM.level });
+  });
+
+  test('is raised later if the log rejects it at once, as during a handover', async () => {
+    mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, THIS_PROGRAM]);
+    const append = jest
+      .spyOn(mixed.leading.follower.parts.group, 'append')
+      .mockImplementation((_batch, _options, done) => done(new TidelineError('overloaded', 'a handover'), null));
+    mixed.leading.follower.parts.directory.noteLevel(THIS_PROGRAM.level);
+    mixed.cluster.time.pass(2000);
+    expect(append.mock.calls.length).toBeGreaterThan(1);
+    expect(append.mock.calls.length).toBeLessThan(50);
+    append.mockRestore();
+    await mixed.beatFor(3);
+    expect(mixed.levels).toEqual([THIS_PROGRAM.level, THIS_PROGRAM.level, THIS_PROGRAM.level]);
   });
 
   test('is not raised by what a directory has noted once a node is recorded', async () => {

@@ -111,6 +111,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
   private cancelWanted: (() => void) | null = null;
   private cancelUpkeep: () => void = () => undefined;
   private cancelSoon: (() => void) | null = null;
+  private cancelLevelRetry: (() => void) | null = null;
   private readonly stops: (() => void)[];
   private closed = false;
 
@@ -131,7 +132,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
   close(): void {
     this.closed = true;
     for (const stop of this.stops) stop();
-    for (const cancel of [this.cancelUpkeep, this.cancelSoon, this.cancelWanted]) cancel?.();
+    for (const cancel of [this.cancelUpkeep, this.cancelSoon, this.cancelWanted, this.cancelLevelRetry]) cancel?.();
     this.rejectAll(new TidelineError('shutting-down', 'the node is stopping'));
   }
 
@@ -164,7 +165,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     const { group } = this.parts;
     if (this.closed || this.isAppending || this.follower.isOutdated) return false;
     if (!group.isLeader) this.rejectAll(this.notLeader());
-    return group.isEstablishedLeader && this.metadata.offset >= group.commitOffset;
+    return this.cancelLevelRetry === null && group.isEstablishedLeader && this.metadata.offset >= group.commitOffset;
   }
 
   private execute({ decide, done }: Command): void {
@@ -509,7 +510,15 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     const founded = this.metadata.members.nodes.size === 0 ? directory.level : 0;
     const level = Math.max(founded, decideLevel(this.membersNow, { id: node.nodeId, program }));
     if (level <= this.metadata.members.level) return null;
-    return { decide: () => [recordOf(LEVEL_KEY, { level })], done: () => undefined };
+    // A leader that is handing over rejects an append at once, and would do so again. Other commands wait too, since the level comes first.
+    const done = (error: TidelineError | null): void => {
+      if (error === null || !this.leads) return;
+      this.cancelLevelRetry = this.parts.scheduler.after(UPKEEP_SOON_MS, () => {
+        this.cancelLevelRetry = null;
+        this.next();
+      });
+    };
+    return { decide: () => [recordOf(LEVEL_KEY, { level })], done };
   }
 
   /* ---- upkeep ---- */
