@@ -19,7 +19,7 @@ const DEVICES = 12;
 const BATCH_RECORDS_MAX = 24;
 const THINK_MS_MAX = { history: 150, live: 400 };
 /** A live event counts between its timestamp and its log time. If its timestamp is a little ahead, it counts exactly at its log time. */
-export const AHEAD_MS = 120_000;
+const AHEAD_MS = 120_000;
 
 /** A client soon finds out which nodes are down, and does not spend its patience on them. */
 export const askerIn = (world: World, rng: Rng): Parameters<typeof ask>[0] => {

@@ -10,7 +10,7 @@ import type { ShadowEntry } from '../shadow-log.js';
 import { between, oneOf } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { AHEAD_MS, ChainProducer, askerIn } from './chain-producer.js';
+import { ChainProducer, askerIn } from './chain-producer.js';
 import {
   BY_USER,
   PAID,
@@ -150,11 +150,9 @@ export class Chain {
     must(appended.length === 0, 85, () => `an idle chain appends batches: ${listed()}`);
     hosts.within(0, 83, () => this.difference());
     hosts.settle();
-    // If most clocks have jumped past the producers' timestamps, live events are late by the cluster's time, and the streams rightly say so.
-    const mayBeLate = 2 * world.up.filter(({ wallOffsetMs }) => wallOffsetMs > AHEAD_MS).length > world.up.length;
     for (const route of this.operator.deployment.routes) {
       for (const { note, waitingEvents } of hosts.of(route)!.flat()) {
-        must(mayBeLate || note.lateEvents === 0, 83, `stream ${route.name} counts ${note.lateEvents} late events`);
+        must(note.lateEvents === 0, 83, `stream ${route.name} counts ${note.lateEvents} late events`);
         must(waitingEvents === 0, 83, `${waitingEvents} events still wait in stream ${route.name}`);
       }
     }
