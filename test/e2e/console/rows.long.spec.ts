@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
+import type { Cluster } from '#api';
 import { expectSoon, startConsole, withBrowser, lookAgain, type Console } from './console-page.js';
 
 const CLI = fileURLToPath(new URL('../../../apps/cli/bin/tideline.cjs', import.meta.url));
@@ -201,7 +202,9 @@ withBrowser("the console's rows and forms", () => {
 
   test('lists an event that three views have skipped once, and discards it in all of them', async () => {
     const page = await console.open('');
-    const causes = async (): Promise<number> => (await read('/v1/cluster')).split('view-dead-letters').length - 1;
+    const causes = async (): Promise<number> =>
+      (JSON.parse(await read('/v1/cluster')) as Cluster).problems.filter(({ code }) => code === 'view-dead-letters')
+        .length;
     await expectSoon(causes, 4);
     await lookAgain(page);
     await page.getByRole('link', { name: 'Computed views' }).click();
