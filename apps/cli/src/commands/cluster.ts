@@ -70,10 +70,13 @@ const regionRows = ({ regions = [], home }: ClusterStatus): Readonly<Record<stri
 const handoverText = ({ view, from, to, nodes }: NonNullable<ClusterStatus['handovers']>[number]): string =>
   `handover of ${view} to version ${to}: version ${from} is still on ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
 
-const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): string => {
+/** Returns the first line of `cluster status`. */
+export const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): string => {
   const partitions = topics.flatMap((topic) => topic.partitions);
   const led = partitions.filter(({ leader }) => leader > 0).length;
-  const served = led === partitions.length ? 'all have a leader' : `${partitions.length - led} without a leader`;
+  // A partition that no node has reported yet, such as a new one, is not among the problems.
+  const why = problems.some(({ code }) => code === 'no-leader') ? '' : ' while starting';
+  const served = led === partitions.length ? 'all have a leader' : `${partitions.length - led} without a leader${why}`;
   const warnings = problems.filter(({ isWarning }) => isWarning).length;
   const faults =
     countText(problems.length - warnings, 'problem') + (warnings > 0 ? `, ${countText(warnings, 'warning')}` : '');
