@@ -19,17 +19,26 @@ export const lostAfter = (partition: number, offset: number): GapFound =>
   });
 
 /** Returns the gap that has ended a lane's tail, or else the error. */
-export const endOfTail = ({ partition, fetched, next }: Lane, error: TidelineError): Error => {
+export const endOfTail = (
+  { partition, fetched, next, replayedTo }: Pick<Lane, 'partition' | 'fetched' | 'next' | 'replayedTo'>,
+  error: TidelineError,
+): Error => {
   if (error.code !== 'offset-out-of-range') return error;
   const { divergedAfter, logStartOffset = 0 } = error.details as Record<string, number | undefined>;
   // Records that were only fetched are no loss to the topic, and the next run fetches what Kafka has now.
   if (divergedAfter !== undefined)
     return divergedAfter + 1 >= next && fetched > next ? error : lostAfter(partition, divergedAfter);
+  if (logStartOffset <= fetched)
+    return new GapFound({
+      reason: `Kafka has compacted partition ${partition}, which was not read for longer than delete.retention.ms, so deletions may be missing`,
+    });
+  const deleted = `Kafka has deleted the offsets ${next - 1} to ${logStartOffset - 2} of partition ${partition}`;
+  // One partition of the topic has the last of these records, but nothing tells whether the others have got theirs.
+  const wasAppending = replayedTo >= logStartOffset - 1;
   return new GapFound({
-    reason:
-      logStartOffset > fetched
-        ? `Kafka has deleted the offsets ${next - 1} to ${logStartOffset - 2} of partition ${partition} before they were read`
-        : `Kafka has compacted partition ${partition}, which was not read for longer than delete.retention.ms, so deletions may be missing`,
+    reason: wasAppending
+      ? `${deleted}. The intake had read them, but stopped before it noted that all were appended, so some may be missing`
+      : `${deleted} before they were read`,
   });
 };
 
