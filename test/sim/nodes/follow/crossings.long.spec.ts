@@ -274,8 +274,11 @@ test(
     const [node] = await site.start();
     for (let i = 0; i < 10; i++) site.click('ann');
     await site.untilFollowed();
-    // The intake saves its position once the topic has come to rest. Before that, it must take Kafka's deletion for a gap.
-    await pause(1_000);
+    // Until the intake has saved its position, a later run must take Kafka's deletion for a gap.
+    const saved = `"next":${site.clicks.length + 1},`;
+    await untilTrue('the saved position', async () =>
+      node.disk.files().some((path) => node.disk.contents(path).includes(saved)),
+    );
     await node.stop();
     for (const partition of site.partitions) partition.firstOffset = partition.stable + 1;
     const second = `${SITE_VIEWS}
