@@ -7,7 +7,7 @@
  *     pays ─paid───────────────────────────────┼─────────────────┘
  *                                              └─► view tallied
  *
- * The faults make producers late, and `graceMs` does not cover that. So the join goes by `streamTime`, and no event may ever be late.
+ * The faults make producers late, and `graceMs` does not cover that. So the join goes by `streamTime`, and no delay may make an event late.
  */
 import { count, events, expiring, sum, type ViewDeclaration } from '#views';
 import type { Deployment } from './stream-operator.js';

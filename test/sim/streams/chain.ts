@@ -19,13 +19,14 @@ import {
   TAKINGS,
   TALLIED,
   TALLIES,
+  TALLY,
   TAPS,
   TAPS_BY_USER,
   chainTo,
 } from './chain-streams.js';
 import type { LastState, Tap } from './chain-streams.js';
 import { settled, summedUp, tallied } from './naive-chain.js';
-import { timedRecordsOf } from './send-times.js';
+import { OLD_MS, PUNCTUAL_MS, timedRecordsOf } from './send-times.js';
 import { ARRIVAL_MS, StreamHosts } from './stream-hosts.js';
 import { StreamOperator } from './stream-operator.js';
 import { drawSizes, sizesAfterFaults } from './stream-sizes.js';
@@ -151,11 +152,27 @@ export class Chain {
     hosts.within(0, 83, () => this.difference());
     hosts.settle();
     for (const route of this.operator.deployment.routes) {
-      for (const { note, waitingEvents } of hosts.of(route)!.flat()) {
-        must(note.lateEvents === 0, 83, `stream ${route.name} counts ${note.lateEvents} late events`);
-        must(waitingEvents === 0, 83, `${waitingEvents} events still wait in stream ${route.name}`);
+      for (const [partition, streams] of hosts.of(route)!.entries()) {
+        const late = route === TALLY ? this.overtakenTaps(partition) : 0;
+        for (const { note, waitingEvents } of streams) {
+          must(note.lateEvents === late, 83, `stream ${route.name} counts ${note.lateEvents} late events, not ${late}`);
+          must(waitingEvents === 0, 83, `${waitingEvents} events still wait in stream ${route.name}`);
+        }
       }
     }
+  }
+
+  /**
+   * Counts the live taps whose timestamps the log's clock has overtaken, which takes a jump of the clocks by minutes. The fold must report
+   * exactly those as late: such a tap either arrived behind its timestamp, or it was rekeyed as an old event that is ahead of its neighbours.
+   */
+  private overtakenTaps(partition: number): number {
+    const { world } = this;
+    const times = new Map(timedRecordsOf<Tap>(world, BY_USER).map(({ value, time }) => [value.id, time]));
+    return recordsOf<Tap>(world, TAPS_BY_USER).filter(({ partition: own, value, timestamp, logTime }) => {
+      const aheadMs = timestamp - times.get(value.id)!;
+      return own === partition && (aheadMs < -PUNCTUAL_MS || (aheadMs > PUNCTUAL_MS && logTime - timestamp >= OLD_MS));
+    }).length;
   }
 
   private read(): void {

@@ -8,8 +8,8 @@ import { recordsOf, type Logged } from './topic-records.js';
 /* The times at which the events of a first topic count, by the rules in docs/internals.md for a topic without `delayMs`.
  * Only the time notes are taken from the hosts. */
 
-const PUNCTUAL_MS = 1000;
-const OLD_MS = 10_000;
+export const PUNCTUAL_MS = 1000;
+export const OLD_MS = 10_000;
 const AHEAD_MS_MAX = 300_000;
 const CATCH_UP_MS_MAX = 30_000;
 
