@@ -63,6 +63,8 @@ const SOFTWARE = 'tideline';
 
 /** Interval at which the `join` addresses are contacted while group 0 has no leader. */
 const GREET_EVERY_MS = 200;
+/** The same interval while group 0 has a leader, and some node is away. */
+const SEARCH_EVERY_MS = 10_000;
 /** Interval at which the metadata is checked for new nodes and changed addresses. */
 const DIAL_EVERY_MS = 1_000;
 const GREET_TIMEOUT_MS = 2_000;
@@ -163,6 +165,7 @@ export class LogProcess implements LogCopies, LogNodes {
   /** The leaders of all partitions, as of the last beat. */
   private leaders: ReadonlyMap<GroupId, PartitionLeader> = new Map();
   private cancelGreeting: () => void = () => undefined;
+  private searchedAtMs = -Infinity;
   private cancelRefreshPause: (() => void) | null = null;
   /** Whether a leader has changed during the pause. */
   private hasNewLeaders = false;
@@ -490,10 +493,21 @@ export class LogProcess implements LogCopies, LogNodes {
   private discoverPeers(): void {
     const isAlone = (this.node.group(META_GROUP)?.leader ?? NO_NODE) === NO_NODE;
     if (isAlone) void this.greetAll();
+    else this.searchAwayNodes();
     this.network.setPeers(this.known.peers);
     void this.recovery.upkeep();
     const nextMs = isAlone ? GREET_EVERY_MS : DIAL_EVERY_MS;
     this.cancelGreeting = this.environment.scheduler.after(nextMs, () => this.discoverPeers());
+  }
+
+  /** A node that is away may run at a new address, and know only old addresses of the others. Then only their `join` option leads to it. */
+  private searchAwayNodes(): void {
+    const nowMs = this.environment.clock.monotonicMs();
+    if (nowMs - this.searchedAtMs < SEARCH_EVERY_MS) return;
+    const members = [...(this.follower?.metadata.members.nodes.values() ?? [])];
+    if (!members.some(({ state }) => state === 'away')) return;
+    this.searchedAtMs = nowMs;
+    for (const address of this.parts.options.join) void this.greet(formatAddress(address));
   }
 
   /** Contacts the nodes of the `join` option. If all of them belong to another cluster, this node stops. */

@@ -43,6 +43,23 @@ test(
 );
 
 test(
+  'a node that starts last and knows only old addresses is found by the nodes whose --join names it',
+  onSeededNodes(async (cluster) => {
+    const before = await cluster.start();
+    await agree(before);
+    await put(before[0], 'greeting', 'hello');
+    await cluster.stop();
+
+    const early = [0, 1].map((i) => cluster.launch(`node-${i + 1}`, i + 3, [cluster.join(3, 4, 5)]));
+    await cluster.ready(early);
+    await untilTrue('node 3 to be away', async () => (await statusOf(early[0])).nodes[2].state === 'away');
+    const last = cluster.launch('node-3', 5, [cluster.join(0, 1, 2)]);
+    await agree([...early, last]);
+    expect(await get(last, 'greeting')).toBe('hello');
+  }),
+);
+
+test(
   'a node restarted on an older copy of its disk exits and is reported, and no write is lost',
   onSeededNodes(async (cluster) => {
     const [first, second, third] = await cluster.start();
