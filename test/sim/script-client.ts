@@ -1,5 +1,6 @@
 import { ByteWriter, LEVEL_OF, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
 import { writeReply } from '#redis';
+import { batchLogTime } from '#wire';
 import { RedisSession } from '../../apps/gateway/src/redis/redis-session.js';
 import type { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
 import { NO_CLIENT } from '../../apps/gateway/src/redis/scripts/scripted-commands.js';
@@ -52,13 +53,18 @@ export class ScriptClient {
       ({ redis }) => redis && this.run(redis, words, isForwarded),
       (answer) => {
         if (!(answer instanceof TidelineError)) {
-          if (answer.hasIdentity) world.scripts.replied(answer.reply);
+          if (answer.hasIdentity) world.scripts.replied(answer.reply, () => this.logTimeSpanMs(partition));
           if (isReading) world.scripts.read(partition, countBefore, answer.reply);
           else world.scripts.answered(partition, name, answer.reply);
         }
         this.start();
       },
     );
+  }
+
+  private logTimeSpanMs(partition: number): number {
+    const { committed } = this.world.record(this.world.things[partition].group);
+    return batchLogTime(committed.at(-1)!.bytes!) - batchLogTime(committed[0].bytes!);
   }
 
   /**

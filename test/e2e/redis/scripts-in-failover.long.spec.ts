@@ -7,6 +7,7 @@ import { systemMachine } from '#platform';
 import { loadLua } from '#redis';
 import type { ScriptRunRequest } from '#wire';
 import { Access } from '../../../apps/gateway/src/access/access.js';
+import { RECEIPT_TTL_MS } from '../../../apps/gateway/src/redis/scripts/receipts.js';
 import { RedisServer } from '../../../apps/gateway/src/redis/redis-server.js';
 import { GatewayServices } from '../../../apps/gateway/src/gateway-services.js';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
@@ -26,6 +27,8 @@ let leader: Awaited<ReturnType<typeof startGateway>>;
 let redis: Redis;
 /** What happens to the next forwarded scripts. Later ones reach the leader. */
 let faults: Forward[];
+/** The time by which the log's clock has jumped. The gateways' clocks do not jump. */
+let skippedMs: number;
 
 const atLeader: Forward = (request) => leader.server.scripts.leader.run(request);
 const lost = (): Promise<never> => Promise.reject(new TidelineError('connection-lost', 'closed by the other side'));
@@ -56,8 +59,13 @@ const startSplitGateway = (): ReturnType<typeof startGateway> => {
 };
 
 beforeEach(async () => {
-  log = new MemoryCommandLog();
-  views = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler });
+  skippedMs = 0;
+  const clock = {
+    wallMs: () => systemClock.wallMs() + skippedMs,
+    monotonicMs: () => systemClock.monotonicMs() + skippedMs,
+  };
+  log = new MemoryCommandLog({ clock });
+  views = new ViewHost({ log, clock, scheduler: systemScheduler });
   [faults, cleanups] = [[], [() => log.close(), () => views.close()]];
   await log.topic('default');
   leader = await startGateway(log.ports);
@@ -100,6 +108,31 @@ describe('a forwarded script', () => {
     await redis.rpush('jobs', 'a');
     await atLeader(late);
     expect(await redis.lrange('jobs', 0, -1)).toEqual(['a']);
+  });
+
+  test('has no effect when its first attempt arrives after its receipt has expired, as at a leader that has stood still', async () => {
+    let late!: ScriptRunRequest;
+    faults = [(request) => ((late = request), lost())];
+    expect(await redis.eval(INCR, 1, 'n')).toBe(1);
+    skippedMs = RECEIPT_TTL_MS + 1000;
+    await redis.set('other', 'x');
+    await expect(atLeader(late)).rejects.toMatchObject({ code: 'not-ready' });
+    expect(await redis.get('n')).toBe('1');
+  });
+
+  test('is not repeated once its receipt has expired, and says so', async () => {
+    faults = [(request) => losesAnswer(request).finally(() => (skippedMs = RECEIPT_TTL_MS + 1000))];
+    await expect(redis.eval(INCR, 1, 'n')).rejects.toThrow(/^UNKNOWN the cluster's time has moved on by 10 minutes/);
+    expect(await redis.get('n')).toBe('1');
+  });
+
+  test('that is sent after log time has jumped takes effect once, in the order of its connection', async () => {
+    expect(await redis.eval(INCR, 1, 'n')).toBe(1);
+    skippedMs = RECEIPT_TTL_MS + 1000;
+    await redis.set('other', 'x');
+    const pipeline = redis.pipeline();
+    for (let i = 0; i < 4; i++) pipeline.eval(INCR, 1, 'n');
+    expect(await pipeline.exec()).toEqual([2, 3, 4, 5].map((count) => [null, count]));
   });
 
   test('in a transaction takes effect once, with all its commands', async () => {

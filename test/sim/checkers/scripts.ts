@@ -1,5 +1,6 @@
 import { partitionOf } from '#kernel';
 import type { Entry } from '#maps';
+import { RECEIPT_TTL_MS } from '../../../apps/gateway/src/redis/scripts/receipts.js';
 import { readElements, readStream } from '../../../libs/maps/src/testing/index.js';
 import { must } from '../violation.js';
 
@@ -10,6 +11,7 @@ export const SHELVES = ['shelf a', 'shelf b'] as const;
 const FAILOVER = /^-(UNKNOWN|LOADING|CLUSTERDOWN)/;
 /** A region out of reach, a full or damaged disk and lasting conflicts end a script at once, also one whose outcome is in doubt. */
 const NO_FAILOVER = /cannot be reached from here| full\b|damaged|changed by others/;
+const EXPIRED = /^-UNKNOWN the cluster's time has moved on/;
 
 /**
  * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number
@@ -32,10 +34,13 @@ export class ScriptsChecker {
 
   /**
    * 71: a script that has an identity is repeated while nodes are away, and gets no error of a failover. Clients give up long before
-   * the repetitions end.
+   * the repetitions end. A reply that names an expired receipt is true only if the partition's log time has spanned the life of one.
    */
-  replied(reply: string): void {
-    must(!FAILOVER.test(reply) || NO_FAILOVER.test(reply), 71, () => `a script was answered with ${reply.trim()}`);
+  replied(reply: string, logTimeSpanMs: () => number): void {
+    const isTrue = EXPIRED.test(reply)
+      ? logTimeSpanMs() >= RECEIPT_TTL_MS
+      : !FAILOVER.test(reply) || NO_FAILOVER.test(reply);
+    must(isTrue, 71, () => `a script was answered with ${reply.trim()}`);
   }
 
   read(partition: number, countBefore: number, reply: string): void {

@@ -21,6 +21,8 @@ const identity = message({
   number: u64,
   /** True if an earlier attempt may have taken effect, or still may. */
   isRepeated: bool,
+  /** A log time of the partition from before the script's first attempt; 0 if it is not known. */
+  sentAfter: since(LEVEL_OF.scriptTimes, u64, 0),
 });
 export type ScriptIdentity = Decoded<typeof identity>;
 

@@ -7,7 +7,7 @@ import type { User } from '../../access/user.js';
 import type { ProtocolServices } from '../../protocol/protocol-services.js';
 import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
 import type { ScriptTarget } from './leader-scripts.js';
-import { RECEIPT_TTL_MS, receiptOf, replyIn } from './receipts.js';
+import { RECEIPT_TTL_MS, expiredReply, mayHaveExpired, receiptOf, replyIn } from './receipts.js';
 
 /** A guard has conditions up to this size, so that it fits in a record. */
 const GUARD_BYTES_MAX = 512 * 1024;
@@ -38,6 +38,8 @@ export class PartitionCopies {
   readonly access: PartitionAccess & { readonly appended: AppendedRange[] };
   /** The end of the append of the changes; null before it. */
   end: ReadPoint | null = null;
+  /** The latest log time at which an entry was copied. A view may be ahead of the read point. */
+  private copiedAt: number;
   private readonly place: ScriptTarget & { readonly at: ReadPoint };
   /** The keys of the receipts that were fetched, in latin1. They are the gateway's own, so the user needs no right to them. */
   private readonly receiptKeys = new Set<string>();
@@ -50,6 +52,7 @@ export class PartitionCopies {
     private readonly isAtBarrier: boolean,
   ) {
     this.place = { view, partition, at };
+    this.copiedAt = at.time ?? 0;
     this.access = { partition, seenOffset: at.offset, appended: [] };
     this.copies = new EntryCopies(
       BUILT_IN_COMMANDS,
@@ -78,6 +81,7 @@ export class PartitionCopies {
   copyNow(keys: readonly Buffer[]): boolean {
     const copied = this.services.reads.copiesNow(this.place, keys);
     if (copied === null) return false;
+    this.copiedAt = Math.max(this.copiedAt, copied.position.logTime);
     for (let i = 0; i < keys.length; i++) this.copies.add(keys[i], copied.states[i], copied.position.offset);
     return true;
   }
@@ -92,6 +96,7 @@ export class PartitionCopies {
         start += asked.length;
         continue;
       }
+      this.copiedAt = Math.max(this.copiedAt, position.logTime);
       for (const { ok, code, message, value } of results) {
         if (!ok) throw new TidelineError(code as ErrorCode, message);
         const key = keys[start++];
@@ -127,10 +132,11 @@ export class PartitionCopies {
     return this.fetch(keys);
   }
 
-  /** Returns the reply of another attempt of the script that has taken effect, or null. @throws MissingCopy */
+  /** Returns null if no other attempt of the script has taken effect, and else the reply. @throws MissingCopy · as `expiredReply` */
   earlierReply(identity: ScriptIdentity): Reply | null {
     const { value } = this.copies.read({ key: identity.key, name: 'get', args: [] });
-    return value?.tag === 'bytes' ? replyIn(value.value, identity) : null;
+    if (value?.tag === 'bytes') return replyIn(value.value, identity);
+    return mayHaveExpired(identity, this.copiedAt) ? expiredReply(identity) : null;
   }
 
   addReceipt(identity: ScriptIdentity, reply: Reply, version: RespVersion): void {

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, hiddenKey, ownerIn, writeU32, type Rng } from '#kernel';
+import { ByteReader, ByteWriter, TidelineError, hiddenKey, ownerIn, writeU32, type Rng } from '#kernel';
 import { writeReply, type Reply, type RespVersion } from '#redis';
 import type { ScriptIdentity } from '#wire';
 import { errorReply } from '../errors.js';
@@ -12,7 +12,7 @@ import { errorReply } from '../errors.js';
  * A gateway uses a key for one script after the other. Receipts therefore take memory by the scripts in flight, not by their rate.
  */
 
-/** A receipt outlasts every attempt of its script by far. */
+/** A receipt outlasts every attempt of its script by far, unless a node stands still or the clocks jump. See `mayHaveExpired`. */
 export const RECEIPT_TTL_MS = 10 * 60_000;
 /** A receipt keeps a reply up to this size. */
 const REPLY_BYTES_MAX = 256 * 1024;
@@ -47,6 +47,20 @@ export const replyIn = (receipt: Buffer, { number }: ScriptIdentity): Reply | nu
   return form === ITEMS ? { tag: 'list', value: parts } : parts[0];
 };
 
+/** Whether another attempt may have left a receipt that has expired by this log time. A missing receipt then proves nothing. */
+export const mayHaveExpired = ({ sentAfter }: ScriptIdentity, logTime: number): boolean =>
+  sentAfter > 0 && logTime >= sentAfter + RECEIPT_TTL_MS;
+
+/**
+ * Returns the reply of an attempt that must not run, since its receipt may have expired.
+ * @throws TidelineError `not-ready` for a first attempt, which its gateway then sends again with a new identity if it still waits
+ */
+export const expiredReply = ({ isRepeated }: ScriptIdentity): Reply => {
+  const why = `the cluster's time has moved on by ${RECEIPT_TTL_MS / 60_000} minutes since the script was sent`;
+  if (isRepeated) return errorReply(`UNKNOWN ${why}, and nothing tells any more whether it has taken effect`);
+  throw new TidelineError('not-ready', why, { details: { isScriptOld: true } });
+};
+
 /** Returns a hidden key of the partition that nobody else has. */
 export const newScriptKey = (rng: Rng, partition: number, partitions: number): Buffer => {
   const id = new ByteWriter(16).u32(rng.nextU32()).u32(rng.nextU32()).u32(rng.nextU32()).u32(rng.nextU32());
@@ -61,9 +75,9 @@ export class ScriptIdentities {
 
   constructor(private readonly rng: Rng) {}
 
-  take(partition: number, partitions: number): ScriptIdentity {
+  take(partition: number, partitions: number, sentAfter: number): ScriptIdentity {
     const key = this.freeKeysOf(partition, partitions).pop() ?? newScriptKey(this.rng, partition, partitions);
-    return { key, number: ++this.lastNumber, isRepeated: false };
+    return { key, number: ++this.lastNumber, isRepeated: false, sentAfter };
   }
 
   /** Lets another script use the key. No attempt with this identity may still be under way. */

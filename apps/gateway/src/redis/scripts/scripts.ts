@@ -8,6 +8,7 @@ import type { RedisSession } from '../redis-session.js';
 import { KnownScripts } from './known-scripts.js';
 import { LeaderScripts, type ScriptTarget, type SentScripts } from './leader-scripts.js';
 import { failureReply, isOutage } from './outages.js';
+import { RecentTimes } from './recent-times.js';
 import { ScriptIdentities } from './receipts.js';
 import { ScriptQueue, type ScriptAttempt, type ScriptWork } from './script-queue.js';
 import { ScriptTurns } from './script-turns.js';
@@ -32,6 +33,7 @@ export class Scripts {
   /** Queues of scripts by `view/partition`. */
   private readonly queues = new Map<string, ScriptQueue>();
   private readonly identities: ScriptIdentities;
+  private readonly times: RecentTimes;
   /** The reply to each connection's last script. */
   private readonly lastReplies = new WeakMap<RedisSession, Promise<Reply>>();
 
@@ -44,6 +46,7 @@ export class Scripts {
     private readonly parts: ScriptParts,
   ) {
     this.identities = new ScriptIdentities(server.services.rng);
+    this.times = new RecentTimes(server.services);
     this.leader = new LeaderScripts(server);
     this.turns = new ScriptTurns(server.services.time);
     this.report = parts.report;
@@ -91,7 +94,8 @@ export class Scripts {
         const target = { view: topic.name, partition: keys.length === 0 ? 0 : partitionOf(keys[0], topic.partitions) };
         if (inDoubt !== null && partitionOf(inDoubt.key, topic.partitions) !== target.partition)
           throw new TidelineError('repartitioned', 'the database has gained partitions during a failover');
-        identity ??= this.needsIdentity(target) ? this.identities.take(target.partition, topic.partitions) : null;
+        if (identity === null && this.needsIdentity(target))
+          identity = this.identities.take(target.partition, topic.partitions, await this.times.of(target));
         isStarted = true;
         const ofLeader =
           sent !== null && mayForward && (await this.leader.send({ ...sent, identity }, target, session));
@@ -101,6 +105,7 @@ export class Scripts {
         if (!isTryAgain(reply)) return reply;
         await this.untilGrown(topic, keys, session);
       } catch (error) {
+        if (error instanceof TidelineError && 'isScriptOld' in error.details) this.times.clear();
         const isUnknown = isStarted && error instanceof TidelineError && error.outcome === 'unknown';
         if (isUnknown && identity === null) return failureReply(error, true);
         if (isUnknown) inDoubt = { ...identity!, isRepeated: true };
