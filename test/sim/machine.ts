@@ -469,6 +469,7 @@ export class Machine {
     this.note(`ends: ${error.message}`);
     world.queue.defer(() => {
       if (this.life !== life) return;
+      this.showLastState();
       this.kill();
       // The metadata's log is lost on this node, and is not replaced by a new copy.
       if (isTidelineError(error, 'storage-damaged')) this.unusable = error.message;
@@ -583,11 +584,15 @@ export class Machine {
   /** Takes the machine down if its disk has lost power in the middle of an operation. */
   followDisk(): void {
     if (this.isUp && this.disk.isDown) {
-      // The node may have sent its last state to peers, so the checkers must see that state.
-      for (const replica of this.replicas) this.world.observer.touched(replica);
+      this.showLastState();
       this.world.trace.note(`node ${this.id} loses power in the middle of a disk operation`);
       this.down();
     }
+  }
+
+  /** A process that ends within an event may have sent its last state to peers, so the checkers must see that state. */
+  private showLastState(): void {
+    for (const replica of this.replicas) this.world.observer.touched(replica);
   }
 
   /** The appends that all processes of this machine have made through the journal. */
