@@ -1,5 +1,5 @@
 import { birthOf, viewOfStream } from '#kernel';
-import { RETRY_MS_AFTER, batchCreateTime, batchLogTime, outageIn, timeNoteIn } from '#wire';
+import { RETRY_MS_AFTER, batchCreateTime, batchIsFence, batchLogTime, outageIn, timeNoteIn } from '#wire';
 import { topicOf } from '../scenarios/split-steps.js';
 import type { World } from '../world.js';
 import type { StreamRoute } from './stream-operator.js';
@@ -109,7 +109,8 @@ export const timedRecordsOf = <Value>(
     let past = (birth && pasts[birth.parent].findLast(({ offset }) => offset <= birth.fence)) ?? NO_PAST;
     const own = (pasts[partition] = [past]);
     for (const batch of world.record(group).committed) {
-      if (batch.lastOffset <= (birth?.fence ?? 0)) continue;
+      // A stream is divided in the state that it has before the fence, so the fence's own log time does not count.
+      if (batch.lastOffset <= (birth?.fence ?? 0) || batchIsFence(batch.bytes!)) continue;
       own.push((past = atBatch(past, Buffer.from(batch.bytes!), batch.firstOffset, name)));
       for (const record of records.filter((each) => each.batch === batch)) {
         const next = atEvent(past, record);
