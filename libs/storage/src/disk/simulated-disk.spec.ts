@@ -92,7 +92,7 @@ describe('the simulated disk', () => {
   });
 
   test('injects errors and stalls, and runs out of space in the middle of a write', () => {
-    const { disk, scheduler } = create(1, { capacityBytes: 1000, stallRate: 1, stallMs: 500 });
+    const { disk, scheduler } = create(1, { capacityBytes: 1050, stallRate: 1, stallMs: 500 });
     const file = disk.openSync('a', { create: true });
     const results: (string | null)[] = [];
     file.write([Buffer.alloc(900)], 0, (error) => results.push(error?.message ?? null));
@@ -103,7 +103,8 @@ describe('the simulated disk', () => {
     file.write([Buffer.alloc(200)], 900, (error) => results.push((error as NodeJS.ErrnoException).code ?? null));
     scheduler.pass(500);
     expect(results).toEqual([null, 'ENOSPC']);
-    expect(file.sizeSync()).toBe(1000);
+    // The write ends with the last whole sector that fits.
+    expect(file.sizeSync()).toBe(1024);
     disk.failNextSync('EIO');
     expect(() => file.syncSync()).toThrow('EIO');
   });

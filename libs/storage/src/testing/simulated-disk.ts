@@ -1,6 +1,7 @@
 import { TidelineError, assert, randomBelow, randomChance, type Rng, type Room, type Scheduler } from '#kernel';
 import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from '../disk/file-system.js';
 import { DIRECT_BLOCK_BYTES, StagingMemory } from '../disk/aligned-buffers.js';
+import { SECTOR_BYTES } from '../segment/format.js';
 import { diskError, folderOf } from './memory-file-system.js';
 import { Inode, PAGE, ZERO_PAGE, type Write } from './simulated-inode.js';
 import { takeWindowsPaths } from './windows-paths.js';
@@ -29,7 +30,7 @@ export interface DiskFaults {
   stallMs: number;
   /** A crash tears writes at multiples of this, which is never less than a sector. */
   tearBytes: 512 | 4096;
-  /** Bytes the disk holds; writes beyond it fail with ENOSPC, in the middle of what was to be written. */
+  /** Bytes the disk holds. A write beyond it stores the whole sectors that fit, and fails with ENOSPC. */
   capacityBytes: number;
   /** Writes past the page cache; a file system may refuse them when the file is opened or when it is written. */
   directWrites: 'done' | 'refused-at-open' | 'refused-at-write';
@@ -320,7 +321,10 @@ export class SimulatedDisk implements FileSystem {
     const { capacityBytes } = this.faults;
     const free = capacityBytes === Number.MAX_SAFE_INTEGER ? capacityBytes : capacityBytes - this.usedBytes;
     if (grows <= 0 || grows <= free) return { fits: { pieces, position }, error: null };
-    const fitting = Buffer.concat(pieces).subarray(0, Math.max(0, length - (grows - Math.max(0, free))));
+    // A file system gives out whole sectors at least, so a short write never ends inside a sector that it has added.
+    const roomEnd = inode.size + Math.max(0, free);
+    const end = Math.max(inode.size, roomEnd - (roomEnd % SECTOR_BYTES));
+    const fitting = Buffer.concat(pieces).subarray(0, Math.max(0, end - position));
     return { fits: { pieces: [fitting], position }, error: diskError('ENOSPC', 'no space left on the simulated disk') };
   }
 
