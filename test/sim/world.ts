@@ -339,11 +339,7 @@ export class World {
     try {
       owner = queue.step(until);
     } catch (error) {
-      // A machine lost power in the middle of a synchronous step, or its process ends on an uncaught disk error.
-      if (isDiskError(error)) this.machine(queue.owner)?.die(error as Error);
-      else if (!(error instanceof DiskDown)) throw error;
-      this.followDisks();
-      queue.settle();
+      this.endEventAfter(error);
       return true;
     }
     if (owner < 0) return false;
@@ -360,6 +356,19 @@ export class World {
     }
     rethrowViolation();
     return true;
+  }
+
+  /** Ends the process that has lost power or met an uncaught disk error, and runs the rest of the event. Any other error ends the run. */
+  private endEventAfter(error: unknown): void {
+    if (isDiskError(error)) this.machine(this.queue.owner)?.die(error as Error);
+    else if (!(error instanceof DiskDown)) throw error;
+    this.followDisks();
+    try {
+      this.queue.settle();
+    } catch (next) {
+      // A subscriber may have met the same disk in this event, and rxjs throws its error in a later task.
+      this.endEventAfter(next);
+    }
   }
 
   lookAtAll(): void {
