@@ -12,6 +12,7 @@ import {
   type SeededRng,
   type TidelineError,
 } from '#kernel';
+import { isLasting } from '#views';
 import { encodeBatch } from '#wire';
 import { SalvageChecker } from './checkers/salvage.js';
 import { Connections } from './connections.js';
@@ -48,6 +49,10 @@ export class LostDisks {
   private readonly lost: readonly SalvagedNode[];
   /** The nodes of the new cluster; empty until the disk has left the old one. */
   private readonly successors: SalvagedNode[] = [];
+  /** The partitions whose log the survivor had got from a peer, while it was still fetching a snapshot of their view. */
+  private fetching: readonly number[] = [];
+  /** Those of them whose view the salvage lists as missing. */
+  private viewless: readonly number[] = [];
   private written = 0;
   private hasEnded = false;
 
@@ -107,6 +112,10 @@ export class LostDisks {
     const { survivor, checker } = this;
     for (const partition of PARTITIONS)
       checker.diskHas(partition, survivor.log!.node.group(groupOf(partition))?.readableOffset ?? 0);
+    const copies = survivor.views!.viewCopies().find(({ name }) => name === TOPIC)?.copies ?? [];
+    this.fetching = PARTITIONS.filter((partition) =>
+      copies.some(({ group, state }) => group === groupOf(partition) && state === 'building'),
+    );
     this.trace.note('all machines lose power');
     for (const node of [survivor, ...this.lost]) node.crash();
     this.successors.push(survivor);
@@ -132,6 +141,9 @@ export class LostDisks {
       isDone = this.startsAsNewCluster(oldId);
     }
     const { partitions } = survey!;
+    this.viewless = partitions.filter(({ view }) => view === 'missing').map(({ partition }) => partition);
+    for (const partition of this.viewless)
+      must(this.fetching.includes(partition), 54, `the salvage lacks the view of partition ${partition}`);
     seen.salvages++;
     seen.salvagedTrimmedLogs += partitions.filter(({ log }) => (log?.firstOffset ?? 1) > 1).length;
     seen.salvagedWithoutCopy += partitions.filter(({ log }) => log === null).length;
@@ -202,7 +214,7 @@ export class LostDisks {
     });
   }
 
-  /** Checks the view of every partition on every node of the new cluster, and that they are the same. */
+  /** Checks the view of every partition on every node of the new cluster, and that they are the same. A missing view must refuse reads. */
   private compare(): void {
     for (const partition of PARTITIONS) {
       const ends = this.successors.map(({ log }) => log!.node.group(groupOf(partition))!.commitOffset);
@@ -222,7 +234,10 @@ export class LostDisks {
               this.checker.view(name, partition, entries);
               state = String(entries.map(({ offset }) => offset));
             },
-            () => this.queue.after(500, 0, scan),
+            (error: TidelineError) => {
+              if (this.viewless.includes(partition) && isLasting(error)) state = 'refused';
+              else this.queue.after(500, 0, scan);
+            },
           );
         scan();
         this.await(`the view of partition ${partition} on ${name}`, () => state !== null);

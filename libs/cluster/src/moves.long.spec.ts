@@ -285,6 +285,15 @@ describe('steps of a move', () => {
       expect(step(learning, { leading: null })).toBeNull();
     });
 
+    test('does not wait for a view that none of the voters can build', () => {
+      const lacking = { state: 'building', snapshotOffsets: [], lacks: 'source' } as const;
+      expect(step(learning, { view: () => lacking })).toEqual({ kind: 'leader', to: one });
+      const ready = { state: 'ready', snapshotOffsets: [asOffset(90)] } as const;
+      // A voter that is away may have the snapshot.
+      for (const ofTwo of [ready, undefined])
+        expect(step(learning, { view: (node) => (node === two ? ofTwo : lacking) })).toBeNull();
+    });
+
     test('to a leaving node is cancelled while the new copy is a learner, and completed once it votes', () => {
       const isLeaving = (node: NodeId): boolean => node === 4;
       expect(step(learning, { isLeaving })).toEqual({ kind: 'members', from: learning, to: before });

@@ -22,7 +22,7 @@ export interface MovingPartition {
   /** The partition's copy on a node; undefined: the node has reported none. */
   readonly log: (node: NodeId) => Pick<LogCopy, 'name' | 'state' | 'logStartOffset'> | undefined;
   /** The partition's view on a node; null: its topic has none. */
-  readonly view: ((node: NodeId) => Pick<ViewCopy, 'state' | 'snapshotOffsets'> | undefined) | null;
+  readonly view: ((node: NodeId) => Pick<ViewCopy, 'state' | 'snapshotOffsets' | 'lacks'> | undefined) | null;
   /** Whether a node has yet to fetch one of the partition's views, projections included, which an old copy would take with it. */
   readonly isFetchingViews: (node: NodeId) => boolean;
   /** Whether an old copy's node has a view that no remaining host has. */
@@ -102,10 +102,11 @@ export const decideMove = (partition: MovingPartition): MoveStep | null => {
  * Whether the copy on the node can vote: its log is writable, and its views serve and could be rebuilt from the node's disk. The
  * partition's leader separately rejects a copy that is too far behind.
  */
-const isReady = ({ log, view, isFetchingViews }: MovingPartition, node: NodeId): boolean => {
+const isReady = ({ place, log, view, isFetchingViews }: MovingPartition, node: NodeId): boolean => {
   const copy = log(node);
   if (copy?.state !== 'ready' || isFetchingViews(node)) return false;
-  if (view === null) return true;
+  // If no voter can build the view, as after a salvage without its snapshot, waiting would only leave the log without its replicas.
+  if (view === null || place.voters.every((name) => view(nodeOfCopy(name))?.lacks === 'source')) return true;
   const served = view(node);
   return served?.state === 'ready' && (copy.logStartOffset <= 1 || served.snapshotOffsets.length > 0);
 };
