@@ -3,14 +3,19 @@ import { EPOCH_MS } from '../machine.js';
 import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { HISTORY_AGE_MS } from '../streams/chain-producer.js';
-import type { Timed } from '../streams/send-times.js';
+import { PUNCTUAL_MS, type Timed } from '../streams/send-times.js';
 import { must } from '../violation.js';
 
 const INVARIANT = 84;
 /** A host waits for eight seconds, by a clock that may be fast. */
 const QUIET_MS = 7000;
+/** A host compares the producers' lag with that of ten seconds before. */
+const STEADY_MS = 9000;
 
-/** 84: an old event counts with its own timestamp, unless the chain's first topics have been quiet for eight seconds before it. */
+/**
+ * 84: an old event counts with its own timestamp, unless the chain's first topics have been quiet for eight seconds before it, or its
+ * producer has fallen behind the lag of an import that has run for ten seconds.
+ */
 export class KeptHistoryChecker implements Checker {
   private readonly commitMs = new Map<ShadowEntry, number>();
 
@@ -28,7 +33,16 @@ export class KeptHistoryChecker implements Checker {
       .sort((a, b) => a.atMs - b.atMs);
     for (const [i, { key, offset, timestamp, time, atMs }] of old.entries()) {
       if (i > 0 && atMs - old[i - 1].atMs >= QUIET_MS) break;
-      must(time === timestamp, INVARIANT, () => `${key} at offset ${offset} counts at ${time}, not at ${timestamp}`);
+      // A quiet partition follows steady producers up to their last event, and stays a second behind their lag.
+      const earlier = time === timestamp || atMs - old[0].atMs < STEADY_MS ? [] : old.slice(0, i);
+      const hasFollowed =
+        earlier.some((event) => time <= event.timestamp) &&
+        earlier.some((event) => atMs - time >= event.atMs - event.timestamp + PUNCTUAL_MS);
+      must(
+        time === timestamp || hasFollowed,
+        INVARIANT,
+        () => `${key} at offset ${offset} counts at ${time}, not at ${timestamp}`,
+      );
     }
     return old.filter(({ time, timestamp }) => time === timestamp).length;
   }
