@@ -149,6 +149,7 @@ export class BarrierGate {
     this.gathering = this.gathering.filter(stay);
     this.sweepAtMs = Number.POSITIVE_INFINITY;
     if (next < this.sweepAtMs) this.sweepAfter(next - now, next);
-    for (const { reject } of late) reject(new TidelineError('timeout', 'no barrier in time'));
+    const why = 'no leader of the partition has confirmed the read in time';
+    for (const { reject } of late) reject(new TidelineError('timeout', why));
   };
 }
