@@ -262,7 +262,7 @@ export class ReplicaNode {
       throw new TidelineError(
         'storage-damaged',
         `the log of group ${log.group} is damaged from offset ${fromOffset} on and there is no peer to repair it from: ` +
-          '`tideline verify` says what is damaged, and `tideline restore` brings back a backup',
+          'run `tideline verify DATA_DIR`, which says what is damaged and names the ways back',
         { details: { group: log.group, fromOffset } },
       );
     }

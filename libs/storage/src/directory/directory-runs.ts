@@ -33,8 +33,7 @@ export class DirectoryRuns {
     const path = `${directory}/${RUNS_FILE}`;
     const file = fs.openSync(path, { create: true, synced: true });
     const isNew = file.sizeSync() < 2 * SLOT_BYTES;
-    const slots = [0, 1].map((slot) => decodeSlot(file.readSync(SLOT_BYTES, slot * SLOT_BYTES)));
-    const [newest] = slots.filter((slot) => slot !== null).sort((a, b) => b.sequence - a.sequence);
+    const newest = newestSlot(file);
     const { own, seen } = newest?.news ?? { own: { count: 0, runs: [] }, seen: [] };
     const runs = new DirectoryRuns(file, newest?.sequence ?? 0, { own, seen }, rng.nextU32());
     const count = own.count + 1;
@@ -114,6 +113,18 @@ export class DirectoryRuns {
   }
 }
 
+/** Returns the ids of the runs before the directory's last one. It changes nothing. */
+export const earlierRuns = (fs: FileSystem, directory: string): number[] => {
+  const path = `${directory}/${RUNS_FILE}`;
+  if (!fs.existsSync(path)) return [];
+  const file = fs.openSync(path, { readOnly: true });
+  try {
+    return (newestSlot(file)?.news.own.runs ?? []).slice(0, -1).map(({ id }) => id);
+  } finally {
+    file.closeSync();
+  }
+};
+
 export const COUNT_EVERY_MS = 10_000;
 
 /** The error with which a node stops when its own directory turns out to be an older copy. */
@@ -145,7 +156,17 @@ const contains = (history: RunHistory, { count, run }: Sighting): boolean => {
   return then === undefined || then.id === run;
 };
 
-const decodeSlot = (slot: Buffer): { readonly sequence: number; readonly news: DirectoryNews } | null => {
+interface Slot {
+  readonly sequence: number;
+  readonly news: DirectoryNews;
+}
+
+const newestSlot = (file: DiskFile): Slot | undefined =>
+  [0, 1]
+    .flatMap((slot) => decodeSlot(file.readSync(SLOT_BYTES, slot * SLOT_BYTES)) ?? [])
+    .sort((a, b) => b.sequence - a.sequence)[0];
+
+const decodeSlot = (slot: Buffer): Slot | null => {
   if (slot.length < SLOT_BYTES || readU32(slot, 0) !== RUNS_MAGIC || readU32(slot, 4) !== RUNS_VERSION) return null;
   const end = HEAD_BYTES + readU32(slot, 12);
   if (end > SLOT_BYTES - 4 || readU32(slot, end) !== crc32(slot.subarray(0, end))) return null;

@@ -165,7 +165,7 @@ describe('a damaged journal', () => {
     if (lengthOf === null) node.disk.flipBit(path, intact.indexOf('key-10'), 0);
     else node.disk.cutShort(path, lengthOf(intact));
     expect(outcome(node)).toEqual(before);
-    expect(node.damage[0].advice).toContain('put them back');
+    expect(node.damage[0].advice).toContain("put intact copies of the journal's files back");
     writeWholeSync(node.disk, path, intact);
     expect(outcome(node)).toEqual([30, 30, 1]);
   });
@@ -261,5 +261,19 @@ describe('verify', () => {
     time.pass(2000);
     disk.lockSync('data');
     expect(verifyDataDirectory(disk, 'data')).toMatchObject({ inUse: true, problems: [] });
+  });
+
+  test.each([
+    ['missing', [1, 2]],
+    ['damaged', [1]],
+  ])('reports the same logs while a node runs that has started with a %s journal', (kind, groups) => {
+    const { node, disk, path, bytes } = crashed();
+    if (kind === 'missing') disk.lose(path);
+    else disk.flipBit(path, bytes.indexOf('key-30'), 0);
+    node.start(0);
+    const { damage } = node;
+    expect(damage.map(({ group }) => group)).toEqual(groups);
+    disk.lockSync('data');
+    expect(node.damage).toEqual(damage);
   });
 });

@@ -15,7 +15,7 @@ import { STATE_FILE, StateFile, freshState, inspectState, readStateSync, type St
 import { OffsetIndex, indexPath } from '../segment/offset-index.js';
 import type { Segment } from '../segment/segment.js';
 import { META_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
-import { JournalReplay, ignoreJournal } from './journal-replay.js';
+import { JournalReplay, ignoreJournal, runsWithoutJournal } from './journal-replay.js';
 
 /** `damage`: data has changed, and the node must not be trusted with it. `warning`: the next start resolves the problem. */
 export type ProblemSeverity = 'damage' | 'warning';
@@ -83,10 +83,12 @@ export const verifyDataDirectory = (fs: FileSystem, directory: string): Director
   try {
     const meta = verifyMeta(fs, directory, problems);
     const journal = lock === null ? null : verifyJournal(fs, directory, problems);
+    const pastRuns = lock === null ? runsWithoutJournal(fs, directory) : [];
     const groups: GroupReport[] = [];
     for (const name of fs.readdirSync(directory)) {
       const group = parseGroupDirectoryName(name, NO_NODE)?.group;
-      if (group !== undefined) groups.push(new GroupVerifier(fs, `${directory}/${name}`, group, problems).run(journal));
+      if (group === undefined) continue;
+      groups.push(new GroupVerifier(fs, `${directory}/${name}`, group, problems).run(journal, pastRuns));
     }
     return {
       directory,
@@ -163,14 +165,16 @@ class GroupVerifier {
     this.overlay = new OverlayFileSystem(fs);
   }
 
-  /** Without a journal, only the segments are checked. */
-  run(journal: JournalReplay | null): GroupReport {
+  /** Without a journal, only the segments are checked, unless the log still lacks the journal of one of `pastRuns`. */
+  run(journal: JournalReplay | null, pastRuns: readonly number[]): GroupReport {
     const { overlay: fs, group, directory } = this;
     this.verifyState();
-    if (journal !== null && this.state?.journalFrom) {
+    const from = this.state?.journalFrom;
+    const lacksJournal = !!from && pastRuns.includes(from.run);
+    if (journal !== null && from) {
       journal.into({ fs, directory, group });
       this.state = readStateSync(fs, directory, group);
-    } else if (journal === null && this.state !== null) ignoreJournal({ fs, directory, group });
+    } else if (journal === null && this.state !== null && !lacksJournal) ignoreJournal({ fs, directory, group });
     const segments = this.recover();
     this.verifyIndexes(segments);
     const checkpoints = this.verifyCheckpoints();

@@ -10,7 +10,7 @@ export const RESTORE_BACKUP = 'tideline restore brings back a backup';
 export const adviceWithoutPeers = (state: StateRecord | null): string => {
   const salvage = `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`;
   if (state?.journalFrom)
-    return `if you have intact copies of the files in the folder journal, stop the node and put them back. Otherwise ${salvage}`;
+    return `stop the node, and put intact copies of the journal's files back into the folder journal. Without such copies, ${salvage}`;
   return state?.mayLackChunks ? salvage : RESTORE_BACKUP;
 };
 

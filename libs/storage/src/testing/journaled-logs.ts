@@ -1,6 +1,7 @@
 import { SeededRng, asGroupId, asNodeId, type GroupId } from '#kernel';
 import { VirtualTime } from '../../../kernel/src/testing/index.js';
 import { groupDirectoryName } from '../directory/data-directory.js';
+import { DirectoryRuns } from '../directory/directory-runs.js';
 import { replayJournal } from '../directory/journal-replay.js';
 import { verifyDataDirectory, type DirectoryProblem } from '../directory/verify.js';
 import type { DiskCallback } from '../disk/file-system.js';
@@ -27,7 +28,7 @@ export class JournaledLogs {
   journal!: Journal;
   logs: PartitionLog[] = [];
   isAllowed = true;
-  private run = 0;
+  private readonly runIds = new SeededRng(1);
 
   constructor(private readonly settings: Settings = {}) {
     const rng = new SeededRng(settings.seed ?? 1);
@@ -38,12 +39,14 @@ export class JournaledLogs {
 
   /** Starts as a node does: it replays the old journal, begins a new one, and opens the logs. */
   start(logs = this.settings.logs ?? 3): void {
+    const runs = DirectoryRuns.openSync(this.disk, 'data', this.runIds);
+    runs.closeSync();
     replayJournal(this.disk, 'data');
     this.journal = new Journal({
       fs: this.disk,
       directory: 'data',
       scheduler: this.time,
-      run: ++this.run,
+      run: runs.id,
       isAllowed: () => this.isAllowed,
       onFailure: (error) => this.failures.push(error),
       limits: { preallocateFirstBytes: 4096, soloAppendsMax: Infinity, ...this.settings.limits },
