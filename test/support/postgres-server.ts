@@ -112,7 +112,13 @@ export class PostgresServer {
   /** Runs one of `programs`, or the program at a path, as the owner of the data folder. Resolves with its output. */
   async run(program: string, ...args: string[]): Promise<string> {
     const path = program.includes('/') ? program : join(this.programs, program);
-    return (await promisify(execFile)(path, args, { ...this.owner, cwd: this.folder })).stdout;
+    try {
+      return (await promisify(execFile)(path, args, { ...this.owner, cwd: this.folder })).stdout;
+    } catch (error) {
+      // `pg_upgrade` says on its standard output why it fails, and Node's message has only the standard error.
+      const { message, stdout = '' } = error as Error & { stdout?: string };
+      throw new Error(message + stdout.slice(-600), { cause: error });
+    }
   }
 
   /** Writes a file of the data folder that only the server may read. */

@@ -186,6 +186,8 @@ const expectUnbroken = async (server: PostgresServer, port: number): Promise<voi
     test('knows its slot after pg_upgrade, and keeps the events in it', async () => {
       const { server, address, port } = await startFollowing();
       const upgraded = await startServer();
+      // `pg_upgrade` refuses a slot with unconfirmed changes, and the node confirms once a second.
+      await untilConfirmed(server);
       await Promise.all([server.shutDown(), upgraded.shutDown()]);
       address.disconnect();
       const ports = ['-p', String(server.port), '-P', String(upgraded.port)];
