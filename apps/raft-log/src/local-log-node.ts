@@ -318,8 +318,9 @@ export class LocalLogNode implements LogNode, LocalNode {
           pumpLater();
         });
       };
+      const committed = onCommit ? () => onCommit(pump, hosted.reads.stableOffset - position + 1) : pump;
       // When the group closes, the error makes the reader continue on another copy.
-      const unfollow = this.follow(hosted, onCommit ? () => onCommit(pump) : pump, (why) => subscriber.error(why));
+      const unfollow = this.follow(hosted, committed, (why) => subscriber.error(why));
       pump();
       return unfollow;
     });

@@ -79,8 +79,11 @@ export type ExternalFinding =
 
 export interface TailOptions {
   readonly creditBytes?: number;
-  /** Lets the reader choose when new commits are read, by calling `read` at once or later. Only a log in the same process calls it. */
-  readonly onCommit?: ((read: () => void) => void) | undefined;
+  /**
+   * Lets the reader choose when new commits are read, by calling `read` at once or later. `records` counts the records that the tail has
+   * not read yet. Only a log in the same process calls it.
+   */
+  readonly onCommit?: ((read: () => void, records: number) => void) | undefined;
   /**
    * For an external topic: the term of the batch before the tail's start, and what was found up to there. If the log has lost that batch,
    * the tail fails with `offset-out-of-range` and the detail `divergedAfter`. It also fails if deletions may have left the log since

@@ -4,6 +4,8 @@ import type { Scheduler } from '#kernel';
 export const UNREAD_COMMITS_MIN = 64;
 /** The longest time for which a commit is held back. */
 export const GATHER_MS = 25;
+/** This many waiting records end the gathering. A partition that busy has large commits anyway, and holding them back lowers its rate. */
+export const GATHER_RECORDS_MAX = 200;
 
 /**
  * Lets a busy view that nobody reads apply several commits together. Fetching a small batch and passing it on costs more than applying its
@@ -19,9 +21,9 @@ export class CommitGathering {
     private readonly isAwaited: () => boolean,
   ) {}
 
-  /** The view's tail calls this at each commit. `read` fetches all commits so far. */
-  readonly onCommit = (read: () => void): void => {
-    if (this.isAwaited()) this.unreadCommits = 0;
+  /** The view's tail calls this at each commit. `read` fetches all commits so far, which have `records` records. */
+  readonly onCommit = (read: () => void, records: number): void => {
+    if (this.isAwaited() || records >= GATHER_RECORDS_MAX) this.unreadCommits = 0;
     if (++this.unreadCommits <= UNREAD_COMMITS_MIN) return read();
     this.gathered ??= { cancel: this.scheduler.after(GATHER_MS, this.onTime), read, commits: 0 };
     this.gathered.read = read;
