@@ -40,6 +40,7 @@ export default {
   // On a busy machine, a worker takes more than Jest's half second to end.
   workerGracefulExitTimeout: MINUTE_MS,
   runner: '<rootDir>/test/jest-runner.mjs',
+  testRunner: '<rootDir>/test/jest-cpu-time.mjs',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
   // This limit only ends a test that hangs. No test sets its own, since a slow machine would exceed it.
   testTimeout: (isExtended ? 24 * 60 : 15) * MINUTE_MS,

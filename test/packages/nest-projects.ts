@@ -75,8 +75,10 @@ export const installNest12 = async (installations: Installations, name = 'nest-1
   installFromHere(project, [...NEST_NEW, '@types/node', 'zod']);
   mkdirSync(join(project, 'node_modules/.bin'));
   symlinkSync('../tideline/apps/cli/bin/tideline.cjs', join(project, 'node_modules/.bin/tideline'));
-  for (const tool of ['vitest', 'supertest', '.bin/vitest', '.bin/tsc'])
+  for (const tool of ['vitest', 'supertest', '.bin/vitest'])
     symlinkSync(resolve('node_modules', tool), join(project, 'node_modules', tool));
+  // Two of our packages have a command `tsc`. Nest's projects use that of TypeScript 6.
+  symlinkSync(resolve('node_modules/typescript/bin/tsc'), join(project, 'node_modules/.bin/tsc'));
   addNestCli(project);
   for (const file of NEST_SETTINGS) cpSync(join('examples/shop', file), join(project, file));
   const { scripts } = JSON.parse(readFileSync('examples/shop/package.json', 'utf8')) as { scripts: object };
