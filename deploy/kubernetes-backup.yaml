@@ -28,7 +28,7 @@ spec:
           securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
           containers:
             - name: backup
-              image: registry.invalid/tideline:0.6.0
+              image: registry.invalid/tideline:0.7.0
               # Kubernetes passes $$ on as $.
               command:
                 - sh

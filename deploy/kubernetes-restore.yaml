@@ -24,7 +24,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
       containers:
         - name: restore
-          image: registry.invalid/tideline:0.6.0
+          image: registry.invalid/tideline:0.7.0
           # For an earlier state, add: --until, '2026-03-01T09:00Z'
           command: [tideline, restore, /backups/first]
           env:

@@ -67,7 +67,7 @@ spec:
       containers:
         - name: tideline
           # Replace it with the image that you built and pushed. This name is in no registry.
-          image: registry.invalid/tideline:0.6.0
+          image: registry.invalid/tideline:0.7.0
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
