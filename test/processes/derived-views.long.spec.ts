@@ -206,7 +206,7 @@ test('--watch builds a changed view again, and publishes its differences', async
 });
 
 (RELEASE === undefined ? test.skip : test)(
-  'in a rolling upgrade from 0.2.0 (built in TIDELINE_TEST_RELEASE_020), derived views and expiredTo wait for the last node',
+  '[versions] in a rolling upgrade from 0.2.0 (built in TIDELINE_TEST_RELEASE_020), derived views and expiredTo wait for the last node',
   async () => {
     const { launcher, shop, views } = await start({ nodes: 3, dist: join(RELEASE!, 'dist/image'), text: PROJECTION });
     const nodes = launcher.gateways;

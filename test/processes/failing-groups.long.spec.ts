@@ -81,7 +81,7 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
 });
 
 (RELEASE === undefined ? test.skip : test)(
-  'a consumer works beside a node of 0.4.0, and gets the dead letters of that time once the node is upgraded',
+  '[versions] a consumer works beside a node of 0.4.0 (built in TIDELINE_TEST_RELEASE_040), and gets the dead letters of that time once the node is upgraded',
   async () => {
     const [{ launcher }, client] = await start({ inWorker: [1, 2], releaseOfLast: join(RELEASE!, 'dist/image') });
     const rest = groupCallsAt(launcher.gateways[0].url);

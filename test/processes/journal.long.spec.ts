@@ -8,7 +8,6 @@ import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_050'];
-if (RELEASE === undefined) process.stderr.write('skipped: the journal in an upgrade needs TIDELINE_TEST_RELEASE_050\n');
 
 const TOPICS = ['a', 'b', 'c', 'd'];
 let cluster: RealCluster;
@@ -53,7 +52,7 @@ const restart = async (node: LaunchedProcess, dist: string) => {
 };
 
 (RELEASE === undefined ? test.skip : test)(
-  'nodes begin their journals only when none can go back to 0.5.0',
+  '[versions] nodes begin their journals only when none can go back to 0.5.0 (built in TIDELINE_TEST_RELEASE_050)',
   async () => {
     const released = join(RELEASE!, 'dist/image');
     cluster = await startRealCluster({ topics: TOPICS.join(), releaseOfLast: released });

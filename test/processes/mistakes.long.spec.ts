@@ -415,11 +415,9 @@ test('with separate programs, a split waits for the skip of a halted view, and o
 });
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
-if (RELEASE === undefined)
-  process.stderr.write('skipped: the upgrade of a view that stores NaN needs TIDELINE_TEST_RELEASE_040\n');
 
 (RELEASE === undefined ? test.skip : test)(
-  'hosts of 0.4.0 and of this release store the same for NaN, until the last one is upgraded',
+  '[versions] hosts of 0.4.0 (built in TIDELINE_TEST_RELEASE_040) and of this release store the same for NaN, until the last one is upgraded',
   async () => {
     const views = declare([
       "fold(topic('debts-log', { events: { e: schema() } }), { name: 'debts', version: 1, initial: {}, on: ({ cents }, price) => ({ cents: (cents ?? 0) + Number(price) }) })",

@@ -163,7 +163,7 @@ test('a compacted topic is trimmed beyond an aborted transaction, and keeps what
 });
 
 (RELEASE === undefined ? test.skip : test)(
-  'the client of 0.3.0 (built in TIDELINE_TEST_RELEASE_030) reads only committed records',
+  '[versions] the client of 0.3.0 (built in TIDELINE_TEST_RELEASE_030) reads only committed records',
   async () => {
     const node = await newNode();
     const ann = await newProducer(node.kafkaPort);

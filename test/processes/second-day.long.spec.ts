@@ -230,21 +230,25 @@ const upgradeWhileCounting: typeof upgrade = async (nodes, beforeStop) => {
   expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
 };
 
-const RELEASE_050 = process.env['TIDELINE_TEST_RELEASE_050'];
-
-(RELEASE_050 === undefined ? test.skip : test)(
-  "the manual's rolling upgrade from 0.5.0 (built in TIDELINE_TEST_RELEASE_050) refuses no write and no read of a projection",
-  async () => {
-    const nodes = await startRelease('0.5.0', RELEASE_050!);
-    await upgradeWhileCounting(nodes);
-    expect((await statusOf(nodes[0])).problems).toEqual([]);
-  },
-);
+for (const [tag, version, variable] of [
+  ['', '0.6.0', 'TIDELINE_TEST_RELEASE_060'],
+  ['[versions] ', '0.5.0', 'TIDELINE_TEST_RELEASE_050'],
+]) {
+  const folder = process.env[variable];
+  (folder === undefined ? test.skip : test)(
+    `${tag}the manual's rolling upgrade from ${version} (built in ${variable}) refuses no write and no read of a projection`,
+    async () => {
+      const nodes = await startRelease(version, folder!);
+      await upgradeWhileCounting(nodes);
+      expect((await statusOf(nodes[0])).problems).toEqual([]);
+    },
+  );
+}
 
 const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
 
 (RELEASE_040 === undefined ? test.skip : test)(
-  "in a rolling upgrade from 0.4.0 transactions with commands take effect once, and a failing command then rejects this client's",
+  "[versions] in a rolling upgrade from 0.4.0 (built in TIDELINE_TEST_RELEASE_040) transactions with commands take effect once, and a failing command then rejects this client's",
   async () => {
     const nodes = await startRelease('0.4.0', RELEASE_040!);
     const released = (await import(pathToFileURL(join(RELEASE_040!, 'dist/libs/client/src/index.js')).href)) as {
@@ -285,7 +289,7 @@ const VISITS = `
     .view({ name: 'visits', version: 1 });`;
 
 testWithRelease(
-  'in a rolling upgrade from 0.3.0 the hosts of an aggregate of events never differ, migrate and discards wait for the level, and a replay counts the events with null',
+  '[versions] in a rolling upgrade from 0.3.0 (built in TIDELINE_TEST_RELEASE_030) the hosts of an aggregate of events never differ, migrate and discards wait for the level, and a replay counts the events with null',
   async () => {
     const nodes = await startRelease(
       '0.3.0',
@@ -359,7 +363,7 @@ testWithRelease(
 );
 
 testWithRelease(
-  'distinct values that 0.3.0 has counted from a trimmed log stay counted, each once, also after a split',
+  '[versions] distinct values that 0.3.0 (built in TIDELINE_TEST_RELEASE_030) has counted from a trimmed log stay counted, each once, also after a split',
   async () => {
     machines = await separateMachines();
     machines.dist = join(RELEASE!, 'dist/image');

@@ -16,7 +16,6 @@ const RELEASES: Record<string, string | undefined> = {
   '0.5.0': process.env['TIDELINE_TEST_RELEASE_050'],
 };
 const lacksRelease = Object.values(RELEASES).includes(undefined);
-if (lacksRelease) process.stderr.write('skipped: the upgrade of streams needs TIDELINE_TEST_RELEASE_040 and _050\n');
 const testWithRelease = (lacksRelease ? test.skip : test).each(Object.keys(RELEASES));
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
@@ -124,7 +123,7 @@ const untilSwitched = async ({ url }: LaunchedProcess): Promise<void> => {
 };
 
 testWithRelease(
-  'streams of %s go on through a rolling upgrade under load, with open states and timers, and send each record once',
+  '[versions] streams of %s (built in TIDELINE_TEST_RELEASE_040 or _050) go on through a rolling upgrade under load, with open states and timers, and send each record once',
   async (release) => {
     const nodes = await startRelease(release, [0, 1, 2], '--snapshot-interval-ms', '2s', '--digest-interval-ms', '1s');
     let isLoaded = true;
@@ -155,7 +154,7 @@ testWithRelease(
 );
 
 testWithRelease(
-  'a node of %s that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
+  '[versions] a node of %s (built in TIDELINE_TEST_RELEASE_040 or _050) that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
   async (release) => {
     const [node] = await startRelease(release, [0], '--catalog-url', 'sqlite::memory:');
     // By stream time, `firsts` would pass each of these clicks, since they are hours apart. 0.5.0 does so unless it is live.

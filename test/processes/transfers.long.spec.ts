@@ -62,7 +62,7 @@ test.each([
 });
 
 (RELEASE_030 === undefined ? test.skip : test)(
-  'transactions across partitions are refused until the last node of release 0.3.0 is upgraded',
+  '[versions] transactions across partitions are refused until the last node of release 0.3.0 (built in TIDELINE_TEST_RELEASE_030) is upgraded',
   async () => {
     await start({ releaseOfLast: join(RELEASE_030!, 'dist/image') });
     const { launcher } = cluster;
@@ -89,7 +89,7 @@ test.each([
   ['a node', { split: false }],
   ['the gateway of a split cluster', { split: true }],
 ])(
-  'transactions join rounds only when %s no longer runs release 0.4.0, and count once through its upgrade',
+  '[versions] transactions join rounds only when %s no longer runs release 0.4.0 (built in TIDELINE_TEST_RELEASE_040), and count once through its upgrade',
   async (_what, shape) => {
     cluster = await startRealCluster({
       ...shape,

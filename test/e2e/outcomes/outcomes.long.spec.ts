@@ -139,7 +139,7 @@ test('in a split cluster, the gateway gets the outcomes from a materializer', as
 });
 
 (RELEASE === undefined ? test.skip : test)(
-  'across a rolling upgrade from 0.2.0 (built in TIDELINE_TEST_RELEASE_020), all hosts of a projection agree',
+  '[versions] across a rolling upgrade from 0.2.0 (built in TIDELINE_TEST_RELEASE_020), all hosts of a projection agree',
   async () => {
     const started = await start({ nodes: 3, dist: join(RELEASE!, 'dist/image') });
     const { launcher, client, writes, views } = started;

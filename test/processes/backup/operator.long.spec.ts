@@ -136,7 +136,7 @@ test("the manual's commands get topics back, while the others keep their state",
 });
 
 (RELEASE_020 === undefined ? test.skip : test)(
-  'a backup through a node of 0.2.0 (built in TIDELINE_TEST_RELEASE_020) asks for an upgrade',
+  '[versions] a backup through a node of 0.2.0 (built in TIDELINE_TEST_RELEASE_020) asks for an upgrade',
   async () => {
     const { basePort } = await start(newPath(), join(RELEASE_020!, TIDELINE));
     expect(await runTideline(['backup', newPath(), ...through(basePort)])).toMatchObject({

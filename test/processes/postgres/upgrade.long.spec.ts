@@ -19,10 +19,9 @@ import {
 } from './bank.js';
 
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
-if (RELEASE === undefined) process.stderr.write('skipped: the upgrade to an intake needs TIDELINE_TEST_RELEASE_040\n');
 
 (RELEASE !== undefined && hasPostgres('the upgrade to an intake') ? test : test.skip)(
-  'nodes of 0.4.0 that get --postgres with their upgrade leave the database alone until the last one has it',
+  '[versions] nodes of 0.4.0 (built in TIDELINE_TEST_RELEASE_040) that get --postgres with their upgrade leave the database alone until the last one has it',
   async () => {
     const server = await startPostgres();
     const machines = await separateMachines();
@@ -48,11 +47,9 @@ if (RELEASE === undefined) process.stderr.write('skipped: the upgrade to an inta
 );
 
 const FOLLOWING_RELEASE = process.env['TIDELINE_TEST_RELEASE_050'];
-if (FOLLOWING_RELEASE === undefined)
-  process.stderr.write('skipped: the upgrade of an intake needs TIDELINE_TEST_RELEASE_050\n');
 
 (FOLLOWING_RELEASE !== undefined && hasPostgres('the upgrade of an intake') ? test : test.skip)(
-  'a node goes on where 0.5.0 has stopped following, without a copy or a gap',
+  '[versions] a node goes on where 0.5.0 (built in TIDELINE_TEST_RELEASE_050) has stopped following, without a copy or a gap',
   async () => {
     const server = await startPostgres({ settings: { log_replication_commands: 'on' } });
     cleanups.push(() => server.stop());
