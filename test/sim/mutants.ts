@@ -17,7 +17,7 @@ export interface Replacement {
 
 const SIMULATED_DISK = 'libs/storage/src/testing/simulated-disk.js';
 const SPLITS = 'libs/cluster/src/splits.js';
-const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
+const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/sending/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
@@ -312,7 +312,7 @@ export const MUTANTS = {
   'one-writer-for-all-counts': [{ file: TOPIC_BOOKMARKS, find: 'splits * WRITERS_PER_COUNT', replace: '0' }],
   'bookmarked-batches-state-no-count': [
     {
-      file: 'apps/materializer/src/partition/bookmarked-writer.js',
+      file: 'apps/materializer/src/partition/sending/bookmarked-writer.js',
       find: 'const { partitions } = this.target;',
       replace: 'const partitions = undefined;',
     },
@@ -345,7 +345,7 @@ export const MUTANTS = {
   ],
   'archives-not-copied': [
     {
-      file: 'apps/materializer/src/partition/partition-start.js',
+      file: 'apps/materializer/src/partition/starting/partition-start.js',
       find: 'if (copy !== null && archiveIncomplete)',
       replace: 'if (false)',
     },

@@ -3,7 +3,7 @@ import { buildRefusal, firstTopicOf, isLasting, type PageRequest, type ReadPoint
 import { buildObstacleOf } from './derived/derived-builds.js';
 import { DerivedVersions } from './derived/derived-versions.js';
 import type { SourceHosts } from './derived/source-hosts.js';
-import { READY_LAG_RECORDS_MAX } from './partition/build.js';
+import { READY_LAG_RECORDS_MAX } from './partition/starting/build.js';
 import type { HostedViews } from './partition/hosted-views.js';
 import { timeAt } from './reads/readable.js';
 

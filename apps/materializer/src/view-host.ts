@@ -58,11 +58,11 @@ import { closePartition, type HostedView } from './partition/hosted-view.js';
 import { forgetDeletions } from './partition/key-places.js';
 import { MemoryBudget, type MemoryBudgetOptions } from './memory/memory-budget.js';
 import { LogAccounts } from './partition/log-accounts.js';
-import { PartitionStart } from './partition/partition-start.js';
+import { PartitionStart } from './partition/starting/partition-start.js';
 import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
 import { ViewReader, type ViewReaderOptions } from './reads/view-reader.js';
-import { HostBackups } from './snapshots/host-backups.js';
+import { HostBackups } from './host-backups.js';
 import { RetentionUpkeep } from './maintenance/retention-upkeep.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import type { SnapshotStore } from './snapshots/snapshot-store.js';
@@ -76,11 +76,11 @@ import { MovedKeys } from './projections/moved-keys.js';
 import { HeldVersions } from './projections/held-versions.js';
 import { SourceHosts, type SourceHostsOptions } from './derived/source-hosts.js';
 import { HostPlacement } from './partition/placement.js';
-import { ViewCache, type ViewCacheOptions } from './partition/view-cache.js';
+import { ViewCache, type ViewCacheOptions } from './partition/starting/view-cache.js';
 import { AnswerPace } from './reads/answer-pace.js';
 import { QueryHints } from './reads/query-hints.js';
 import { LogView } from './reads/log-view.js';
-import { Leftovers } from './snapshots/leftovers.js';
+import { Leftovers } from './maintenance/leftovers.js';
 
 /**
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at

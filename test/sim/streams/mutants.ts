@@ -32,7 +32,7 @@ export const STREAM_MUTANTS = {
   /** After a split of the target, an event whose failure may be listed is looked up again. */
   'splits-forget-failure-marks': [
     {
-      file: 'apps/materializer/src/partition/forwarder.js',
+      file: 'apps/materializer/src/partition/sending/forwarder.js',
       find: 'outbox.afterSplits !== undefined',
       replace: 'false',
     },

@@ -19,7 +19,7 @@ import type { RunningView, RunningViewHost } from './running-view.js';
 import { storeAfterStart, storeAtStop, storeDue } from './view-storing.js';
 import { HERE } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
-import type { Leftovers } from '../snapshots/leftovers.js';
+import type { Leftovers } from '../maintenance/leftovers.js';
 
 const MAINTENANCE_MS = 1_000;
 

@@ -3,7 +3,7 @@ import { THIS_PROGRAM, TidelineError, toTidelineError, type NodeId, type Rng, ty
 import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#net';
 import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace, type RequestCall } from '#wire';
 import { Observable, map, throwError } from 'rxjs';
-import { hostsBefore } from '../partition/bookmarked-writer.js';
+import { hostsBefore } from '../partition/sending/bookmarked-writer.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { FeedMemory, ReleasedChunk } from './partition-feed.js';
 

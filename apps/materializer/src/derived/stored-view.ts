@@ -3,7 +3,7 @@ import { toTidelineError } from '#kernel';
 import { FrozenState } from '#maps';
 import { chainOf, codeKeyOf, type Dataflow, type Work } from '#views';
 import type { PartitionHost } from '../partition/hosted-partition.js';
-import { CACHE_IS_OFF, isWorthResuming, type ViewCache } from '../partition/view-cache.js';
+import { CACHE_IS_OFF, isWorthResuming, type ViewCache } from '../partition/starting/view-cache.js';
 import { fileOfView, type CacheHead, type SourcePosition } from '../snapshots/cache-folder.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import { InPlaceReader } from './in-place-reader.js';

@@ -1,6 +1,6 @@
 import { pause } from '#kernel';
 import type { PartitionHost } from '../partition/hosted-partition.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { ConversionQueue } from './conversion-queue.js';
 
 /** The pause after a conversion that has failed, or that another build has cancelled. */

@@ -4,7 +4,7 @@ import type { Subject } from 'rxjs';
 import type { HostDifferences } from '../partition/host-differences.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { DigestMismatch, HostEvent } from '../host-events.js';

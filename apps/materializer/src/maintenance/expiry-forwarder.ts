@@ -2,9 +2,9 @@ import { partitionOf } from '#kernel';
 import { expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#maps';
 import type { RecordInput } from '#wire';
 import { repeat } from 'rxjs';
-import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
+import { Forwarder, type Lane, type Outbox } from '../partition/sending/forwarder.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import { after } from '../partition/scheduled.js';
 import type { ExpiryTarget } from '../partition/placement.js';
 

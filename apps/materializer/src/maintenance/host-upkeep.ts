@@ -16,7 +16,7 @@ import type { HostedViews } from '../partition/hosted-views.js';
 import { isSamePart, marksOf } from './digest-check.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
 import { archiveNameOf, infoOf, type SnapshotStore } from '../snapshots/snapshot-store.js';

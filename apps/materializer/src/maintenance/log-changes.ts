@@ -1,6 +1,6 @@
 import type { Offset } from '#kernel';
 import { first } from 'rxjs';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 
 /** Rebuilds a view whose log does not go on as the view has applied it. */
 export const followLogChanges = (start: PartitionStart): void => {

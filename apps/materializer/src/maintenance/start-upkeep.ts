@@ -2,9 +2,9 @@ import { LEVEL_OF } from '#kernel';
 import type { StartStage } from '#wire';
 import { first } from 'rxjs';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import { after } from '../partition/scheduled.js';
-import type { StartRecords } from '../partition/start-records.js';
+import type { StartRecords } from '../partition/starting/start-records.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
 
 /** The interval at which a view whose start is not final looks whether its log has been trimmed. */

@@ -8,7 +8,7 @@ import { isOpen } from '../partition/hosted-view.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { HostPlacement } from '../partition/placement.js';
 import { after } from '../partition/scheduled.js';
-import { SenderLoop, type Sender } from '../partition/sender-loop.js';
+import { SenderLoop, type Sender } from '../partition/sending/sender-loop.js';
 import { HeldPartition, type PartitionHolder } from './held-partition.js';
 import { SWEEP, clustersAfter, isOfLineage, positionOf, type Lineage, type OutletPosition } from './outlet-position.js';
 import { SettledOffset } from './settled-offset.js';

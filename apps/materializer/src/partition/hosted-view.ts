@@ -1,7 +1,7 @@
 import type { LogTopic } from '#command-log';
 import type { TidelineError } from '#kernel';
 import type { HostedPartition } from './hosted-partition.js';
-import type { PartitionStart, PartitionedView } from './partition-start.js';
+import type { PartitionStart, PartitionedView } from './starting/partition-start.js';
 import type { ServedView } from './served-view.js';
 
 export interface HostedView extends PartitionedView {

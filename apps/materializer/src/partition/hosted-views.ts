@@ -6,7 +6,7 @@ import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { HostDifferences } from './host-differences.js';
 import type { HostedPartition } from './hosted-partition.js';
 import { closePartition, mayBeReplaced, type HostedView } from './hosted-view.js';
-import type { PartitionStart } from './partition-start.js';
+import type { PartitionStart } from './starting/partition-start.js';
 import { assertVersion, type PartitionStats, type ServedView, type ViewStatus } from './served-view.js';
 
 /** The versions of a projection. Each open one is a HostedView. */

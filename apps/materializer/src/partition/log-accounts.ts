@@ -5,7 +5,7 @@ import type { Account, HaltableAccount, HaltedView, Tally } from '../memory/acco
 import type { HostedPartition } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
 import type { HostedViews } from './hosted-views.js';
-import type { PartitionStart } from './partition-start.js';
+import type { PartitionStart } from './starting/partition-start.js';
 
 const startsOf = ({ starts }: HostedView): PartitionStart[] => [...starts.values()];
 

@@ -1,8 +1,8 @@
 import { logTopicOf, type ClusterDescription, type PartitionDescription, type TopicDescription } from '#command-log';
 import { ancestryOf, type NodeId } from '#kernel';
 import type { ViewPart } from '#wire';
-import { hostsBefore } from './bookmarked-writer.js';
-import type { ForwardTarget } from './forwarder.js';
+import { hostsBefore } from './sending/bookmarked-writer.js';
+import type { ForwardTarget } from './sending/forwarder.js';
 import type { PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
 

@@ -1,7 +1,7 @@
 import { asOffset, pause } from '#kernel';
 import type { Projection, StepRule } from '#views';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
-import { StartRecords } from './start-records.js';
+import { StartRecords } from './starting/start-records.js';
 
 /** The interval at which a projection under an old rule looks whether the cluster's level has risen. A failed call waits as long. */
 const POLL_MS = 500;

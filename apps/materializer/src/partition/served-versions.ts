@@ -1,7 +1,7 @@
 import type { LogTopic } from '#command-log';
 import { LEVEL_OF, THIS_PROGRAM, asOffset, pause } from '#kernel';
 import type { PartitionHost } from './hosted-partition.js';
-import { StartRecords } from './start-records.js';
+import { StartRecords } from './starting/start-records.js';
 
 const RETRY_MS = 100;
 

@@ -8,7 +8,7 @@ import {
   type OpenTransaction,
   type Scheduler,
 } from '#kernel';
-import type { StartRequest } from './start-sources.js';
+import type { StartRequest } from './starting/start-sources.js';
 
 /** The least time between two barriers. */
 const LOOK_EVERY_MS = 250;

@@ -2,7 +2,7 @@ import { asLogTime, asOffset, asPartitionId, viewVersionOf, type TidelineError }
 import { mayForget, noteStart, startOf, versionRejection } from '#views';
 import { batchLogTime } from '#wire';
 import { flawsOf, isSince050, noteTrimmed } from '../partition/external-origin.js';
-import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/starting/start-sources.js';
 import { VersionBeginning } from './version-beginning.js';
 
 const PAGE = { maxBytes: 1024 * 1024, maxWaitMs: 0 };

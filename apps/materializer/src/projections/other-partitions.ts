@@ -1,7 +1,7 @@
 import type { BookmarkedLog, CommandLog } from '#command-log';
 import { StreamDefinition } from '#views';
 import type { HostedView } from '../partition/hosted-view.js';
-import { StartRecords } from '../partition/start-records.js';
+import { StartRecords } from '../partition/starting/start-records.js';
 
 /**
  * Whether a new version can begin in the partitions that other hosts have. Until then this host keeps the earlier version, because a

@@ -13,7 +13,7 @@ import type { NodeProblem } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { Versions } from '../partition/hosted-views.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { PartitionStats, ViewStatus } from '../partition/served-view.js';
 import { LogView, type LogViewParts } from '../reads/log-view.js';
 import { streamFiguresOf } from '../reads/stream-figures.js';

@@ -8,7 +8,7 @@ import { isOpen, mayBeReplaced, type HostedView } from '../partition/hosted-view
 import { ServedVersions, type ServedVersionsHost } from '../partition/served-versions.js';
 import type { HostEvent } from '../host-events.js';
 import type { LogViewParts } from '../reads/log-view.js';
-import type { Leftovers } from '../snapshots/leftovers.js';
+import type { Leftovers } from '../maintenance/leftovers.js';
 import { ProjectedView, appliedBy } from './projected-view.js';
 
 /** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */

@@ -15,9 +15,9 @@ import {
 } from '#views';
 import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import { Replay, silently, type ReplayParts } from '../partition/replay.js';
-import type { StartRequest } from '../partition/start-sources.js';
-import type { LocatedStart } from '../partition/start-records.js';
+import { Replay, silently, type ReplayParts } from '../partition/starting/replay.js';
+import type { StartRequest } from '../partition/starting/start-sources.js';
+import type { LocatedStart } from '../partition/starting/start-records.js';
 
 export interface StateMigrationOptions {
   readonly host: PartitionHost;

@@ -32,7 +32,7 @@ import {
 import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
 import { ViewHost } from '../view-host.js';
 import { canBeginElsewhere } from './other-partitions.js';
-import { StartRecords } from '../partition/start-records.js';
+import { StartRecords } from '../partition/starting/start-records.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {

@@ -28,10 +28,10 @@ import {
 import type { HeldVersion, StartRecord } from '#wire';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import type { Beginning, PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { Beginning, PartitionHistory, Start, StartRequest, Wanted } from '../partition/starting/start-sources.js';
 import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
-import { StartRecords, type LocatedStart } from '../partition/start-records.js';
+import { StartRecords, type LocatedStart } from '../partition/starting/start-records.js';
 import { untilStable } from '../partition/transaction-watch.js';
 
 const COMMIT_POLL_MS = 10;

@@ -6,7 +6,7 @@ import { tallyOf } from '../memory/accounts.js';
 import { startText } from '../host-events.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import { streamStatsOf } from './stream-figures.js';
 import type { PartitionStats } from '../partition/served-view.js';

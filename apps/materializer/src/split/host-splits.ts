@@ -3,7 +3,7 @@ import type { SplitObstacle } from '#wire';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import type { PartitionStart } from '../partition/partition-start.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /* The rules by which the views of one host follow the splits of their topics. */

@@ -3,9 +3,9 @@ import type { MapView, ViewState } from '#maps';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import type { PartitionStart } from '../partition/partition-start.js';
-import { Replay, silently, type ReplayParts } from '../partition/replay.js';
-import type { ParentShare, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { PartitionStart } from '../partition/starting/partition-start.js';
+import { Replay, silently, type ReplayParts } from '../partition/starting/replay.js';
+import type { ParentShare, StartRequest, Wanted } from '../partition/starting/start-sources.js';
 import { untilStable } from '../partition/transaction-watch.js';
 
 const SHARE_POLL_MS = 5;

@@ -1,7 +1,7 @@
 import { KAFKA_INTAKE, LEVEL_OF } from '#kernel';
 import type { TopicWriters } from '#views';
 import { packedSettings, type TimeSettings } from '#wire';
-import type { WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { WriterIdentity } from '../partition/sending/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 
 /** The settings are compared after each batch, and worked out anew only this often. */

@@ -23,7 +23,7 @@ import {
 import { exhaustMap, filter, repeat } from 'rxjs';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
-import type { WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { WriterIdentity } from '../partition/sending/bookmarked-writer.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';

@@ -11,7 +11,7 @@ import {
   type TimeRequest,
 } from '#wire';
 import { HERE, type SourceHosts } from '../derived/source-hosts.js';
-import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
+import { BookmarkedWriter } from '../partition/sending/bookmarked-writer.js';
 import type { AwaitedInput, PartitionHost } from '../partition/hosted-partition.js';
 
 /** The time after which another host of a stream is asked. */

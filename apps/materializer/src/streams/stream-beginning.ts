@@ -14,9 +14,9 @@ import {
   type StreamDefinition,
 } from '#views';
 import { NO_BOOKMARK, type HeldVersion, type StartRecord, type StreamTurn } from '#wire';
-import { silently, type ReplayParts } from '../partition/replay.js';
-import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/start-sources.js';
-import { TopicBookmarks } from '../partition/topic-bookmarks.js';
+import { silently, type ReplayParts } from '../partition/starting/replay.js';
+import type { PartitionHistory, Start, StartRequest, Wanted } from '../partition/starting/start-sources.js';
+import { TopicBookmarks } from '../partition/sending/topic-bookmarks.js';
 import { migratedView } from '../projections/state-migration.js';
 import { BEGINS_LATER, VersionBeginning, countAt } from '../projections/version-beginning.js';
 import type { VersionBeginningOptions } from '../projections/version-beginning.js';

@@ -12,7 +12,7 @@ import {
 import type { FullHosts, OutboxItem, OutboxRound, StreamOutbox } from '#views';
 import type { StreamDefinition, StreamProjection, StreamRecord, TopicWriters } from '#views';
 import { encodeFailure, encodeSendTimes, sequenceAfter, streamWriterOf } from '#wire';
-import { Forwarder, type ForwardTarget, type Lane, type Outbox } from '../partition/forwarder.js';
+import { Forwarder, type ForwardTarget, type Lane, type Outbox } from '../partition/sending/forwarder.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
 import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
 import type { SenderLead } from './sender-lead.js';

@@ -1,7 +1,7 @@
 import type { Target } from '#command-log';
 import { NO_OFFSET, type Offset } from '#kernel';
 import { encodeTimeNote, timeNoteOf, timeWriterOf, type TimeNote } from '#wire';
-import { BookmarkedWriter, type WriterHost } from '../partition/bookmarked-writer.js';
+import { BookmarkedWriter, type WriterHost } from '../partition/sending/bookmarked-writer.js';
 
 /** The time notes of one stream in the log of one source partition (libs/wire time-batches.ts). They outlast the stream's versions. */
 export class TimeNotes {

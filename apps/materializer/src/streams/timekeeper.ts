@@ -11,7 +11,7 @@ import {
 } from '#kernel';
 import type { StreamProjection, TopicWriters } from '#views';
 import type { TimeAnswer, TimeMode, TimeSettings } from '#wire';
-import { standbyMsOf, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import { standbyMsOf, type WriterIdentity } from '../partition/sending/bookmarked-writer.js';
 import { HOLDUPS } from '../partition/holdups.js';
 import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
 import type { Arrivals } from './arrivals.js';

@@ -3,7 +3,7 @@ import type { StreamDefinition, StreamProjection } from '#views';
 import { Subscription, first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
-import { SenderLoop } from '../partition/sender-loop.js';
+import { SenderLoop } from '../partition/sending/sender-loop.js';
 import type { HeldVersions } from '../projections/held-versions.js';
 import { StreamTurns } from './stream-turns.js';
 import type { Timekeeper } from './timekeeper.js';

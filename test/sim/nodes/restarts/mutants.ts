@@ -41,7 +41,7 @@ export const RESTART_MUTANTS = {
   ],
   'key-without-code': [
     {
-      file: `${MATERIALIZER}/partition/view-cache.js`,
+      file: `${MATERIALIZER}/partition/starting/view-cache.js`,
       find: 'key[part] !== head.key[part]',
       replace: "!part.endsWith('its code') && key[part] !== head.key[part]",
     },

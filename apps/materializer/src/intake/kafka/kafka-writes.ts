@@ -12,7 +12,7 @@ import {
 import type { IntakeCalls } from '#views';
 import { batchCreateTime, decodeRecords, encodeBatch, encodeSkip, forEachBatch, streamWriterOf } from '#wire';
 import { batchLength, type LogRecord } from '#wire';
-import { BookmarkedWriter } from '../../partition/bookmarked-writer.js';
+import { BookmarkedWriter } from '../../partition/sending/bookmarked-writer.js';
 import type { TargetParts } from '../intake-target.js';
 
 /** The written records are looked for in this much of the log. */

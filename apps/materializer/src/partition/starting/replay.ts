@@ -2,9 +2,9 @@ import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
 import { MapView, type MapViewOptions, type ViewState } from '#maps';
 import { hasRemedyInLog, projectionOf, type Halt } from '#views';
-import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
-import type { HostedView } from './hosted-view.js';
-import { hasRemedyAhead } from './remedy-ahead.js';
+import { HostedPartition, REPLACED, type PartitionHost } from '../hosted-partition.js';
+import type { HostedView } from '../hosted-view.js';
+import { hasRemedyAhead } from '../remedy-ahead.js';
 import type { StartRequest, StartSources } from './start-sources.js';
 
 const POLL_MS = 20;

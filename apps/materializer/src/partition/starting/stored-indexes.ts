@@ -4,10 +4,10 @@
  */
 import { FrozenState } from '#maps';
 import { codeKeyOf, type IndexedTable, type ProjectionDefinition } from '#views';
-import { fileOfIndexes, type CacheHead, type SourcePosition } from '../snapshots/cache-folder.js';
-import type { SnapshotPace } from '../snapshots/snapshot-pace.js';
-import type { SnapshotSource } from '../snapshots/snapshot-store.js';
-import type { HostedPartition, PartitionHost } from './hosted-partition.js';
+import { fileOfIndexes, type CacheHead, type SourcePosition } from '../../snapshots/cache-folder.js';
+import type { SnapshotPace } from '../../snapshots/snapshot-pace.js';
+import type { SnapshotSource } from '../../snapshots/snapshot-store.js';
+import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 import { CACHE_IS_OFF, type ViewCache } from './view-cache.js';
 
 /** A partition with fewer rows gets no snapshot for the sake of its indexes. */

@@ -8,7 +8,7 @@ import {
   type Bookmark,
   type RecordInput,
 } from '#wire';
-import type { PartitionHost } from './hosted-partition.js';
+import type { PartitionHost } from '../hosted-partition.js';
 
 /** How long a host leaves pending work to each host that comes before it. */
 const STANDBY_MS = 400;

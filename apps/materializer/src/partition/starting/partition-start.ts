@@ -22,14 +22,14 @@ import {
 } from '#views';
 import type { ExternalTopic } from '#command-log';
 import { Subject } from 'rxjs';
-import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { codeChangeText } from '../host-events.js';
-import type { Tally } from '../memory/accounts.js';
+import type { ArchiveCopy } from '../../archive/archive-copy.js';
+import { codeChangeText } from '../../host-events.js';
+import type { Tally } from '../../memory/accounts.js';
 import { buildIndexesOf, declareIndexes } from './index-building.js';
 import { Build } from './build.js';
-import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
-import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
-import type { HostedView } from './hosted-view.js';
+import { REPLACED, HostedPartition, type PartitionHost } from '../hosted-partition.js';
+import type { SnapshotSource, SnapshotStore } from '../../snapshots/snapshot-store.js';
+import type { HostedView } from '../hosted-view.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
 import { restoreIndexes } from './stored-indexes.js';
 

@@ -2,7 +2,7 @@ import { retryDelayMs, type TidelineError } from '#kernel';
 import { Subscription } from 'rxjs';
 import { comparePlaces, type RemovalPlace } from '#maps';
 import type { BookmarkedWriter, WriterIdentity } from './bookmarked-writer.js';
-import type { HostedPartition, PartitionHost } from './hosted-partition.js';
+import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 import { SenderLoop, type Sender } from './sender-loop.js';
 import { TopicBookmarks } from './topic-bookmarks.js';
 

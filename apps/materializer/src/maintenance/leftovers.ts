@@ -1,11 +1,11 @@
 import { wasDeleted, type ClusterDescription } from '#command-log';
 import { asPartitionId, ownerOfPartials, toTidelineError } from '#kernel';
 import { Subject } from 'rxjs';
-import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
+import type { SnapshotRounds } from './snapshot-rounds.js';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { HostPlacement } from '../partition/placement.js';
-import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
+import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /** Number of earlier versions whose snapshots are removed. */
 const DISCARDED_VERSIONS_BACK = 8;

@@ -1,6 +1,6 @@
 import { asOffset, type Clock, type Offset, type TidelineError } from '#kernel';
 import type { PartitionProgress } from '#views';
-import type { HostedPartition } from './hosted-partition.js';
+import type { HostedPartition } from '../hosted-partition.js';
 import type { Start, StartRequest } from './start-sources.js';
 
 /** Up to this lag a partition is ready, and a read waits for it instead of going to another host. */

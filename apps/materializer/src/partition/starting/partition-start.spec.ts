@@ -3,11 +3,11 @@ import { TidelineError, asOffset } from '#kernel';
 import { Apply, View, type ViewEvent } from '#views';
 import { encodeBatch } from '#wire';
 import { Observable } from 'rxjs';
-import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
-import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
-import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
-import { SnapshotStore } from '../snapshots/snapshot-store.js';
-import { ViewHost } from '../view-host.js';
+import { InMemorySnapshotCatalog } from '../../../../../libs/catalog/src/testing/index.js';
+import { MemoryCommandLog, VirtualTime } from '../../../../../libs/command-log/src/testing/index.js';
+import { MemoryFileSystem } from '../../../../../libs/storage/src/testing/index.js';
+import { SnapshotStore } from '../../snapshots/snapshot-store.js';
+import { ViewHost } from '../../view-host.js';
 
 /** More than one page of states, so that indexes are built in several turns. */
 const KEYS = 1500;

@@ -17,11 +17,11 @@ import {
 import { MapView, ViewState, orderUses, type MapViewOptions } from '#maps';
 import { isLasting, lastingRefusal } from '#views';
 import { snapshotServiceV1 } from '#wire';
-import type { PeerHosts, PeerSnapshot } from '../other-hosts/peer-hosts.js';
-import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
-import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { PeerHosts, PeerSnapshot } from '../../other-hosts/peer-hosts.js';
+import { loadSnapshot, type SnapshotBytes } from '../../snapshots/snapshot-loader.js';
+import type { SnapshotSource, SnapshotStore } from '../../snapshots/snapshot-store.js';
 import type { StartRecords } from './start-records.js';
-import { outdatedBy } from './external-origin.js';
+import { outdatedBy } from '../external-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 
 const LOG_END_RETRY_MS = 200;

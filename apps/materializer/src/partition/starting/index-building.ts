@@ -1,7 +1,7 @@
 import { merge } from 'rxjs';
 import { repeatWithin } from '#kernel';
 import { alwaysUniqueOf, indexesOfTopic, rowReaderOf, type DeclaredTopic, type IndexedTable } from '#views';
-import type { HostedPartition, PartitionHost } from './hosted-partition.js';
+import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 
 type BuildingHost = Pick<PartitionHost, 'share' | 'memory' | 'declared'>;
 
