@@ -22,6 +22,7 @@ export * from './key-hash.js';
 export * from './level.js';
 export * from './limits.js';
 export * from './lineage.js';
+export * from './text-search.js';
 export * from './turn-budget.js';
 export * from './names.js';
 export * from './limited-lines.js';

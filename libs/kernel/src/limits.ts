@@ -20,6 +20,8 @@ export const BATCH_BYTES_MAX = REQUEST_BYTES_MAX + 64 * 1024;
 export const HUGE_COLLECTION_BYTES_MAX = 64 * 1024 * 1024;
 /** Total size of one transaction's records. A transaction that exceeds one batch is appended as several. */
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
+/** The bytes of a query, times the number of partitions that it is sent to. */
+export const SPREAD_QUERY_BYTES_MAX = 128 * 1024 * 1024;
 /** The default of the memory that all requests in flight at a gateway share. */
 export const REQUEST_MEMORY_BYTES = 128 * 1024 * 1024;
 
@@ -28,6 +30,14 @@ export const recordTooLarge = (what: string, size: number, limit: number, detail
   new TidelineError('record-too-large', `${what} has ${size} bytes, the limit is ${limit} (--record-bytes-max)`, {
     details: { option: 'record-bytes-max', limit, size, ...details },
   });
+
+/** Every partition gets its own copy of a query. @throws TidelineError `request-too-large` if the copies have too many bytes together */
+export const checkSpreadQuery = (size: number): void => {
+  const limit = SPREAD_QUERY_BYTES_MAX;
+  if (size <= limit) return;
+  const message = `each partition gets a copy of the query, and these would have ${size} bytes together, the limit is ${limit}: give fewer or shorter values`;
+  throw new TidelineError('request-too-large', message, { details: { limit, size } });
+};
 
 /** An idempotency key is remembered for this long after its write. */
 export const IDEMPOTENCY_KEY_MS = 5 * 60_000;

@@ -1,4 +1,4 @@
-import { TidelineError } from '#kernel';
+import { checkSpreadQuery, TidelineError } from '#kernel';
 import type { PagedEntry, Position } from '#maps';
 import { QUERY_LIMITS, shareOfPartition } from '#views';
 import type { FindRequest, FindSelection, PageRequest, ReadPoint, Selection, ViewQuery } from '#views';
@@ -41,6 +41,9 @@ export const findSelectionOf = ({ query, counts, offset }: FindRequest): FindSel
   offset,
   partitions: 1,
 });
+
+const bytesOfSelection = (selection: Selection): number =>
+  selection.kind === 'scan' ? selection.prefix.length : Buffer.byteLength(JSON.stringify(selection));
 
 /** Reads pages of a view by a query, a prefix or an index, and merges those of its partitions. */
 export class ViewScans {
@@ -98,6 +101,8 @@ export class ViewScans {
       const message = 'minOffset of several partitions is a position such as 0:12,1:7';
       throw new TidelineError('bad-request', message, { details: { parameter: 'minOffset' } });
     }
+    if (partitions.length > 1)
+      checkSpreadQuery(partitions.length * (bytesOfSelection(selection) + (request.after?.length ?? 0)));
     const page = shareOfPartition(request.limit, partitions.length);
     const bytesMax = Math.max(1, Math.floor(request.bytesMax / partitions.length));
     const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;

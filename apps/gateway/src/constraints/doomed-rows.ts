@@ -51,7 +51,7 @@ export class DoomedRows {
     private readonly target: DeletionTarget,
   ) {
     this.references = referencesBelow(parts.declared.constrained, target.topic);
-    this.matcher = new QueryMatcher(target.query);
+    this.matcher = QueryMatcher.of(target.query);
   }
 
   /** Resolves with null if there is no such entry. @throws (rejects) errors of a read */

@@ -26,7 +26,7 @@ export async function* matchingPages(
   const found = findSelectionOf({ query, counts: false, offset: 0, limit: READ.limit, after });
   const scanned = async (): Promise<ScanRead & { readonly matches: readonly PagedEntry[] }> => {
     const page = await read({ kind: 'scan', prefix: Buffer.from(query.prefix) }, true);
-    const [matcher, readRow] = [new QueryMatcher(query), rowReaderOf(declared.byName.get(topic))];
+    const [matcher, readRow] = [QueryMatcher.of(query), rowReaderOf(declared.byName.get(topic))];
     const isMatch = ({ key, value }: PagedEntry): boolean =>
       matcher.placeOf(key.toString('latin1'), readRow(key, value.toString())) !== null;
     return { ...page, matches: page.entries.filter(isMatch) };

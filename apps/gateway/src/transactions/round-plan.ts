@@ -1,7 +1,7 @@
 import { recordBytes } from '#client';
 import type { LogTopic } from '#command-log';
 import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
-import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf, repartitioned } from '#kernel';
+import { checkSpreadQuery, TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf, repartitioned } from '#kernel';
 import { otherKeysOf } from '#maps';
 import { keysOfWhere, type RangeCondition } from '#views';
 import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
@@ -90,9 +90,12 @@ export const planOf = (request: TransactionRequest, topicOf: (name: string) => L
     const topic = topicOf(condition.topic);
     partAt(topic, partitionOf(condition.key, topic.partitions)).conditions.push(condition);
   }
+  let spreadBytes = 0;
   for (const [index, range] of ranges.entries()) {
     const topic = topicOf(range.topic);
-    for (const partition of partitionsOfRange(range, topic)) partAt(topic, partition).ranges.set(index, range);
+    const partitions = new Set(partitionsOfRange(range, topic));
+    checkSpreadQuery((spreadBytes += partitions.size * bytesOfRange(range)));
+    for (const partition of partitions) partAt(topic, partition).ranges.set(index, range);
   }
   for (const [index, { topic: name, record }] of writes.entries()) {
     const topic = topicOf(name);

@@ -34,3 +34,9 @@ export const ruleOfFields = (by: FieldLists, read: RowReader): IndexRule => ({
     return by.map((fields) => itemsOfRow(fields, row));
   },
 });
+
+/**
+ * Cuts a form, or a bound among forms, that is longer than the forms of any item. Every item compares with the result as it does with the
+ * whole text. A search joins such a text with each of up to 10,000 prefixes, so the length that a caller chose must not count.
+ */
+export const cutForItems = (text: string): string => text.slice(0, ITEM_BYTES_MAX + 1);

@@ -1,3 +1,4 @@
+import { textSearchFor } from '#kernel';
 import { foldedForm, formOf, textAbove, textBytesOf, type FieldValue } from './fields.js';
 import { COMPARISONS, isValueList, type CheckedCondition, type CheckedOperators } from './where.js';
 
@@ -5,6 +6,11 @@ import { COMPARISONS, isValueList, type CheckedCondition, type CheckedOperators 
 export interface FormSpan {
   readonly low: string;
   readonly high: string | null;
+}
+
+interface SoughtSpans {
+  readonly spans: readonly FormSpan[];
+  readonly areExact: boolean;
 }
 
 export const ALL_FORMS: FormSpan = { low: '', high: null };
@@ -40,10 +46,13 @@ export class FieldTest {
   private readonly values: ReadonlySet<string> | null = null;
   /** The bounds and the beginning that the element must have; null if there are none. */
   private readonly span: FormSpan | null = null;
-  private readonly contained: string | null = null;
+  /** Tells whether a text has the one that `contains` gives; null without that operator. */
+  private readonly contained: ((text: string) => boolean) | null = null;
   private readonly all: readonly string[];
   private readonly negated: FieldTest | null = null;
   private readonly ignoresCase: boolean;
+  /** The results of `spansOf`, for which each index, each branch of an `or` and each partition asks again. */
+  private readonly knownSpans: [withoutLists?: SoughtSpans, withLists?: SoughtSpans] = [];
 
   constructor(
     readonly field: string,
@@ -68,7 +77,7 @@ export class FieldTest {
     // The last two bytes of a text's form are its end.
     if (startsWith !== undefined) spans.push(spanOfPrefix(form(startsWith).slice(0, -2)));
     if (spans.length > 0) this.span = spans.reduce(commonSpanOf);
-    if (contains !== undefined) this.contained = textBytesOf(form(contains));
+    if (contains !== undefined) this.contained = textSearchFor(textBytesOf(form(contains))!);
     this.all = isOneOfAll ? [] : [...new Set(all.map(form))];
     if (not !== undefined) this.negated = new FieldTest(field, not, ignoresCase);
   }
@@ -94,7 +103,9 @@ export class FieldTest {
   private passes(form: string): boolean {
     const { values, span, contained } = this;
     if (values?.has(form) === false || (span !== null && !isInSpan(form, span))) return false;
-    return contained === null || textBytesOf(form)?.includes(contained) === true;
+    if (contained === null) return true;
+    const text = textBytesOf(form);
+    return text !== null && contained(text);
   }
 
   /** Whether a value, or one element of a list, must pass a test. */
@@ -147,7 +158,11 @@ export class FieldTest {
    * Returns ascending spans in which every match has a form. They are exact if each row with a form in them matches. That is never so for
    * `not` on a field that holds lists, since another element may be the excluded one.
    */
-  spansOf(hasLists: boolean): { spans: FormSpan[]; areExact: boolean } {
+  spansOf(hasLists: boolean): SoughtSpans {
+    return (this.knownSpans[Number(hasLists)] ??= this.newSpans(hasLists));
+  }
+
+  private newSpans(hasLists: boolean): SoughtSpans {
     const { values, span, contained, all, negated } = this;
     if (this.ignoresCase) return { spans: [ALL_FORMS], areExact: false };
     const excluded = hasLists ? null : (negated?.onlyValues ?? null);

@@ -5,6 +5,7 @@ import type { QueryMatcher } from './query-matcher.js';
 import type { RowFilter } from './row-filter.js';
 import type { RowIndex } from './row-index.js';
 import { KEY_FIELD } from './where.js';
+import { ITEM_BYTES_MAX, cutForItems } from './field-index.js';
 
 /** The most combinations of listed values that each get a range of their own. */
 export const RANGES_MAX = 10_000;
@@ -53,13 +54,50 @@ export interface QueryPlan {
   /** Whether the items of the ranges are exactly the matches, so that their ranks count them. */
   readonly isExact: boolean;
   readonly ranges: readonly ItemRange[];
+  /** About how often the index was searched to make this plan. */
+  readonly seeks: number;
 }
 
-export const rangeIn = (items: SortedBytes, prefix: string, { low, high }: FormSpan): ItemRange => ({
-  prefix,
-  low: prefix + low,
-  high: high === null ? (textAbove(prefix) ?? `${items.last ?? ''}\0`) : prefix + high,
-});
+/** A range that joins its prefix and its span only when asked. A plan keeps thousands of ranges, which then share one copy of a long bound. */
+class PrefixedSpan implements ItemRange {
+  constructor(
+    private readonly items: SortedBytes,
+    readonly prefix: string,
+    private readonly span: FormSpan,
+  ) {}
+
+  get low(): string {
+    return this.prefix + this.span.low;
+  }
+
+  get high(): string {
+    const { items, prefix, span } = this;
+    return span.high === null ? (textAbove(prefix) ?? `${items.last ?? ''}\0`) : prefix + span.high;
+  }
+}
+
+export const rangeIn = (items: SortedBytes, prefix: string, span: FormSpan): ItemRange =>
+  new PrefixedSpan(items, prefix, span);
+
+const cutSpan = ({ low, high }: FormSpan): FormSpan => ({ low: cutForItems(low), high: high && cutForItems(high) });
+
+export const hasItemWith = (items: SortedBytes, prefix: string): boolean => {
+  let isFound = false;
+  items.walk(prefix, (item) => ((isFound = item.startsWith(prefix)), false));
+  return isFound;
+};
+
+/** Joins each prefix with each form, and returns the results with which an item begins. So a plan takes no more memory than its items do. */
+const longerPrefixesIn = (items: SortedBytes, prefixes: readonly string[], forms: Iterable<string>): string[] => {
+  const found: string[] = [];
+  for (const prefix of prefixes)
+    for (const form of forms) {
+      if (prefix.length + form.length > ITEM_BYTES_MAX) continue;
+      const longer = prefix + form;
+      if (hasItemWith(items, longer)) found.push(longer);
+    }
+  return found;
+};
 
 export const within = ({ prefix, low, high }: ItemRange, least: string, above: string): ItemRange => ({
   prefix,
@@ -73,17 +111,17 @@ export const sizeOf = (items: SortedBytes, ranges: readonly ItemRange[]): number
 /** The values of one field that a plan seeks, and the test that gives them. */
 interface FixedField {
   readonly test: FieldTest;
-  readonly forms: readonly string[];
+  readonly forms: ReadonlySet<string>;
 }
 
 /** Returns the fewest values of which each match has one in this field, or null if no test lists any. */
 const valuesOf = (tests: readonly FieldTest[], itemsWith: (form: string) => number): FixedField | null => {
   const choices = tests.flatMap((test): FixedField[] => {
-    if (test.anyOf !== null) return [{ test, forms: [...test.anyOf] }];
+    if (test.anyOf !== null) return [{ test, forms: test.anyOf }];
     const counted = test.allOf.slice(0, COMPARED_VALUES_MAX).map((form) => ({ form, items: itemsWith(form) }));
-    return counted.length === 0 ? [] : [{ test, forms: [counted.sort((a, b) => a.items - b.items)[0].form] }];
+    return counted.length === 0 ? [] : [{ test, forms: new Set([counted.sort((a, b) => a.items - b.items)[0].form]) }];
   });
-  return choices.sort((a, b) => a.forms.length - b.forms.length)[0] ?? null;
+  return choices.sort((a, b) => a.forms.size - b.forms.size)[0] ?? null;
 };
 
 /** Divides the conditions that no range has settled into those that an item decides, and those that need the row. */
@@ -121,12 +159,18 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
     starts.flatMap((start) => spans.map((span) => rangeIn(items, start, span))).filter(({ low, high }) => low < high);
 
   let prefixes = [''];
-  const itemsWith = (form: string): number => sizeOf(items, rangesOf(prefixes, [{ low: form, high: textAbove(form) }]));
+  // This also counts the combinations that have no items, so that all partitions choose the same kind of plan.
+  let combinations = 1;
+  let seeks = 0;
+  const itemsWith = (form: string): number =>
+    sizeOf(items, rangesOf(longerPrefixesIn(items, prefixes, [form]), [ALL_FORMS]));
   const pinned: FixedField[] = [];
   while (pinned.length < fixedMax) {
     const values = valuesOf(testsOf(fields[pinned.length]), itemsWith);
-    if (values === null || prefixes.length * values.forms.length > rangesMax) break;
-    prefixes = prefixes.flatMap((prefix) => values.forms.map((form) => prefix + form));
+    if (values === null || combinations * values.forms.size > rangesMax) break;
+    combinations *= values.forms.size;
+    seeks += prefixes.length * values.forms.size;
+    prefixes = longerPrefixesIn(items, prefixes, values.forms);
     pinned.push(values);
   }
   const fixed = pinned.length;
@@ -136,7 +180,7 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
   const isSought = (test: FieldTest): boolean => test.hasBounds || test.anyOf !== null;
   const next = testsOf(fields[fixed]).sort((a, b) => Number(isSought(b)) - Number(isSought(a)))[0];
   const ofNext = next?.spansOf(hasLists(next.field));
-  const hasSpans = ofNext !== undefined && prefixes.length * ofNext.spans.length <= rangesMax;
+  const hasSpans = ofNext !== undefined && combinations * ofNext.spans.length <= rangesMax;
   if (hasSpans && ofNext.areExact) settled.push(next);
 
   // An item has one element of a list, which does not tell the row's place.
@@ -145,7 +189,8 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
   const hasPlaces = order.keys.every(({ field }) => fields.includes(field) && !hasLists(field));
   const hasTail = sorted < order.keys.length || fields.length > fixed + sorted;
   const isOrdered = sorted > 0 || !hasTail;
-  const spans = (hasSpans ? ofNext.spans : [ALL_FORMS]).map((span) => (isOrdered ? commonSpanOf(span, bounds) : span));
+  const outer = isOrdered ? cutSpan(bounds) : ALL_FORMS;
+  const spans = (hasSpans ? ofNext.spans : [ALL_FORMS]).map((span) => commonSpanOf(cutSpan(span), outer));
   const ranges = rangesOf(prefixes, spans);
 
   // Two tests that each ask for an element of one list may be met by different elements, which are in different items.
@@ -158,7 +203,7 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
     return !hasLists(test.field) || (test.suitsItemsOfLists && (!test.asksForElement || seesElement(test)));
   };
   const { itemFilter, itemWeight, needsRows } = residueOf(filter, settled, isOfItems, hasLists);
-  const hasRepeats = listRows.some((rows, i) => rows > 0 && !(pinned[i]?.forms.length <= 1));
+  const hasRepeats = listRows.some((rows, i) => rows > 0 && !(pinned[i]?.forms.size <= 1));
   const isWhole = fixed === 0 && spans.length === 1 && spans[0].low === '' && spans[0].high === null;
   const hasOtherKeys = matcher.prefix !== '';
   return {
@@ -176,6 +221,7 @@ const planOf = (index: RowIndex, { matcher, filter, rangesMax }: Planned, fixedM
     hasOtherKeys,
     isExact: !hasOtherKeys && itemFilter === null && !needsRows && !hasRepeats && (isOrdered || bounds === ALL_FORMS),
     ranges,
+    seeks: seeks + prefixes.length * spans.length,
   };
 };
 
@@ -205,5 +251,6 @@ export const keyPlanOf = (matcher: QueryMatcher, size: number, ranges: readonly 
     hasOtherKeys: false,
     isExact: itemFilter === null && !needsRows && (isOrdered || matcher.bounds === ALL_FORMS),
     ranges,
+    seeks: 0,
   };
 };

@@ -1,10 +1,12 @@
+import { KEY_BYTES_MAX } from '#kernel';
 import type { SortedBytes } from '#maps';
 import type { FieldForms } from './field-test.js';
 import { NULL_FORM, foldedForm, formEndIn, formOfKey, textAbove } from './fields.js';
-import { within, type ItemRange, type QueryPlan } from './index-plan.js';
+import { hasItemWith, within, type ItemRange, type QueryPlan } from './index-plan.js';
 import type { RowIndex } from './row-index.js';
 import type { SortOrder } from './sort-order.js';
 import { KEY_FIELD } from './where.js';
+import { ITEM_BYTES_MAX, cutForItems } from './field-index.js';
 
 /** Returns false to end the walk. */
 type Visitor = (item: string) => boolean;
@@ -55,6 +57,7 @@ export class ItemReader implements FieldForms {
   has(field: string, form: string): boolean {
     const { index, forms, key } = this;
     if (this.formOf(field) === form) return true;
+    if (form.length > ITEM_BYTES_MAX) return false;
     const at = this.fields.indexOf(field);
     return index !== null && index.listRows[at] > 0 && index.items.has(forms.with(at, form).join('') + key);
   }
@@ -65,6 +68,7 @@ export class ItemReader implements FieldForms {
  * another order, such as `[['priority', 'desc'], 'due']`, the walk seeks the priorities one by one, downwards, and walks upwards within each.
  */
 export class OrderedWalk {
+  /** The cursor's forms are cut, since they are joined with the prefix of each range. */
   private readonly after: { readonly forms: readonly string[]; readonly key: string } | null;
   /** From this sort key on, the query's order is that of the index or its reverse. */
   private readonly straightFrom: number;
@@ -76,7 +80,8 @@ export class OrderedWalk {
     private readonly order: SortOrder,
     after: string | null,
   ) {
-    this.after = after === null ? null : order.partsOf(after);
+    const parts = after === null ? null : order.partsOf(after);
+    this.after = parts && { forms: parts.forms.map(cutForItems), key: parts.key };
     const keys = order.keys.slice(0, plan.sorted);
     const down = (this.straightDown = plan.hasTail ? keys.at(-1)!.descending : order.tiesDescending);
     this.straightFrom = 1 + keys.findLastIndex((key) => key.descending !== down || key.isNullGreatest);
@@ -92,9 +97,12 @@ export class OrderedWalk {
     const { after, straightFrom, straightDown, plan } = this;
     if (after === null) return range;
     const head = range.prefix + after.forms.slice(straightFrom, plan.sorted).join('');
+    // The rest of an overlong key counts only if an item has its beginning.
+    const start = after.key.slice(0, KEY_BYTES_MAX);
+    const key = after.key.length > start.length && hasItemWith(this.items, head + start) ? after.key : start;
     // With a tail, any row with the cursor's values may follow it. NUL makes the least text above an item.
-    if (straightDown) return within(range, '', plan.hasTail ? (textAbove(head) ?? range.high) : head + after.key);
-    return within(range, plan.hasTail ? head : `${head}${after.key}\0`, range.high);
+    if (straightDown) return within(range, '', plan.hasTail ? (textAbove(head) ?? range.high) : head + key);
+    return within(range, plan.hasTail ? head : `${head}${key}\0`, range.high);
   }
 
   walk(range: ItemRange, visit: Visitor): void {

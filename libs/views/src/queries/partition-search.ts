@@ -76,7 +76,7 @@ export class PartitionSearch {
     private readonly bounds: PageBounds & { readonly view: string },
   ) {
     const { query, offset, counts, partitions } = selection;
-    const matcher = (this.matcher = new QueryMatcher(query));
+    const matcher = (this.matcher = QueryMatcher.of(query));
     const { filter } = matcher;
     // One more place tells whether the page is the last.
     const wanted = bounds.limit === 0 ? 0 : offset + bounds.limit + 1;
@@ -125,6 +125,11 @@ export class PartitionSearch {
       union?.keys.size ?? 0,
     );
     return Math.min(items, needs.limits.items) + (needs.limits.rows - left.rows) * ITEMS_PER_ROW;
+  }
+
+  /** About how often the indexes were searched to choose a plan. */
+  get seeks(): number {
+    return [...this.ofIndexes, ...(this.union?.plans ?? [])].reduce((sum, { seeks }) => sum + seeks, 0);
   }
 
   /** The share of the partition's limits that `page` has used. It is 1 if the query was refused. */

@@ -5,6 +5,8 @@ import { RowFilter, bytesOf } from './row-filter.js';
 import { SortOrder } from './sort-order.js';
 import { KEY_FIELD } from './where.js';
 
+const matchers = new WeakMap<Query, QueryMatcher>();
+
 /** Decides which rows a query has, and gives each its place in the order (sort-order.ts). Keys and places have one character for each byte. */
 export class QueryMatcher {
   readonly filter: RowFilter;
@@ -15,6 +17,13 @@ export class QueryMatcher {
   /** The places that `from` and `to` leave. One bound also leaves out the values of other types. */
   readonly bounds: FormSpan = ALL_FORMS;
   private readonly ofKey: RowFilter | null;
+
+  /** Returns the one matcher of a query that is asked again and again, such as in each partition or for each page. */
+  static of(query: Query): QueryMatcher {
+    const matcher = matchers.get(query) ?? new QueryMatcher(query);
+    matchers.set(query, matcher);
+    return matcher;
+  }
 
   constructor(readonly query: Query) {
     const { where, prefix, from, to } = query;

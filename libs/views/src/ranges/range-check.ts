@@ -10,7 +10,7 @@ import { digestOfEntries, type ReadRange } from './range-condition.js';
 const QUERIES_MAX = 4;
 /** Work is counted in items of an index, as in `SEARCH_LIMITS`. */
 const WORK_MAX = QUERIES_MAX * SEARCH_LIMITS.items;
-const WORK_OF = { entry: 10, row: 20, rowByte: 1 / 256, comparison: 8 };
+const WORK_OF = { entry: 10, row: 20, rowByte: 1 / 256, comparison: 8, seek: 1 / 4 };
 
 /** The ranges and the records of one request in one partition. */
 export interface RangePart {
@@ -82,6 +82,8 @@ export class RangeCheck {
         const page = search.page();
         const within = page.entries.filter(isWithin);
         this.work += search.work + page.entries.length * WORK_OF.entry;
+        // Every partition seeks all listed values, whereas it has only its share of the rows.
+        this.work += search.seeks * partitions * WORK_OF.seek;
         total += page.total ?? 0;
         for (const entry of within) entries.push(entry);
         more = page.more && within.length === page.entries.length && entries.length < limit;
@@ -100,7 +102,7 @@ export class RangeCheck {
       changes.push(this.changeOf(earlier[changes.length]));
     if (this.work > WORK_MAX) return true;
     return ranges.some(({ query }) => {
-      const matcher = new QueryMatcher(query);
+      const matcher = QueryMatcher.of(query);
       return changes.some(({ key, rows }) => {
         if (rows === null) return key === null || matcher.hasKey(key);
         return rows.some((row) => matcher.placeOf(key!, row) !== null);
