@@ -39,11 +39,10 @@ export default class SharedEnvironment {
     if (name === 'test_fn_failure' || name === 'hook_failure') this.printLogs(test?.name ?? hook.type);
     if (name === 'error') this.printLogs(state.currentlyRunningTest?.name ?? 'the file');
     if (name !== 'run_finish') return;
-    const left = await takeLeftovers();
-    if (left.length > 0)
-      state.unhandledErrors.push(
-        new Error(`This file left behind ${left.join(', ')}. --detectOpenHandles shows where a handle was opened.`),
-      );
+    const { things, timerOrigins } = await takeLeftovers();
+    if (things.length === 0) return;
+    const text = `This file left behind ${things.join(', ')}. --detectOpenHandles shows where a handle was opened.`;
+    state.unhandledErrors.push(new Error(text), ...timerOrigins);
   }
 
   printLogs(failed) {

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { jest, removeSpies } from './jest-globals.mjs';
+import { noteAllTimers, noteLongTimers, takeTimerOrigins } from './jest-timer-origins.mjs';
 
 /**
  * A socket takes a few turns to close, and a loop that was stopped ends after its pause, which in KafkaJS takes five seconds. The wait counts
@@ -38,6 +39,7 @@ const newResources = () => {
 /** Notes how the process looks before its first spec file. */
 export const noteCleanProcess = async () => {
   if (globals !== undefined) return;
+  noteLongTimers();
   globals = REPLACEABLE.map(([object, name]) => ({ object, name, original: object[name] }));
   // Node opens these at their first use.
   for (const name of ['stdin', 'stdout', 'stderr']) Reflect.get(process, name);
@@ -48,19 +50,21 @@ export const noteCleanProcess = async () => {
   }
 };
 
-/** Resolves with a phrase for each thing that a spec file has left. The next file is not blamed for them. */
+/** Resolves with a phrase for each thing that a spec file has left, and with the place at which each such timer was started. The next file is not blamed for them. */
 export const takeLeftovers = async () => {
   const spies = removeSpies();
   const replaced = globals.filter(({ object, name, original }) => object[name] !== original);
   jest.useRealTimers();
   for (const { object, name, original } of replaced) object[name] = original;
+  noteAllTimers();
   await nextTurn();
   for (let polls = 0; polls < POLLS_MAX && newResources().length > 0; polls++) await pause();
   const active = newResources();
   resources = process.getActiveResourcesInfo();
-  return [
+  const things = [
     ...spies.map((name) => `a spy on ${name}`),
     ...replaced.map(({ name }) => `a replaced ${name}`),
     ...new Set(active.map((kind) => `an active ${kind}`)),
   ];
+  return { things, timerOrigins: takeTimerOrigins() };
 };
