@@ -5,7 +5,7 @@ import Sequencer from '@jest/test-sequencer';
 const FIRST = [
   // These take longest. At the end they would run alone, beside an idle core.
   'test/packages/',
-  'test/sim/every-scenario.',
+  'test/sim/every-scenario/',
   'test/sim/nodes/every-chore.',
   'test/processes/second-day.',
   // Their buffers cause many full garbage collections, which are cheap until the worker has loaded Nest and the compiler.

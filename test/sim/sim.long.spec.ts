@@ -1,29 +1,22 @@
 import { describe, expect, test } from '@jest/globals';
 import { availableParallelism } from 'node:os';
 import { MUTANTS, SCENARIO_OF } from './mutants.js';
-import type { RunResult } from './run.js';
-import { expectNoFailure, simulate, simulateSeeds } from './simulate.js';
+import { expectNoFailure, simulate, useSimulator } from './simulate.js';
 
 /** With SIM_SEEDS set, the suite runs that many seeds and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
 const IS_LONG = SEEDS > 0;
 /** Nearly every kind of fault strikes in one of these two runs. */
-const [SEED, OTHER_SEED] = ['330', '2812'];
-const LOST_HOME_SEED = '6';
-const LOST_DISKS_SEED = '3';
+const [SEED, OTHER_SEED] = [330, 2812];
+const LOST_HOME_SEED = 6;
+const LOST_DISKS_SEED = 3;
 /** These mutants are found at the first seed. mutants.spec.ts checks that the others still apply. */
 const QUICK_MUTANTS = ['ack-before-sync'];
 const PROCESSES = Math.min(4, availableParallelism());
 /** A mutant must be found within so many seeds. */
 const MUTANT_SEEDS = 200;
 
-let runs: Promise<RunResult[]> | undefined;
-const passedRun = async (seed: string): Promise<RunResult> => {
-  runs ??= simulateSeeds(LOST_HOME_SEED, LOST_DISKS_SEED, OTHER_SEED, SEED);
-  const run = (await runs).find((each) => each.seed === Number(seed))!;
-  expect([`npm run sim -- --seed ${seed}`, run.failure]).toEqual([expect.any(String), null]);
-  return run;
-};
+const passedRun = useSimulator();
 
 describe('the simulator', () => {
   if (IS_LONG)
@@ -36,12 +29,18 @@ describe('the simulator', () => {
       for (const one of result) expectNoFailure(one);
     });
 
+  test('recovers in another region after the home region is lost', async () => {
+    expect((await passedRun({ seed: LOST_HOME_SEED })).coverage).toMatchObject({ recoveries: 1 });
+  });
+
+  test('salvages one disk after most disks are lost', async () => {
+    expect((await passedRun({ seed: LOST_DISKS_SEED })).coverage).toMatchObject({ salvages: 1 });
+  });
+
   test('finds no violation, and has the same trace for the same seed and another for another', async () => {
-    const [alone, afterOthers, other] = await Promise.all([
-      simulate('--seed', SEED),
-      passedRun(SEED),
-      passedRun(OTHER_SEED),
-    ]);
+    const alone = await simulate('--seed', String(SEED));
+    const other = await passedRun({ seed: OTHER_SEED });
+    const afterOthers = await passedRun({ seed: SEED });
     expectNoFailure(alone);
     const hash = /^trace hash ([0-9a-f]{16})$/m.exec(alone.output)?.[1];
     expect(hash).toBeDefined();
@@ -56,14 +55,6 @@ describe('the simulator', () => {
       return /^trace hash (\w+)$/m.exec(run.output)![1];
     };
     expect(await hashOf('--seed', '1')).toBe(await hashOf('--seeds', '1'));
-  });
-
-  test('recovers in another region after the home region is lost', async () => {
-    expect((await passedRun(LOST_HOME_SEED)).coverage).toMatchObject({ recoveries: 1 });
-  });
-
-  test('salvages one disk after most disks are lost', async () => {
-    expect((await passedRun(LOST_DISKS_SEED)).coverage).toMatchObject({ salvages: 1 });
   });
 
   test('exits with code 2 for an unknown mutant or scenario', async () => {

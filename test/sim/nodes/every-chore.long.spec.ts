@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { expectNoFailure, simulate } from '../simulate.js';
+import { expectNoFailure, simulate, useSimulator } from '../simulate.js';
 import { NODE_MUTANTS } from './mutants.js';
-import { CHORE_NAMES, runLife, seedsOfAllChores } from './run.js';
+import { CHORE_NAMES, seedsOfAllChores } from './run.js';
 
 /** With SIM_SEEDS set, the suite also runs that many seeds and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
@@ -9,12 +9,12 @@ const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
 const QUICK_MUTANTS = ['stopping-node-is-ready'];
 const MUTANT_SEEDS = 50;
 
+const passedRun = useSimulator();
+
 test('whole nodes live through every chore', async () => {
   const done: string[] = [];
   for (const seed of seedsOfAllChores()) {
-    const { failure, faults } = await runLife(seed);
-    if (failure !== null)
-      throw new Error([failure.message, `again: npm run sim -- --nodes --seed ${seed}`, ...failure.last].join('\n'));
+    const { faults } = await passedRun({ seed, wholeNodes: true });
     done.push(...Object.keys(faults));
   }
   expect(done).toEqual(expect.arrayContaining(CHORE_NAMES));

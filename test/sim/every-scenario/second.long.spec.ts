@@ -1,0 +1,3 @@
+import { testHalfOfScenarios } from './half.js';
+
+testHalfOfScenarios(1);
