@@ -1,5 +1,6 @@
 // Chooses the long specs of `npm run test:changed`. Imports cannot do that, because every node imports nearly everything.
 import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import { posix, sep } from 'node:path';
 import { sourcesIn } from '../apps/package/build/folders.mjs';
 
@@ -122,6 +123,32 @@ export const AREAS = {
 
 /** These specs use most of a node, so they stand in for all others when shared code has changed. */
 export const SPECS_OF_SHARED_CODE = ['sim/nodes/every-chore', 'releases/', 'processes/failover'];
+/** `.ci/run --versions` repeats stories on other versions of these programs. Each has the starts of the paths that depend on its version. */
+export const VERSIONED = {
+  PostgreSQL: [
+    'libs/postgres/',
+    'apps/materializer/src/intake/postgres/',
+    'apps/materializer/src/outlet/',
+    'test/e2e/postgres/',
+    'test/processes/postgres/',
+  ],
+  Nest: [
+    'apps/package/',
+    'libs/client/src/nest/',
+    'libs/net/src/nest/',
+    'test/packages/',
+    'docs/nest.md',
+    'docs/tutorial.md',
+  ],
+  'Node and Windows': [
+    'apps/package/',
+    'apps/cli/bin/',
+    'libs/sqlite/',
+    'libs/storage/',
+    'libs/view-files/src/supervision/',
+  ],
+  Tideline: ['libs/wire/', 'libs/kernel/src/level.ts'],
+};
 /** The reference is generated from the comments and tables of any source. */
 const REFERENCE = 'test/reference/';
 
@@ -186,4 +213,19 @@ export const describeChoice = ({ areas, specs, leftOut }, since) => {
     `Running the quick specs, and then ${specs.length} of the ${specs.length + leftOut.length} long ones.`,
     `Left to CI: ${[...counts].map(([folder, count]) => `${folder} (${count})`).join(', ') || 'nothing'}.`,
   ].join('\n');
+};
+
+const hasTaggedTests = (file) =>
+  file.endsWith('.long.spec.ts') && existsSync(file) && readFileSync(file, 'utf8').includes('[versions]');
+
+/** Says whether the changed files call for `.ci/run --versions`, which CI does not run. */
+export const describeVersions = (files) => {
+  const reasons = Object.entries(VERSIONED).flatMap(([program, starts]) => {
+    const file = files.find((path) => startsWithAny(path, starts) && posix.basename(path) !== 'README.md');
+    return file === undefined ? [] : `${file} depends on the version of ${program}`;
+  });
+  reasons.push(...files.filter(hasTaggedTests).map((file) => `${file} has tests that only that run has`));
+  return reasons.length === 0
+    ? 'This change does not call for `.ci/run --versions`.'
+    : ['Also run `.ci/run --versions`, which CI does not run:', ...reasons].join('\n  ');
 };

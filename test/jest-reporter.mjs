@@ -23,7 +23,8 @@ export default class ShortReporter {
 
   constructor({ rootDir, testNamePattern }) {
     this.rootDir = rootDir;
-    this.isFiltered = Boolean(testNamePattern);
+    // Jest reports the tests that this pattern leaves out as skipped too.
+    this.chosen = new RegExp(testNamePattern ?? '', 'i');
   }
 
   print(text) {
@@ -36,11 +37,11 @@ export default class ShortReporter {
     const name = relative(this.rootDir, path).replaceAll(sep, '/');
     const line = `${column(perfStats.runtime / 1000)}, CPU ${column(cpuSeconds)}  ${name}`;
     this.costs.push([name, cpuSeconds]);
-    for (const { status, fullName } of this.isFiltered ? [] : testResults)
-      if (status === 'pending') this.skipped.push(`${name}: ${fullName}`);
+    const chosen = testResults.filter(({ fullName }) => this.chosen.test(fullName));
+    for (const { status, fullName } of chosen) if (status === 'pending') this.skipped.push(`${name}: ${fullName}`);
     if (failureMessage)
       this.print([`FAIL ${line}`, ...logged.map(({ message }) => message), failureMessage].join('\n'));
-    else if (name.endsWith('.long.spec.ts')) this.print(`PASS ${line}`);
+    else if (name.endsWith('.long.spec.ts') && chosen.length > 0) this.print(`PASS ${line}`);
     if (process.stderr.isTTY) this.write(`${CLEAR_LINE}${this.costs.length} of ${numTotalTestSuites} files`);
   }
 

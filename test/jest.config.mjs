@@ -9,8 +9,10 @@ const WORKERS_MAX = 4;
 /** Jest would put `<rootDir>` into a pattern unescaped. It turns each `/` into the system's separator. */
 const rootPattern = root.replaceAll(sep, '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
 
-/** run.mjs chooses `quick`, `long` or `all`, or `named` if its command line has paths. */
+/** run.mjs chooses `quick`, `long`, `versions` or `all`, or `named` if its command line has paths. */
 const specs = process.env.TIDELINE_TEST_SPECS ?? 'named';
+/** A long test repeats a story on another version of some program if its name, or that of its `describe`, has the tag `[versions]`. */
+const NAME_PATTERNS = { long: String.raw`^(?![^]*\[versions\])`, versions: String.raw`\[versions\]` };
 /** These variables ask for runs of any length. */
 const isExtended = [
   'SIM_SEEDS',
@@ -23,7 +25,8 @@ export default {
   rootDir: root,
   roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
   // The build passes over hidden files.
-  testMatch: [specs === 'long' ? '**/[^.]*.long.spec.ts' : '**/[^.]*.spec.ts'],
+  testMatch: [specs in NAME_PATTERNS ? '**/[^.]*.long.spec.ts' : '**/[^.]*.spec.ts'],
+  testNamePattern: NAME_PATTERNS[specs],
   testPathIgnorePatterns: specs === 'quick' ? ['[.]long[.]spec[.]ts$'] : [],
   modulePathIgnorePatterns: [`^${rootPattern}/test/packages/projects/`],
   testEnvironment: '<rootDir>/test/jest-environment.mjs',

@@ -1,11 +1,11 @@
-// The program behind `npm test` and its siblings: node test/run.mjs quick|long|all|changed [PATH…] [OPTION…]
+// The program behind `npm test` and its siblings: node test/run.mjs quick|long|versions|all|changed [PATH…] [OPTION…]
 // Its own options are --coverage, --watch and --since=COMMIT, and all others are Jest's. It builds what has changed, and then starts Jest.
 import { spawn } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { removeFolder, sourcesIn } from '../apps/package/build/folders.mjs';
-import { chooseLongSpecs, describeChoice, filesChangedSince, mainBranch } from './changed-specs.mjs';
+import { chooseLongSpecs, describeChoice, describeVersions, filesChangedSince, mainBranch } from './changed-specs.mjs';
 
 const BUILD = ['apps/package/build/build.mjs', '--if-needed', '--specs'];
 /** Jest's workers inherit Node's flags. With these, they spend less time in V8's compiler and collector. */
@@ -70,16 +70,20 @@ const runJest = async (specs, paths = []) => {
 
 const runChanged = async () => {
   const since = words.find((word) => word.startsWith('--since='))?.slice('--since='.length) ?? mainBranch();
-  const choice = chooseLongSpecs(filesChangedSince(since));
+  const changed = filesChangedSince(since);
+  const choice = chooseLongSpecs(changed);
   console.log(describeChoice(choice, since));
-  return (
-    (await runJest('quick')) && (choice.specs.length === 0 || runJest('long', ['--runTestsByPath', ...choice.specs]))
-  );
+  const hasPassed =
+    (await runJest('quick')) &&
+    (choice.specs.length === 0 || (await runJest('long', ['--runTestsByPath', ...choice.specs])));
+  // This advice comes last, where the output of the specs does not hide it.
+  console.log(describeVersions(changed));
+  return hasPassed;
 };
 
 const buildAndTest = async () => {
   if (!(await runNode(BUILD))) return false;
-  if (namesPaths) return runJest(kind === 'long' ? 'long' : 'named');
+  if (namesPaths) return runJest(kind === 'long' || kind === 'versions' ? kind : 'named');
   return kind === 'changed' ? runChanged() : runJest(kind);
 };
 

@@ -4,12 +4,6 @@ import { delimiter, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { SHORT_LIVED_COMPILER } from '../support/short-life-flags.js';
 
-/** The folders of this Node binary and of those that TIDELINE_TEST_NODES lists, as PATH does. */
-export const NODE_FOLDERS = [
-  dirname(process.execPath),
-  ...(process.env['TIDELINE_TEST_NODES']?.split(delimiter) ?? []),
-];
-
 export const envWithNode = (folder: string): NodeJS.ProcessEnv => ({
   ...process.env,
   PATH: `${folder}${delimiter}${process.env['PATH']}`,

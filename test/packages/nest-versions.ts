@@ -5,21 +5,14 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { streamsCode } from '../recipes/page.js';
 import { PROGRAM_PAGES, programOf } from '../repository/page-program.js';
 import { reservePorts } from '../support/free-ports.js';
+import { OTHER_NODE_FOLDERS, THIS_NODE_FOLDER as THIS_NODE } from '../support/node-versions.js';
 import { describeConduit } from './conduit.js';
-import {
-  NODE_FOLDERS,
-  TARBALLS,
-  compile,
-  envWithNode,
-  installFromHere,
-  run,
-  type Installations,
-} from './installation.js';
+import { TARBALLS, compile, envWithNode, installFromHere, run, type Installations } from './installation.js';
 import { PROJECTS, installNest10, installNest11, installNest12, reachesRegistry } from './nest-projects.js';
 import { PageReader, blocksOf, snippetsOf } from './page-steps.js';
 
-/** In CI these are Node 20 and Node 24. */
-const [THIS_NODE, LAST_NODE] = [NODE_FOLDERS[0], NODE_FOLDERS.at(-1)!];
+/** In `.ci/run --versions`, this Node is version 20, and the last one is version 24. */
+const LAST_NODE = OTHER_NODE_FOLDERS.at(-1) ?? THIS_NODE;
 const NODES = [...new Set([THIS_NODE, LAST_NODE])];
 const PACKAGES = Object.keys(TARBALLS);
 const OPTIONAL_PEERS = ['@nestjs/microservices', '@nestjs/platform-fastify'];
@@ -83,7 +76,7 @@ export const describeNestVersions = (installations: Installations): void => {
     return (await run('node', ['--test-reporter=tap', main], { cwd, env })).stdout;
   };
 
-  const testChecks = (): void => {
+  const testChecks = (nodes = NODES): void => {
     test('compile docs/nest.md, and give a public name to each inferred type', async () => {
       await compileChecks(project);
       for (const file of ['declarations.d.ts', ...forEachPackage('results.d.ts')]) {
@@ -93,9 +86,9 @@ export const describeNestVersions = (installations: Installations): void => {
       }
     });
 
-    test(`run the module, consumers, Nest TCP and an embedded node with the Node in ${NODES.join(' and ')}`, async () => {
+    test(`run the module, consumers, Nest TCP and an embedded node with the Node in ${nodes.join(' and ')}`, async () => {
       const files = [...forEachPackage('app.test.js'), ...forEachPackage('module.test.js'), 'embedded.test.js'];
-      for (const report of await Promise.all(NODES.map((nodeFolder) => runChecks(files, nodeFolder))))
+      for (const report of await Promise.all(nodes.map((nodeFolder) => runChecks(files, nodeFolder))))
         expect(report).toContain('# pass 13\n# fail 0');
     });
   };
@@ -129,26 +122,38 @@ export const describeNestVersions = (installations: Installations): void => {
   };
 
   const hasRegistry = reachesRegistry();
-  if (!hasRegistry) console.log('skipped: Nest 10 and 11 need the npm registry');
 
-  (hasRegistry ? describe : describe.skip)('in a monorepo with Nest 10, TypeScript 5 and pnpm,', () => {
-    useProject(installNest10, THIS_NODE);
+  (hasRegistry ? describe : describe.skip)(
+    '[versions] in a monorepo with Nest 10, TypeScript 5 and pnpm from the npm registry,',
+    () => {
+      useProject(installNest10, THIS_NODE);
 
-    test('serve views that import the sources of a workspace package', orderAsInReadme);
+      test('serve views that import the sources of a workspace package', orderAsInReadme);
 
-    test('run a test node under Jest 29', async () => {
-      expect(await reader.run('npm test 2>&1')).toContain('1 passed');
-    });
+      test('run a test node under Jest 29', async () => {
+        expect(await reader.run('npm test 2>&1')).toContain('1 passed');
+      });
 
-    testChecks();
-  });
+      testChecks();
+    },
+  );
 
-  (hasRegistry ? describe : describe.skip)('in a project with Nest 11, TypeScript 5 and npm,', () => {
-    useProject(installNest11, LAST_NODE);
+  (hasRegistry ? describe : describe.skip)(
+    '[versions] in a project with Nest 11, TypeScript 5 and npm from the npm registry,',
+    () => {
+      useProject(installNest11, LAST_NODE);
 
-    test('follow docs/tutorial.md, with its tests under Jest 30', followTutorial);
+      test('follow docs/tutorial.md, with its tests under Jest 30', followTutorial);
 
-    testChecks();
+      testChecks();
+    },
+  );
+
+  describe('[versions] in a project with Nest 12, on another Node,', () => {
+    useProject(() => installNest12(installations, 'nest-12-again'), LAST_NODE);
+    beforeAll(() => installFromHere(project, OPTIONAL_PEERS));
+
+    testChecks([LAST_NODE]);
   });
 
   describe('in a project with Nest 12 and TypeScript 6,', () => {
@@ -221,7 +226,7 @@ export const describeNestVersions = (installations: Installations): void => {
         OPTIONAL_PEERS.forEach((name) => rmSync(join(project, 'node_modules', name), { recursive: true })),
       );
 
-      testChecks();
+      testChecks([THIS_NODE]);
     });
 
     test('run docs/nest.md with only the packages of `nest new`, and say what the other exports lack', async () => {

@@ -7,19 +7,12 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { RECIPES } from '../recipes/page.js';
 import { promisedLinesOf } from '../repository/page-program.js';
+import { EVERY_NODE } from '../support/node-versions.js';
 import { hasPostgres, startPostgres } from '../support/postgres-server.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { startNodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
-import {
-  Installations,
-  NODE_FOLDERS,
-  compile,
-  envWithNode,
-  installFromHere,
-  run,
-  runCompiler,
-} from './installation.js';
+import { Installations, compile, envWithNode, installFromHere, run, runCompiler } from './installation.js';
 import { describeNestVersions } from './nest-versions.js';
 import { PACKED_FILES, filesIn } from './packed-files.js';
 import { snippetsOf } from './page-steps.js';
@@ -277,9 +270,8 @@ await node.stop();`;
     expect(readFileSync(join(project, 'node_modules/@tideline/client/README.md'), 'utf8')).toContain('TidelineClient');
   });
 
-  test.each(NODE_FOLDERS)(
-    'start a node by their command with the Node in %s, and archive in SQLite',
-    async (nodeFolder) => {
+  for (const { tag, folder: nodeFolder } of EVERY_NODE)
+    test(`${tag}start a node by their command with the Node in ${nodeFolder}, and archive in SQLite`, async () => {
       const project = await installations.projectWith('command', 'tideline');
       installFromHere(project, ['reflect-metadata', 'rxjs']);
       const env = envWithNode(nodeFolder);
@@ -294,8 +286,7 @@ await node.advance('1m');
 for await (const entry of node.client.archive('carts')) console.log(entry.text());
 await node.stop();`;
       expect((await run('node', ['--input-type=module', '-e', program], { cwd: project, env })).stdout).toBe('tea\n');
-    },
-  );
+    });
 
   test('use Node’s SQLite or print the install command if the bundled driver fails, and use an installed one', async () => {
     const project = await installations.projectWith('elsewhere', 'tideline');

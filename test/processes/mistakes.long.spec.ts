@@ -1,13 +1,14 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import { THIS_PROGRAM } from '#kernel';
 import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
 import { runTideline } from '../support/command-line.js';
+import { OTHER_NODE_FOLDERS } from '../support/node-versions.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
@@ -67,8 +68,6 @@ const start = async (
   return { ...started, ...restOf(started.url), data, cli };
 };
 
-const OTHER_NODES = (process.env['TIDELINE_TEST_NODES'] ?? '').split(delimiter).filter(Boolean);
-
 const ALL_SHAPES = [...Object.keys(ENDLESS_SHAPES), 'expression+empty'];
 /** One shape for each way in which a stop goes. */
 const MAIN_SHAPES = ['empty', 'recursion', 'expression', 'wait', 'condition', 'retry', 'iteration'];
@@ -90,16 +89,14 @@ test('calls of every shape are stopped, also in a worker thread', async () => {
   await expectStops([process.execPath], 'thread', MAIN_SHAPES);
 });
 
-for (const bin of OTHER_NODES)
-  test(`calls are stopped by the Node in ${bin}`, () => expectStops([join(bin, 'node')], 'main', MAIN_SHAPES));
+for (const bin of OTHER_NODE_FOLDERS)
+  test(`[versions] calls are stopped by the Node in ${bin}`, () =>
+    expectStops([join(bin, 'node')], 'main', MAIN_SHAPES));
 
 const [NEWEST_NODE, SENTRY] = [process.env['TIDELINE_TEST_NEWEST_NODE'], process.env['TIDELINE_TEST_SENTRY']];
-const hasSentry = NEWEST_NODE !== undefined && SENTRY !== undefined;
-if (!hasSentry)
-  process.stderr.write('skipped: the tests beside Sentry need TIDELINE_TEST_NEWEST_NODE and TIDELINE_TEST_SENTRY\n');
 
 // Sentry opens the inspector's port on loopback, pauses at every exception, and resumes every pause from a thread of its own.
-(hasSentry ? describe : describe.skip)('beside Sentry with local variables', () => {
+(SENTRY === undefined ? describe.skip : describe)('beside Sentry (TIDELINE_TEST_SENTRY) with local variables', () => {
   /** Returns the flags of Node that load Sentry. The process goes on only when the agent has put variables on an error. */
   const withSentry = (): string[] => {
     const file = join(folder, 'sentry.mjs');
@@ -118,19 +115,27 @@ if (isMainThread) {
     return ['--import', pathToFileURL(file).href];
   };
 
-  test('calls are stopped by this Node and by the newest', async () => {
-    await expectStops([process.execPath, ...withSentry()], 'main', ['expression', 'condition', 'retry']);
-    await expectStops([NEWEST_NODE!, ...withSentry()], 'main', ALL_SHAPES);
-  });
-
-  test('a node on the newest Node halts only the view whose function does not return', async () => {
+  const expectOneHaltedView = async (execPath: string) => {
     const file = declare(["counting('waits', () => { const seen = []; while (!seen.includes('id')); })"]);
-    const node = await start(file, { execPath: NEWEST_NODE!, flags: withSentry() });
+    const node = await start(file, { execPath, flags: withSentry() });
     await node.append('waits', 'bad', true);
     await node.problem(/^view waits halted.*did not return.*for key "bad"/);
     await node.ask('PUT', 'views/default/entries/a', 'Dragons');
     expect(await node.ask('GET', 'views/default/entries/a')).toBe('Dragons');
-  });
+  };
+
+  test('calls are stopped', () =>
+    expectStops([process.execPath, ...withSentry()], 'main', ['expression', 'condition', 'retry']));
+
+  test('a node halts only the view whose function does not return', () => expectOneHaltedView(process.execPath));
+
+  (NEWEST_NODE === undefined ? test.skip : test)(
+    '[versions] both hold on the newest Node (TIDELINE_TEST_NEWEST_NODE)',
+    async () => {
+      await expectStops([NEWEST_NODE!, ...withSentry()], 'main', ALL_SHAPES);
+      await expectOneHaltedView(NEWEST_NODE!);
+    },
+  );
 });
 
 test("in a node, code that has kept Date since it was loaded recognizes dates, and every clock has the record's time", async () => {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import type { Topic } from '#api';
 import { TidelineClient } from '#client';
 import { nodeFileSystem } from '#storage';
 import { isReadyAt } from '../../apps/cli/src/cluster-launcher.js';
@@ -17,7 +18,6 @@ import { countsText } from '../support/views-file.js';
 
 const { TIDELINE_TEST_WINDOWS_NODE: windowsNode, TIDELINE_TEST_WINE_PREFIX: prefix } = process.env;
 const hasWine = windowsNode !== undefined && prefix !== undefined;
-if (!hasWine) process.stderr.write('skipped: nodes on Windows need Wine and Node for Windows\n');
 
 const env = { ...process.env, WINEPREFIX: prefix, WINEDEBUG: '-all' };
 const ADMIN = { user: 'admin', password: 'a-password-from-powershell' };
@@ -63,7 +63,7 @@ const start = (node: number, ...options: readonly string[]): Promise<WindowsComm
     isReadyAt(`http://${addressOf(node, 0)}`),
   );
 
-(hasWine ? describe : describe.skip)('on Node for Windows under Wine', () => {
+(hasWine ? describe : describe.skip)('[versions] on Node for Windows under Wine (TIDELINE_TEST_WINDOWS_NODE)', () => {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'tideline-windows-'));
     ports = await reservePorts(3);
@@ -149,6 +149,13 @@ const start = (node: number, ...options: readonly string[]): Promise<WindowsComm
     await write(keys.slice(75));
 
     await startMember(leader);
+    // A node also calls itself ready while a whole cluster lacks a leader, and `fetch` does not repeat a refused read as a client would.
+    await untilTrue('a leader that the node knows', async () => {
+      const { topics } = (await (await fetch(`http://${addressOf(leader, 0)}/v1/topics`)).json()) as {
+        topics?: Topic[];
+      };
+      return Boolean(topics?.find(({ name }) => name === 'default')?.partitions[0].leader);
+    });
     const read = async (key: string) =>
       (await fetch(`http://${addressOf(leader, 0)}/v1/views/default/entries/${key}`)).text();
     for (const key of keys) expect(await read(key)).toBe(key);

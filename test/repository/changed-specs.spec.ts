@@ -1,10 +1,11 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from '@jest/globals';
 
 const load = (file: string) => import(pathToFileURL(file).href);
-const { AREAS, SPECS_OF_SHARED_CODE, chooseLongSpecs, describeChoice } = await load('test/changed-specs.mjs');
+const { AREAS, SPECS_OF_SHARED_CODE, VERSIONED, chooseLongSpecs, describeChoice, describeVersions } =
+  await load('test/changed-specs.mjs');
 const { sourcesIn } = await load('apps/package/build/folders.mjs');
 const files = ['apps', 'libs', 'test'].flatMap<string>(sourcesIn).map((path) => path.replaceAll(sep, '/'));
 
@@ -35,6 +36,28 @@ test.each([
   ['libs/redis/README.md', []],
 ])('a change of %s chooses only %j', (file, specs) => {
   expect(chooseLongSpecs([file]).specs).toEqual(specs);
+});
+
+test.each([
+  ['libs/postgres/src/pgoutput.ts', 'depends on the version of PostgreSQL'],
+  ['libs/client/src/nest/index.ts', 'depends on the version of Nest'],
+  ['libs/storage/src/index.ts', 'depends on the version of Node and Windows'],
+  ['libs/kernel/src/level.ts', 'depends on the version of Tideline'],
+  ['test/processes/windows.long.spec.ts', 'has tests that only that run has'],
+])('a change of %s calls for the run on other versions', (file, reason) => {
+  expect(describeVersions(['libs/raft/src/index.ts', file])).toBe(
+    `Also run \`.ci/run --versions\`, which CI does not run:\n  ${file} ${reason}`,
+  );
+});
+
+test('other changes do not call for that run, and each path that does exists', () => {
+  const others = ['libs/raft/src/index.ts', 'libs/postgres/README.md', 'test/processes/deleted.long.spec.ts'];
+  expect(describeVersions(others)).toContain('does not call for');
+  expect(
+    Object.values<string[]>(VERSIONED)
+      .flat()
+      .filter((path) => !existsSync(path)),
+  ).toEqual([]);
 });
 
 test('each path of the areas leads to sources or to long specs', () => {

@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
+import { OTHER_NODE_FOLDERS } from './node-versions.js';
 
 const SPECS = {
   logs: `
@@ -13,6 +14,10 @@ const SPECS = {
     test('leaves things', () => {
       createServer().listen(0, '127.0.0.1');
       setInterval(() => {}, 1000);
+      (function backOff() { setTimeout(() => {}, 60000); })();
+      (function poll() { setTimeout(poll, 50); })();
+      clearTimeout(setTimeout(() => {}, 70000));
+      setTimeout(() => {}, 71000).unref();
       jest.spyOn(process, 'uptime');
       Math.random = () => 0;
     });`,
@@ -74,8 +79,8 @@ beforeAll(() => {
   ({ printed, results } = runJest(process.execPath, SPECS));
 });
 
-for (const folder of process.env['TIDELINE_TEST_NODES']?.split(delimiter) ?? [])
-  test(`a spec runs on the Node in ${folder}`, () => {
+for (const folder of OTHER_NODE_FOLDERS)
+  test(`[versions] a spec runs on the Node in ${folder}`, () => {
     expect(runJest(join(folder, 'node'), { last: SPECS.last }).results).toMatchObject([{ status: 'passed' }]);
   });
 
@@ -94,6 +99,13 @@ test.each(['an active TCPServerWrap', 'an active Timeout', 'a spy on uptime', 'a
     expect(resultOf('leftovers')).toMatchObject(failedWith(new RegExp(`left behind.*${leftover}`)));
   },
 );
+
+test('the failure says where a timer that is left was started, also one that starts itself again', () => {
+  expect(resultOf('leftovers')).toMatchObject(failedWith(/by setInterval\(1000\)[^●]*leftovers\.test\.mjs:\d+/));
+  expect(resultOf('leftovers')).toMatchObject(failedWith(/by setTimeout\(60000\)[^●]*at backOff /));
+  expect(resultOf('leftovers')).toMatchObject(failedWith(/by setTimeout\(50\)[^●]*at Timeout\.poll /));
+  expect(resultOf('leftovers')).not.toMatchObject(failedWith(/by setTimeout\(7/));
+});
 
 test('fake timers do not reach the modules of Node, which would keep them for later files', () => {
   expect(resultOf('faked')).toMatchObject({ status: 'passed' });

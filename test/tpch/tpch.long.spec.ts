@@ -118,7 +118,14 @@ const hasTools = hasPostgres('TPC-H') && hasGenerator('TPC-H');
     await expectChangedResults();
   });
 
-  test('they are resumed from their files after a restart, and have the changes that were made meanwhile', async () => {
+  // `stored-view` tests resumed views in every run. The last two tests repeat that for all 22 queries.
+  test('[versions] they are resumed from their files after a restart, and have the changes that were made meanwhile', async () => {
+    // `npm run test:versions` leaves out the tests above.
+    if (node === undefined) {
+      await startNode();
+      await random.round();
+      await expectEqualResults();
+    }
     await client.close();
     await node.stop();
     for (const name of NAMES) await changeResultOf(sql, name);
@@ -128,7 +135,7 @@ const hasTools = hasPostgres('TPC-H') && hasGenerator('TPC-H');
     expect(starts).toEqual(NAMES.map((name) => `${name}: resumed from the cache`));
   });
 
-  test('the resumed views follow further random changes', async () => {
+  test('[versions] the resumed views follow further random changes', async () => {
     await random.round();
     await expectEqualResults();
     await expectChangedResults();
