@@ -222,13 +222,14 @@ module.exports = {
     {
       name: 'through-the-public-index',
       comment:
-        'a library is imported through its src/index.ts (or src/nest/index.ts, src/package/index.ts, src/testing/index.ts)',
+        'a library is imported through its src/index.ts (or src/nest/index.ts, src/package/index.ts, src/testing/index.ts), or a second entry that package.json names',
       severity: 'error',
       from: { path: '^(libs|apps|test)/([^/]+)/' },
       to: {
         path: '^libs/[^/]+/src/',
         pathNot: [
           '^libs/$2/',
+          '^libs/client/src/internal\\.ts$',
           '^libs/[^/]+/src/(nest/|package/|testing/)?index\\.ts$',
           '^libs/[^/]+/src/testing/[^/]+\\.conformance\\.ts$',
         ],

@@ -17,6 +17,7 @@ import { describeNestVersions } from './nest-versions.js';
 import { PACKED_FILES, filesIn } from './packed-files.js';
 import { snippetsOf } from './page-steps.js';
 import { testPostgresPage } from './postgres-page.js';
+import { testPublicNames } from './public-names.js';
 
 // All tests of the packages are in one spec, so that they are packed once.
 describe('the npm packages, installed outside the repository,', () => {
@@ -219,6 +220,8 @@ await node.stop();`;
     const sdk = "new (await import('@opentelemetry/sdk-trace-node')).NodeTracerProvider().register();";
     expect(await printed(sdk)).toBe('traceparent\n'.repeat(3));
   });
+
+  testPublicNames(installations);
 
   test('export each type that their declarations have', async () => {
     const project = await installations.projectWith('types', 'tideline', '@tideline/client');

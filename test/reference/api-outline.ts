@@ -1,5 +1,4 @@
 /** The order of the two references of the package. A new export needs no line here. */
-import { code } from './markdown.js';
 
 export interface SectionOutline {
   readonly title: string;
@@ -18,15 +17,6 @@ export interface PageOutline {
 }
 
 const names = (text: string): string[] => text.trim().split(/\s+/);
-
-/** Exports that the gateway and the command line need of the client, and that are not meant for applications. */
-export const INTERNAL: ReadonlySet<string> = new Set(
-  names(`
-    AppendCompletion AppendPort AppendReceipt AppendTarget BatchAcks BatchOptions BatchingProducer DATA_TYPE_HEADER ExportHead
-    ExportedEntry IdempotentWrite RequestPart SentPart TAIL_CREDIT_BYTES TailLineage ViewClient ViewExportReader appendIdempotently
-    bytesOfRecord contentBytesOf decodeOp encodeOp recordToJson keyBytes partsByPartition passingKeyBytes placeTogether recordBytes recordBytesMaxOf
-    refillingRecords restoredRecord tailBatches valueBytes withoutCondition`),
-);
 
 export const CLIENT_PAGE: PageOutline = {
   file: 'client.md',
@@ -52,7 +42,7 @@ export const CLIENT_PAGE: PageOutline = {
     { title: 'tideline/testing', first: names('startTestNode TestNode'), restOf: 'testing' },
     { title: 'Other options, results and values', first: [], restOf: 'index' },
   ],
-  end: `## Internal exports\n\nTideline's own programs use these, and applications need none of them: ${[...INTERNAL].sort().map(code).join(', ')}. Every type that a signature leads to is exported too, so that a compiler can name it. Those without an entry in the reference are internal.`,
+  end: "## Internal exports\n\nThe packages also export a few names that only Tideline's own programs need. These are marked `@deprecated`, so your editor strikes them out, and they keep working. Every type that a signature leads to is exported too, so that a compiler can name it. Those without an entry in the reference are internal.",
 };
 
 export const VIEWS_PAGE: PageOutline = {

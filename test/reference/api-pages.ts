@@ -1,5 +1,5 @@
 import type ts from 'typescript';
-import { CLIENT_PAGE, INTERNAL, REFUSED, UNEXPLAINED, VIEWS_PAGE } from './api-outline.js';
+import { CLIENT_PAGE, REFUSED, UNEXPLAINED, VIEWS_PAGE } from './api-outline.js';
 import type { PageOutline, SectionOutline } from './api-outline.js';
 import { markdownOfComment } from './doc-comments.js';
 import { GENERATED, anchorOf, blocks, code, linkTo, table } from './markdown.js';
@@ -64,7 +64,7 @@ export class ApiPages {
   }
 
   private add(symbol: ts.Symbol, place: Omit<Entry, keyof Described>): void {
-    if (this.entries.has(symbol) || INTERNAL.has(place.name)) return;
+    if (this.entries.has(symbol) || this.api.deprecated.has(symbol)) return;
     this.entries.set(symbol, { ...place, ...this.api.describe(place.name, symbol) });
   }
 

@@ -31,8 +31,7 @@ export const markdownOfComment = (comment: string, linkOf: (name: string) => str
         .replace(/\{@link ([\w.]+)\}/g, (_, name: string) => linkOf(name))
         .replace(/\s*¶ /g, '\n\n')
         .replace(/(?<!^\|.*)\s+Errors:/gm, '\n\nErrors:')
-        .replace(/\s*@throws( \(rejects\))?/g, (_, rejects?: string) => `\n\n${rejects ? 'Rejects with' : 'Throws'}`)
-        .replace(/\s*@deprecated/g, '\n\nDeprecated.');
+        .replace(/\s*@throws( \(rejects\))?/g, (_, rejects?: string) => `\n\n${rejects ? 'Rejects with' : 'Throws'}`);
     })
     .join('')
     .trim();

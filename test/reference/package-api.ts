@@ -48,10 +48,15 @@ const textOf = (node: ts.Node): string => {
 const typeParametersOf = ({ typeParameters }: { readonly typeParameters?: readonly ts.Node[] }): string =>
   typeParameters === undefined ? '' : `<${typeParameters.map(textOf).join(', ')}>`;
 
-const isPublic = (member: ts.Declaration): boolean => (ts.getCombinedModifierFlags(member) & HIDDEN) === 0;
+const isDeprecated = (node: ts.Node): boolean => commentOf(node).includes('@deprecated');
+
+const isPublic = (member: ts.Declaration): boolean =>
+  (ts.getCombinedModifierFlags(member) & HIDDEN) === 0 && !isDeprecated(member);
 
 /** The types of the package's entry points, read by the compiler. */
 export class PackageApi {
+  /** The exports in an entry point's block with `@deprecated`, which the reference leaves out. */
+  readonly deprecated: ReadonlySet<ts.Symbol>;
   private readonly program: ts.Program;
   private readonly checker: ts.TypeChecker;
 
@@ -63,6 +68,13 @@ export class PackageApi {
     host.jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
     this.program = ts.createProgram(entryFiles, options, host);
     this.checker = this.program.getTypeChecker();
+    this.deprecated = new Set(
+      entryFiles
+        .flatMap((file) => this.program.getSourceFile(file)!.statements.filter(ts.isExportDeclaration))
+        .filter(isDeprecated)
+        .flatMap(({ exportClause }) => (exportClause as ts.NamedExports).elements)
+        .map(({ name }) => this.resolved(this.checker.getSymbolAtLocation(name)!)),
+    );
   }
 
   exportsOf(file: string): Map<string, ts.Symbol> {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { encodeOp } from '#client';
+import { encodeOp } from '#client/internal';
 import { asLogTime, asOffset } from '#kernel';
 import { recordLine } from './output.js';
 

@@ -1,4 +1,5 @@
-import { USER_HEADER, recordToJson, type TailRecord } from '#client';
+import { USER_HEADER, type TailRecord } from '#client';
+import { recordToJson } from '#client/internal';
 import { terminalText } from './terminal-text.js';
 
 /** The form in which a command prints: a table for people, JSON for programs. */

@@ -97,9 +97,7 @@ export const packageFiles = (files = {}) => ({
           ? { path: files['#client'], external: true }
           : undefined,
       );
-    onResolve({ filter: /^[^./]/ }, ({ path, importer, resolveDir, kind }) => {
-      // The gateway's producer comes from the client's library. In another bundle it would have another class of errors than the log.
-      if (path === '#client' && pathPattern('dist/apps/gateway/').test(importer)) return undefined;
+    onResolve({ filter: /^[^./]/ }, ({ path, resolveDir, kind }) => {
       if (path in files) return { path: files[path], external: true };
       if (kind === 'entry-point' || path.startsWith('#') || isBuiltin(path)) return undefined;
       return isInstalled(/^(@[^/]+\/)?[^/]+/.exec(path)[0], resolveDir) ? undefined : { path, external: true };

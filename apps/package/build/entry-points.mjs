@@ -38,7 +38,7 @@ export const writeEntryPoint = (folder, name, files) => {
 export const writeClientEntryPoints = async (folder, needed) => {
   const given = (moduleOf) =>
     `(name) => ({ ${needed.map((name, n) => `'${name}': ${moduleOf(name, n)}`).join(', ')} })[name]`;
-  const names = Object.keys(await import('#client'));
+  const names = Object.keys(await import('../../../dist/apps/package/src/index.js'));
   const lines = [
     ...needed.map((name, n) => `import * as module${n} from '${name}';`),
     "import client from './client.cjs';",

@@ -69,6 +69,7 @@ const ours = (...names) => Object.fromEntries(names.map((name) => [name, `${app}
 const bundleServer = async () => {
   const server = await bundle(ours('node'), {
     external: NEST,
+    // The gateway's producer comes from #client/internal, and so stays in this bundle, where it has the log's class of errors.
     files: { '#client': './index.cjs', ...SEPARATE },
     ...AS_FUNCTION_OF_REQUIRE,
     banner: { js: BANNER + AS_FUNCTION_OF_REQUIRE.banner.js },

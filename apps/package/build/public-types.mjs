@@ -1,5 +1,5 @@
 // Bundles the types of the entry points, and gives a public name to each type that they refer to.
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { rollup } from 'rollup';
 import { dts } from 'rollup-plugin-dts';
@@ -17,6 +17,22 @@ const portableTypes = {
         .replaceAll(/^import .*'@nestjs\/.*$/gm, '// @ts-ignore\n$&')
         // A Buffer takes no type argument before TypeScript 5.7, and this one is its default.
         .replaceAll('<ArrayBufferLike>', '');
+  },
+};
+
+/** Editors ignore a `@deprecated` above a block of exports, and Rollup drops it. So each name's own declaration gets the block's tag. */
+const deprecatedNames = {
+  name: 'deprecated-names',
+  generateBundle: (_options, files) => {
+    const entry = readFileSync(join(root, 'apps/package/src/index.ts'), 'utf8');
+    const [, tag, block] = /\/\*\* (@deprecated .*) \*\/\s+export \{([^}]*)\}/.exec(entry);
+    for (const name of block.match(/\w+(?=,)/g)) {
+      // Only a declaration's last comment counts, so the tag joins the comment that is there.
+      const before = new RegExp(`(\\s*\\*/\\r?\\n)?^(?=(?:declare \\w+|interface|type) ${name}[ <:(])`, 'm');
+      const found = Object.values(files).filter(({ code }) => before.test(code));
+      if (found.length !== 1) throw new Error(`The deprecated name ${name} has ${found.length} declarations, not one`);
+      found[0].code = found[0].code.replace(before, (end) => (end ? `\n * ${tag}\n */\n` : `/** ${tag} */\n`));
+    }
   },
 };
 
@@ -76,7 +92,7 @@ export const bundleTypes = async (names, folder) => {
   const types = await rollup({
     input: Object.fromEntries(names.map((name) => [name, join(root, `apps/package/src/${name}.ts`)])),
     external: [/^node:/, /^@nestjs\//, 'rxjs'],
-    plugins: [dts({ tsconfig: join(root, 'tsconfig.json') }), portableTypes],
+    plugins: [dts({ tsconfig: join(root, 'tsconfig.json') }), portableTypes, deprecatedNames],
     // `exportReachedTypes` exports the types that this warning is about.
     onwarn: ({ message }) => {
       if (!message.includes('private shared type exports')) process.stderr.write(`${message}\n`);

@@ -1,3 +1,4 @@
+/** The client as applications use it. A name here becomes public only when apps/package/src/index.ts lists it too. */
 export {
   CONTENT_TYPE_HEADER,
   TidelineError,
@@ -17,32 +18,43 @@ export type {
   PartitionDescriptionMessage as PartitionDescription,
   TopicDescriptionMessage as TopicDescription,
 } from '#wire';
-export {
-  recordToJson,
-  withoutCondition,
-  encodeOp,
-  DATA_TYPE_HEADER,
-  USER_HEADER,
-  ViewExportReader,
-  decodeOp,
-  type LogRecord,
-  type ExportHead,
-  type ExportedEntry,
-} from '#wire';
-export * from './producer/append-port.js';
-export * from './producer/batching-producer.js';
-export * from './client-options.js';
+export { USER_HEADER, type LogRecord } from '#wire';
+export type { ProducerAcks } from './producer/append-port.js';
+export type { ProducerOptions } from './producer/batching-producer.js';
+export type { TidelineClientOptions } from './client-options.js';
 export type { ConsumeOptions, ConsumedRecord, RecordHandler } from './group-consumer.js';
 export type { FailureOptions } from './handler-failures.js';
 export type { RecordTransaction } from './effect-positions.js';
-export type * from './client-requests.js';
-export type { AppendCompletion } from './producer/producer-lane.js';
-export { recordBytes, recordBytesMaxOf } from './producer/record-limits.js';
-export { bytesOfRecord, contentBytesOf, recordInput } from './record-inputs.js';
-export type { RecordNeeds } from './record-needs.js';
-export * from './record-tail.js';
-export { refillingRecords, restoredRecord } from './restored-record.js';
-export * from './tideline-client.js';
+export type {
+  ViewDescription,
+  ArgumentInput,
+  RecordToAppend,
+  AppendOptions,
+  AppendedRange,
+  Written,
+  SetOptions,
+  DeleteOptions,
+  Consistency,
+  ReadOptions,
+  SortedBounds,
+  RangeOptions,
+  ScanOptions,
+  ArchiveOptions,
+  ScanPage,
+  CommandResult,
+  Transaction,
+  TransactionResult,
+  SentCallback,
+} from './client-requests.js';
+export {
+  type TailFrom,
+  type TailOptions,
+  type TailRecord,
+  positionOf,
+  type TailBatches,
+  RecordTail,
+} from './record-tail.js';
+export { TidelineClient } from './tideline-client.js';
 export type { By, FieldOf, Operators, QueryOptions, SortBy, Where } from '#views';
 export type { DeleteManyOptions, DeletedMany, DependentRows } from './delete-many.js';
 export type { FindOptions, Found } from './finds.js';
@@ -53,18 +65,24 @@ export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';
 export type { UpdateOptions, Updated } from './rounds/update.js';
 export type { EventOf, RecordOf, TopicTransaction } from './topic-records.js';
 export type { ConsumingTransaction } from './transactions/record-attempt.js';
-export type * from './transactions/transaction-scope.js';
-export { inTraceOf } from './trace-headers.js';
+export type {
+  TransactionEntry,
+  TransactionMatch,
+  TransactionSetOptions,
+  PendingCommand,
+  TransactionScope,
+  TransactionFunction,
+  TransactionOptions,
+} from './transactions/transaction-scope.js';
 export { TypedEvents, TypedValues } from './typed-topic.js';
-export * from './typed-view.js';
-export * from './values.js';
-export type { ViewWatchEvent, WatchOptions } from './view-watch.js';
 export {
-  type IdempotentWrite,
-  type RequestPart,
-  appendIdempotently,
-  placeTogether,
-  partsByPartition,
-} from './producer/idempotent-parts.js';
-export { TailLineage } from './tail-lineage.js';
+  type TypedEntry,
+  type TypedWatchEvent,
+  type InvalidEntry,
+  TypedView,
+  ComputedView,
+  type ViewOfRows,
+} from './typed-view.js';
+export { type ValueInput, type KeyInput, TypedValue, json, ViewEntry, ArchivedViewEntry } from './values.js';
+export type { ViewWatchEvent, WatchOptions } from './view-watch.js';
 export type { ListedLateEvent } from './late-events.js';

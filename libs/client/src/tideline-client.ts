@@ -257,6 +257,7 @@ export class TidelineClient {
    * Tells what the `unique` and `belongsTo` of a topic ask of each of up to 4,096 records, and appends nothing. `tideline import` checks and
    * orders a file by this. It needs the right to write the records.
    * Errors: `invalid-value` · `forbidden` · `bad-request` for a topic without constraints · `unsupported-version` before 0.6.0
+   * @deprecated Only `tideline import` needs this. It stays because 0.6.0 had it.
    */
   needsOf(topic: string, records: readonly RecordToAppend[]): Promise<readonly RecordNeeds[]> {
     return this.writer.needsOf(topic, records);
@@ -265,6 +266,7 @@ export class TidelineClient {
   /**
    * Appends up to 4,096 records in one transaction, whatever their partitions, so that constraints judge only their end state. A repeat with
    * the same key and records gets the first answer, even a refusal. Errors: as `append` · `request-too-large` · `not-unique` · `missing-parent`
+   * @deprecated Only `tideline import` needs this. It stays because 0.6.0 had it.
    */
   async appendAtomically(
     topic: string,

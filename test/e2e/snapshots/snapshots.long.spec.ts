@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import request from 'supertest';
-import { ViewExportReader } from '#client';
+import { ViewExportReader } from '#client/internal';
 import { ViewHost } from '#apps/materializer';
 import { systemClock, systemScheduler } from '#kernel';
 import { main } from '../../../apps/cli/src/main.js';

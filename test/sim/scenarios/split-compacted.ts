@@ -1,4 +1,4 @@
-import { TailLineage } from '#client';
+import { TailLineage } from '#client/internal';
 import type { TopicEntry } from '#cluster';
 import { META_GROUP, TidelineError, asOffset, layoutOf, randomBelow, randomChance, type Rng } from '#kernel';
 import { batchChangesCount, type RecordInput } from '#wire';

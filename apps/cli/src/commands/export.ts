@@ -1,5 +1,6 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
-import { decodeOp, DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
+import type { LogRecord } from '#client';
+import { decodeOp, DATA_TYPE_HEADER, ViewExportReader, withoutCondition } from '#client/internal';
 import { TidelineError } from '#kernel';
 import { Option, type Command } from 'commander';
 import { UsageError } from '../exit-code.js';

@@ -1,4 +1,5 @@
-import { recordBytesMaxOf, type RecordToAppend } from '#client';
+import type { RecordToAppend } from '#client';
+import { recordBytesMaxOf } from '#client/internal';
 import { LEVEL_OF, assertLevel } from '#kernel';
 import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { bytesOfRecord, isTidelineError, type RecordToAppend, type TidelineClient } from '#client';
+import { isTidelineError, type RecordToAppend, type TidelineClient } from '#client';
+import { bytesOfRecord } from '#client/internal';
 import { isViolation } from '#kernel';
 import { UsageError } from '../exit-code.js';
 

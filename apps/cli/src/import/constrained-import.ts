@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { TopicConstraints } from '#api';
-import { isTidelineError, recordBytes, type TidelineClient } from '#client';
+import { isTidelineError, type TidelineClient } from '#client';
+import { recordBytes } from '#client/internal';
 import { COMMANDS_MAX, REQUEST_BYTES_MAX } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { BATCH_BYTES, ImportPosition } from './appended-batches.js';

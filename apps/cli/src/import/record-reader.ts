@@ -1,5 +1,6 @@
 import { toUSVString } from 'node:util';
-import { TypedValue, decodeOp, type RecordToAppend, type ValueInput } from '#client';
+import { TypedValue, type RecordToAppend, type ValueInput } from '#client';
+import { decodeOp } from '#client/internal';
 import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { DOUBLE_DIGITS, plainJson } from './extended-json.js';

@@ -1,4 +1,5 @@
-import { contentBytesOf, type RecordToAppend } from '#client';
+import type { RecordToAppend } from '#client';
+import { contentBytesOf } from '#client/internal';
 import { recordTooLarge } from '#kernel';
 
 /** No node has a lower `--record-bytes-max`. */

@@ -1,12 +1,5 @@
-import {
-  ViewExportReader,
-  bytesOfRecord,
-  contentBytesOf,
-  isTidelineError,
-  refillingRecords,
-  restoredRecord,
-  type RecordToAppend,
-} from '#client';
+import { isTidelineError, type RecordToAppend } from '#client';
+import { ViewExportReader, bytesOfRecord, contentBytesOf, refillingRecords, restoredRecord } from '#client/internal';
 import { UsageError } from '../exit-code.js';
 import type { ImportSource } from './import-source.js';
 import type { RecordSizes } from './record-sizes.js';

@@ -1,5 +1,6 @@
 import { deserialize, serialize } from 'node:v8';
-import { recordInput, type RecordNeeds, type RecordToAppend } from '#client';
+import type { RecordToAppend } from '#client';
+import { recordInput, type RecordNeeds } from '#client/internal';
 import type { SqliteDatabase, SqliteStatement } from '#sqlite';
 import { shown } from './cell-types.js';
 

@@ -1,4 +1,4 @@
-import { partsByPartition } from '#client';
+import { partsByPartition } from '#client/internal';
 import type { AppendResult, LogTopic, Target } from '#command-log';
 import { TidelineError, asLogTime, newCountIn, partitionOf, repartitioned, type Rng } from '#kernel';
 import type { DeclaredTopics } from '#views';

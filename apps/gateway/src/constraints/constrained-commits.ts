@@ -1,4 +1,4 @@
-import { inTraceOf, type RecordNeeds } from '#client';
+import { inTraceOf, type RecordNeeds } from '#client/internal';
 import { abilitiesOf, type GroupCalls } from '#command-log';
 import {
   COMMANDS_MAX,

@@ -1,4 +1,4 @@
-import type { RecordNeeds } from '#client';
+import type { RecordNeeds } from '#client/internal';
 import { TidelineError, isHiddenKey } from '#kernel';
 import { formOfValues, heldFormIn, parentKeyIn, rowReaderOf, valuesIn, type Unique } from '#views';
 import { DEL_IF, GUARD, PUT_IF, decodeOp, type RecordInput } from '#wire';

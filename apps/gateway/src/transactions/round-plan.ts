@@ -1,4 +1,4 @@
-import { recordBytes } from '#client';
+import { recordBytes } from '#client/internal';
 import type { LogTopic } from '#command-log';
 import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
 import { checkSpreadQuery, TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf, repartitioned } from '#kernel';

@@ -1,2 +1,3 @@
+/** The part of `tideline/nest` that the client has. Every name here is public. */
 export { OnRecord, type OnRecordOptions } from './on-record.js';
-export * from './tideline.module.js';
+export { TidelineModule, type TidelineModuleAsyncOptions, type TidelineModuleOptions } from './tideline.module.js';

@@ -1,4 +1,4 @@
-/** The part of `tideline/views` that needs no Nest. */
+/** The part of `tideline/views` that needs no Nest. Every name here is public. */
 export {
   Apply,
   View,

@@ -1,4 +1,4 @@
-import { TailLineage } from '#client';
+import { TailLineage } from '#client/internal';
 import { TidelineError, ancestryOf, asOffset, type Offset } from '#kernel';
 import { BATCH_HEADER_BYTES, batchIsControl, batchLastOffset, batchLength, decodeRecords, type LogRecord } from '#wire';
 import type { LogTopic, TailChunk } from '#command-log';

@@ -1,4 +1,4 @@
-import { BatchingProducer, type AppendReceipt } from '#client';
+import { BatchingProducer, type AppendReceipt } from '#client/internal';
 import { asOffset, hasHashedKeys, toTidelineError, type Offset } from '#kernel';
 import { spansRegions, type ClusterAdmin, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import type { RecordLimits } from '#wire';

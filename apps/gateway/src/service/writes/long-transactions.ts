@@ -1,5 +1,5 @@
 import { ConcurrencyLimit, LEVEL_OF, TRANSACTION_BYTES_MAX, TidelineError, type Rng } from '#kernel';
-import { recordBytes } from '#client';
+import { recordBytes } from '#client/internal';
 import { NO_SESSIONS, type AppendResult, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import { encodeTransaction, type RecordInput } from '#wire';
 import type { ClusterLevel } from '../cluster-level.js';

@@ -1,4 +1,4 @@
-import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPart } from '#client';
+import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPart } from '#client/internal';
 import { NO_SESSIONS, type AppendResult, type Target, type AppendOptions } from '#command-log';
 import { TidelineError, toTidelineError } from '#kernel';
 import { partitionOfKeys } from '#view-reads';

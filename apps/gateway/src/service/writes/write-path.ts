@@ -1,4 +1,4 @@
-import { partsByPartition } from '#client';
+import { partsByPartition } from '#client/internal';
 import {
   CONTENT_TYPE_HEADER,
   LEVEL_OF,

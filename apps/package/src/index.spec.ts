@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import * as forApplications from '#client';
 import * as client from './index.js';
 
 const EXPORTS_OF_FIRST_RELEASE = [
@@ -25,4 +26,8 @@ const EXPORTS_OF_FIRST_RELEASE = [
 
 test('the client still exports every name of 0.1.0', () => {
   expect(EXPORTS_OF_FIRST_RELEASE.filter((name) => !(name in client))).toEqual([]);
+});
+
+test('the entry point lists every value that the client has for applications', () => {
+  expect(Object.keys(forApplications).filter((name) => !(name in client))).toEqual([]);
 });
