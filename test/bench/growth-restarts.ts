@@ -82,9 +82,7 @@ export class RestartRun {
 
     if (this.load.isBusy) {
       const cached = await this.busy('busy', {});
-      // Earlier releases have neither a cache nor its option.
-      if (this.settings.release === undefined)
-        figures['busy × no cache'] = cached / (await this.busy('busy, no cache', { 'view-cache': 'false' }));
+      figures['busy × no cache'] = cached / (await this.busy('busy, no cache', { 'view-cache': 'false' }));
     }
     return { value: whole.afterStop.cpuSeconds, also: figures };
   }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The last release, with which this build is compared. */
-export const RELEASE = { version: '0.5.0', commit: '66bdcef8' } as const;
+export const RELEASE = { version: '0.6.0', commit: 'c1226cb9' } as const;
 
 /** The folder of a built checkout that has the servers. */
 export const serversIn = (checkout: string): string => join(checkout, 'dist/image');
@@ -17,10 +17,10 @@ export const benchFileOf = (name: string, { release }: { readonly release?: stri
 /** Returns a built checkout of the release. The first call builds it from this repository's history, where `.ci/tools` also keeps it. */
 export const builtRelease = (): string => {
   const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
-  const named = process.env['TIDELINE_TEST_RELEASE_050'];
+  const named = process.env['TIDELINE_TEST_RELEASE_060'];
   const checkout = named ?? join(cache, 'tideline-test-tools', `release-${RELEASE.version}`);
   if (existsSync(serversIn(checkout))) return checkout;
-  if (named !== undefined) throw new Error(`TIDELINE_TEST_RELEASE_050 names ${named}, which is no built checkout`);
+  if (named !== undefined) throw new Error(`TIDELINE_TEST_RELEASE_060 names ${named}, which is no built checkout`);
   console.error(`Release ${RELEASE.version} is built once in ${checkout}, which takes about two minutes.`);
   const archive = execFileSync('git', ['archive', RELEASE.commit], { maxBuffer: Infinity });
   rmSync(checkout, { recursive: true, force: true });

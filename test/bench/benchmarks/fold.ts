@@ -13,7 +13,6 @@ const KEYS = 10_000;
 const BATCHES_OF_A_RUN = 15;
 const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
 
-/** Releases up to 0.5.0 export `MapView` from libs/views. */
 type Views = typeof ownViews & Pick<typeof ownMaps, 'MapView'>;
 
 const keyOf = (n: number): Buffer => Buffer.from(`account-${n}`);
@@ -76,6 +75,7 @@ export const foldEvents: Benchmark = {
   peers: [RELEASE.version],
   ours: async ({ release }) => {
     if (release === undefined) return contenderOf({ ...ownViews, MapView: ownMaps.MapView });
-    return contenderOf((await import(pathToFileURL(join(release, 'dist/libs/views/src/index.js')).href)) as Views);
+    const load = (library: string) => import(pathToFileURL(join(release, 'dist/libs', library, 'src/index.js')).href);
+    return contenderOf({ ...(await load('views')), MapView: (await load('maps')).MapView });
   },
 };
