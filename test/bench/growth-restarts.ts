@@ -54,7 +54,7 @@ export class RestartRun {
   private readonly figures: Record<string, number> = {};
 
   constructor(
-    private readonly settings: BenchmarkSettings,
+    settings: BenchmarkSettings,
     private readonly load: RestartLoad,
   ) {
     this.node = new GrowthNode(settings);
