@@ -9,6 +9,7 @@ import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/clu
 import { during } from '../e2e/repartition/split-node.js';
 import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
+import { sentTo } from '../support/timed-writes.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
 import { ROUND_MS, ready, statusOf, untilAllRun, upgrade } from './rolling-upgrade.js';
@@ -245,17 +246,58 @@ for (const [tag, version, variable] of [
   );
 }
 
+/** Connects the client of the release that is built in `folder`. */
+const connectReleased = async (folder: string, nodes: readonly LaunchedProcess[]): Promise<TidelineClient> => {
+  const released = (await import(pathToFileURL(join(folder, 'dist/libs/client/src/index.js')).href)) as {
+    readonly TidelineClient: typeof TidelineClient;
+  };
+  return released.TidelineClient.connect({ addresses: nodes.map(({ nativeAddress }) => nativeAddress) });
+};
+
+const RELEASE_010 = process.env['TIDELINE_TEST_RELEASE_010'];
+
+(RELEASE_010 === undefined ? test.skip : test)(
+  "[versions] in the manual's rolling upgrade from 0.1.0 (built in TIDELINE_TEST_RELEASE_010), each write of its client and of this one takes effect once",
+  async () => {
+    machines = await separateMachines();
+    // That release has no bundled servers, and takes no file of views.
+    machines.dist = join(RELEASE_010!, 'dist');
+    const nodes = await startThree('--topics', 'default,beats:3');
+    clients.push(await connectReleased(RELEASE_010!, nodes));
+    await connect(...nodes);
+    const written = clients.map((): string[] => []);
+    const loads = clients.map((client, i) => async () => {
+      const key = `client-${i}-${written[i].length}`;
+      await client.set('beats', key, String(written[i].length));
+      expect((await client.get('beats', key))?.text()).toBe(String(written[i].length));
+      written[i].push(key);
+      await pace(nodes);
+    });
+    const furtherWrites = (): Promise<void> => {
+      const before = written.map((keys) => keys.length);
+      return untilTrue('further writes', async () => written.every((keys, i) => keys.length >= before[i] + 5));
+    };
+    await during(() => upgrade(nodes, furtherWrites).then(furtherWrites), ...loads);
+
+    const keys = written.flat().sort();
+    expect((await sentTo(clients[1], 'beats')).map(({ key }) => key).sort()).toEqual(keys);
+    for (const node of nodes) {
+      await untilTrue(`all entries on ${node.name}`, async () => {
+        const page = await jsonOf<{ total: number }>(node, '/v1/views/beats/find?consistency=stale', 'POST', {});
+        return page.total === keys.length;
+      });
+    }
+    await untilTrue('a status without problems', async () => (await statusOf(nodes[0])).problems.length === 0);
+  },
+);
+
 const RELEASE_040 = process.env['TIDELINE_TEST_RELEASE_040'];
 
 (RELEASE_040 === undefined ? test.skip : test)(
   "[versions] in a rolling upgrade from 0.4.0 (built in TIDELINE_TEST_RELEASE_040) transactions with commands take effect once, and a failing command then rejects this client's",
   async () => {
     const nodes = await startRelease('0.4.0', RELEASE_040!);
-    const released = (await import(pathToFileURL(join(RELEASE_040!, 'dist/libs/client/src/index.js')).href)) as {
-      readonly TidelineClient: typeof TidelineClient;
-    };
-    const addresses = nodes.map(({ nativeAddress }) => nativeAddress);
-    const clients = [await connect(...nodes), await released.TidelineClient.connect({ addresses })];
+    const clients = [await connect(...nodes), await connectReleased(RELEASE_040!, nodes)];
     const transfer = (client: TidelineClient, from: string, to: string) =>
       client.transaction((tx) => [tx.command('default', from, 'decr'), tx.command('default', to, 'incr')]);
     const failures = () =>
