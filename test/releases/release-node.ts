@@ -1,5 +1,5 @@
-import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
 
@@ -27,6 +27,30 @@ export const startReleaseNode = async (program: readonly string[]): Promise<Rele
 /** Returns an option of Node by which a program's wall clock shows this time now, and goes on from there. */
 export const clockAt = (time: string): string =>
   `--import=data:text/javascript,const { now } = Date; Date.now = () => now() + ${Date.parse(time) - Date.now()};`;
+
+/** Writes an application's file of views, which may import zod, and returns its path. */
+export const writeViewsFile = (folder: string, text: string): string => {
+  const path = join(folder, 'views.ts');
+  const zod = join(folder, 'node_modules/zod');
+  mkdirSync(dirname(zod), { recursive: true });
+  if (!existsSync(zod)) symlinkSync(resolve('node_modules/zod'), zod, 'junction');
+  writeFileSync(path, text);
+  return path;
+};
+
+/** Returns the bytes of a data directory's files with this ending as one text, in the order of their paths. */
+export const textOfFiles = (dataDir: string, ending: string): string =>
+  readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith(ending))
+    .toSorted()
+    .map((name) => readFileSync(join(dataDir, name), 'latin1'))
+    .join('');
+
+/** Returns the positions in PostgreSQL's log that the intake has saved, oldest first. No API shows them, so they come from the files. */
+export const savedPositions = (dataDir: string): number[] =>
+  [...textOfFiles(dataDir, '.log').matchAll(/postgres\/progress.*?"position":(\d+)/gs)].map(([, position]) =>
+    Number(position),
+  );
 
 const copyFiles = (from: string, to: string, convert: (name: string, bytes: Buffer) => [string, Buffer]): void => {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {

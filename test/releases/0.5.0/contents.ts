@@ -1,5 +1,4 @@
-import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { writeViewsFile } from '../release-node.js';
 
 /** Some hours after the data folder and the backup were written. The nodes that open them begin at this time. */
 export const OPENED_AT = '2027-01-02T06:00:00Z';
@@ -54,10 +53,5 @@ export const numbered = events(actions)
   .to(log('steps'), { name: 'numbered', version: 1 });`;
 
 /** Writes the views of an application of this release, and returns their path. Version 2 renames the field `amount` to `cents`. */
-export const writeViews = (folder: string, version: 1 | 2): string => {
-  const [path, zod] = [join(folder, 'views.ts'), join(folder, 'node_modules/zod')];
-  mkdirSync(join(folder, 'node_modules'), { recursive: true });
-  if (!existsSync(zod)) symlinkSync(resolve('node_modules/zod'), zod, 'junction');
-  writeFileSync(path, `${UNCHANGED}\n${PAYMENTS[version]}`);
-  return path;
-};
+export const writeViews = (folder: string, version: 1 | 2): string =>
+  writeViewsFile(folder, `${UNCHANGED}\n${PAYMENTS[version]}`);

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { untilTrue } from '../../support/until-true.js';
+import { savedPositions } from '../release-node.js';
 import { OPENED_AT } from './contents.js';
 import type { ReopenedNode } from './reopened-node.js';
 
@@ -64,9 +65,9 @@ export const testHistory = (node: ReopenedNode, { postgresPosition }: { readonly
 
   test("keeps its position in PostgreSQL's log", async () => {
     // Before each attempt to connect, the intake reads its state and saves it again.
-    const saves = node.savedPositions().length;
-    await untilTrue('a further save', async () => node.savedPositions().length > saves);
-    expect(node.savedPositions().at(-1)).toBe(postgresPosition);
+    const saves = savedPositions(node.dataDir).length;
+    await untilTrue('a further save', async () => savedPositions(node.dataDir).length > saves);
+    expect(savedPositions(node.dataDir).at(-1)).toBe(postgresPosition);
   });
 
   test("sends a stream's waiting events once Kafka answers, in order and each once", async () => {

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,18 +34,6 @@ export class ReopenedNode {
     const url = `postgres://postgres@127.0.0.1:${(this.postgres.address() as AddressInfo).port}/postgres`;
     this.node = await startReleaseNode([...this.program, 'start', ...options, '--postgres', url]);
     this.shop = new Shop(this.node.basePort);
-  }
-
-  /** Returns the positions in PostgreSQL's log that the intake has saved, oldest first. No API shows them, so they come from the files. */
-  savedPositions(): number[] {
-    const logs = readdirSync(this.dataDir, { recursive: true, encoding: 'utf8' }).filter((name) =>
-      name.endsWith('.log'),
-    );
-    const text = logs
-      .toSorted()
-      .map((name) => readFileSync(join(this.dataDir, name), 'latin1'))
-      .join('');
-    return [...text.matchAll(/postgres\/progress.*?"position":(\d+)/gs)].map(([, position]) => Number(position));
   }
 
   async close(): Promise<void> {
