@@ -20,21 +20,28 @@ export const testPostgresPage = (installations: Installations): void =>
       const [server, ports] = await Promise.all([startPostgres(), reservePorts(1)]);
       const project = await installNest12(installations, 'typeorm');
       installFromHere(project, ['@nestjs/typeorm', 'pg']);
-      await server.sql(`CREATE ROLE shop LOGIN REPLICATION PASSWORD 'secret'`);
+      await server.sql(`CREATE ROLE shop LOGIN PASSWORD 'secret'`);
       await server.sql('CREATE DATABASE shop OWNER shop');
       const url = `postgres://shop:secret@127.0.0.1:${server.port}/shop`;
       await server.sql(SHOP, undefined, url);
-      const reader = new PageReader(project, ports.basePort, { ...envWithNode(server.programs), DATABASE_URL: url });
+      const urls = {
+        DATABASE_URL: url,
+        SUPERUSER_URL: url.replace('shop:secret', 'postgres'),
+        TIDELINE_POSTGRES: url.replace('shop:secret', 'tideline:your-password'),
+      };
+      const reader = new PageReader(project, ports.basePort, { ...envWithNode(server.programs), ...urls });
       try {
         reader.save(blocksOf('docs/tutorial.md').find(({ file }) => file === 'src/main.ts')!);
         for (const block of blocksOf('docs/postgres.md')) {
           if (block.file !== undefined) reader.save(block);
+          else if (block.code.startsWith('CREATE ROLE')) await server.sql(block.code);
           else if (block.language === 'sql') await server.sql(block.code, undefined, url);
           else if (block.language === 'console') await reader.type(block);
           else if (block.code.includes('tideline start')) await reader.startNode(block.code);
           else if (block.code === 'npm start\n') await reader.startApp(block.code);
           // The reader names its own port, at which no node runs yet, and that sets the exit code.
-          else expect(await reader.run(`${block.code.trim()} || true`)).toMatch(/^-- PostgreSQL at .* is ready/);
+          else if (block.code.includes('> setup.sql')) await reader.run(`${block.code.trim()} || true`);
+          else expect(await reader.run(`${block.code.trim()} || true`)).toMatch(/^-- PostgreSQL at .* is ready/m);
         }
         const totals: string[] = [];
         for await (const chunk of (await fetch(`http://${reader.appUrl}/revenue/ann`)).body!) {
@@ -52,7 +59,8 @@ export const testPostgresPage = (installations: Installations): void =>
         );
         await reader.stop();
         await server.sql(REFUNDS, undefined, url);
-        await reader.startNode('npx tideline start --views src/refunds.ts --postgres "$DATABASE_URL"\n');
+        await reader.run('npx tideline apply src/refunds.ts --dry-run | psql -v ON_ERROR_STOP=1 "$SUPERUSER_URL"');
+        await reader.startNode('npx tideline start --views src/refunds.ts\n');
         const { entries } = JSON.parse(
           await reader.run('curl -s localhost:7400/v1/views/european-refunds/entries?values=true'),
         );

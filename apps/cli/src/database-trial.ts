@@ -69,16 +69,19 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
   };
 };
 
+/** Returns a text as one comment of SQL. A line break would end the comment, so it is escaped. */
+export const commentOf = (text: string): string => `-- ${terminalText(text)}`;
+
 /** Returns a script for `psql`, whose comments are the findings. A statement that mends several of them appears once. */
 export const scriptOf = ({ label, findings }: DatabaseReport): string[] => {
   const isReady = !findings.some(({ stops }) => stops);
   const hasSql = findings.some(({ sql }) => sql !== null);
   const lines = findings.flatMap(({ topic, detail, sql, stops }, i) => [
-    `-- ${stops ? '' : 'warning: '}${topic === null ? '' : `topic ${topic}: `}${detail}`,
-    ...(sql === null || findings.findIndex((each) => each.sql === sql) < i ? [] : [sql]),
+    commentOf(`${stops ? '' : 'warning: '}${topic === null ? '' : `topic ${topic}: `}${detail}`),
+    ...(sql === null || findings.findIndex((each) => each.sql === sql) < i ? [] : [terminalText(sql)]),
   ]);
-  const head = `-- PostgreSQL at ${label} is ${isReady ? '' : 'not '}ready${hasSql ? '. A superuser can run this in that database:' : ''}`;
-  return [head, ...lines].map((line) => terminalText(line));
+  const head = `PostgreSQL at ${label} is ${isReady ? '' : 'not '}ready${hasSql ? '. A superuser can run this in that database:' : ''}`;
+  return [commentOf(head), ...lines];
 };
 
 /** Sets the exit code if a finding stops a topic. */

@@ -15,13 +15,18 @@ const cell = (value: unknown): string =>
 /** Prints one JSON document over several lines. */
 const printJson = (value: unknown): void => console.log(terminalText(JSON.stringify(value, null, 2), '\n'));
 
-export const printRows = (format: OutputFormat, rows: readonly Readonly<Record<string, unknown>>[]): void => {
+/** `say` prints one line of a table. */
+export const printRows = (
+  format: OutputFormat,
+  rows: readonly Readonly<Record<string, unknown>>[],
+  say: (line: string) => void = console.log,
+): void => {
   if (format === 'json') {
     printJson(rows);
     return;
   }
   if (rows.length === 0) {
-    console.log('(none)');
+    say('(none)');
     return;
   }
   // The table has a column for every member that any row has.
@@ -33,8 +38,8 @@ export const printRows = (format: OutputFormat, rows: readonly Readonly<Record<s
       .map((field, i) => field.padEnd(widths[i]))
       .join('  ')
       .trimEnd();
-  console.log(line(names));
-  for (const text of texts) console.log(line(text));
+  say(line(names));
+  for (const text of texts) say(line(text));
 };
 
 export const printObject = (format: OutputFormat, value: Readonly<Record<string, unknown>>): void => {

@@ -1,9 +1,11 @@
 import type { FollowedTopic, OutletTopic, TidelineError } from '#kernel';
 import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
+import { OWN_ROLE_ADVICE } from './database-problem.js';
 import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
 import { keyWarningsOf } from './key-checks.js';
 import { outletProblemsOf } from './outlet-checks.js';
+import { OWN_ROLE, missingRightOf } from './own-role.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf } from './table-shapes.js';
 
@@ -50,10 +52,11 @@ const followingFindingsOf = async (
 ): Promise<DatabaseFinding[]> => {
   const { url, slot, topics } = check;
   if (topics.length === 0) return [];
-  const ofServer = (await serverProblemsOf(connection, slot)).map(({ detail, sql, stops, stopsCopies = false }) => ({
-    detail,
-    sql,
-    stops: stops || stopsCopies,
+  const shapes = await tableShapesOf(connection, slot, topics);
+  const needsPublication = shapes.some(({ problems }) => problems.some(({ isUnpublished }) => isUnpublished));
+  const ofServer = (await serverProblemsOf(connection, slot, needsPublication)).map((problem) => ({
+    ...problem,
+    stops: problem.stops || problem.stopsCopies === true,
   }));
   // Only an attempt shows whether the server has a sender left, and whether a proxy passes such a connection on.
   if (!ofServer.some(({ stops }) => stops)) {
@@ -63,7 +66,6 @@ const followingFindingsOf = async (
     });
     replication.close();
   }
-  const shapes = await tableShapesOf(connection, slot, topics);
   const ofFields: DatabaseFinding[] = [];
   for (const shape of shapes)
     for (const detail of await fieldWarningsOf(connection, shape, check.fieldOf))
@@ -76,6 +78,15 @@ const followingFindingsOf = async (
   ];
 };
 
+/** Keeps only what is printed of each finding, and says once how to get a role for Tideline alone. */
+const reportOf = (label: string, found: readonly DatabaseFinding[]): DatabaseReport => {
+  const findings = found.map(({ detail, sql, stops, topic }) => ({ detail, sql, stops, topic }));
+  const ofRights = found.filter(({ needsOwnRole }) => needsOwnRole);
+  if (ofRights.length > 0)
+    findings.push({ detail: OWN_ROLE_ADVICE, sql: null, stops: ofRights.some(({ stops }) => stops), topic: null });
+  return { label, findings };
+};
+
 /** Finds what would keep a node from using the database, and changes nothing. @throws (rejects) TidelineError `bad-option` for the URL */
 export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseReport> => {
   const label = labelOf(check.url);
@@ -83,13 +94,18 @@ export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseRepor
   try {
     const ofFollowing = await followingFindingsOf(connection, check);
     const ofOutlets = (await outletProblemsOf(connection, check.outlets)).map((each) => ({ ...each, stops: true }));
-    return { label, findings: [...ofFollowing, ...ofOutlets] };
+    return reportOf(label, [...ofFollowing, ...ofOutlets]);
   } catch (error) {
     const { message } = error as TidelineError;
     const { dbname, user } = connectionParametersOf(check.url);
     const mayNotConnect = sqlStateOf(error) === INSUFFICIENT_PRIVILEGE && message.includes(`"${dbname}"`);
-    const sql = mayNotConnect ? `GRANT CONNECT ON DATABASE ${quotedName(dbname)} TO ${quotedName(user)};` : null;
-    return { label, findings: [{ topic: null, detail: `the database is not checked: ${message}`, sql, stops: true }] };
+    const detail = `the database is not checked: ${message}`;
+    // Without a connection, only its name shows whose the role is.
+    const role = { name: user, isOwn: user === OWN_ROLE };
+    const problem = mayNotConnect
+      ? missingRightOf(role, detail, (to) => `GRANT CONNECT ON DATABASE ${quotedName(dbname)} TO ${to};`)
+      : { detail, sql: null };
+    return reportOf(label, [{ ...problem, topic: null, stops: true }]);
   } finally {
     connection.close();
   }

@@ -7,4 +7,5 @@ export { checkDatabase, type DatabaseFinding, type DatabaseReport } from './data
 export { declareDatabase } from './declarations/database-declaration.js';
 export { postgresSourceOf } from './postgres-source.js';
 export { serverProblemsOf, type ServerProblem } from './server-checks.js';
-export { tableShapesOf, textOfProblem, type DatabaseProblem } from './table-shapes.js';
+export { tableShapesOf } from './table-shapes.js';
+export { textOfProblem, type DatabaseProblem } from './database-problem.js';

@@ -1,7 +1,9 @@
 import type { OutletField, OutletTopic } from '#kernel';
 import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
+import type { DatabaseProblem } from './database-problem.js';
+import { IS_OWN_ROLE, missingRightOf, type Role } from './own-role.js';
 import { catalogTablesOf, type CatalogTable, type Column } from './table-catalog.js';
-import { columnOf, snakeCaseOf, type DatabaseProblem } from './table-shapes.js';
+import { LOGGING_ADVICE, columnOf, schemaProblemOf, snakeCaseOf } from './table-shapes.js';
 
 /* Checks that outlets can write their tables and their positions. It changes nothing, and takes no lock on those tables. */
 
@@ -26,14 +28,14 @@ export interface OutletShape {
 }
 
 interface Access {
-  readonly role: string;
+  readonly role: Role;
   readonly mayUseSchema: boolean;
   readonly mayWrite: boolean;
   readonly columns: Readonly<Record<number, Pick<OutletColumn, 'typeName' | 'isRequired'>>>;
 }
 
 const TABLE_ACCESS = `
-  select json_build_object('role', current_user,
+  select json_build_object('role', json_build_object('name', current_user, 'isOwn', ${IS_OWN_ROLE}),
     'mayUseSchema', exists (select from pg_namespace where nspname = $2 and has_schema_privilege(oid, 'usage')),
     'mayWrite', (select bool_and(has_table_privilege($1::oid, wanted)) from unnest(string_to_array('${RIGHTS}', ', ')) wanted),
     'columns', (
@@ -43,7 +45,7 @@ const TABLE_ACCESS = `
   ) described`;
 
 const POSITIONS_ACCESS = `
-  select current_user as role, s.oid is not null has_schema, c.oid is not null has_table,
+  select current_user as name, ${IS_OWN_ROLE} is_own_role, s.oid is not null has_schema, c.oid is not null has_table,
     has_schema_privilege(s.oid, 'usage') may_use,
     coalesce(has_schema_privilege(s.oid, 'create') and has_schema_privilege(s.oid, 'usage'),
       has_database_privilege(current_database(), 'create')) may_create,
@@ -69,17 +71,22 @@ const definitionOf = (field: OutletField): string =>
 
 /** Returns the problem of `tideline.positions`, or else the SQL by which this role creates the table; null if nothing is missing. */
 export const positionsStateOf = async (connection: PostgresConnection): Promise<DatabaseProblem | string | null> => {
-  const [{ role, ...flags }] = await connection.rows(POSITIONS_ACCESS);
+  const [{ name, ...flags }] = await connection.rows(POSITIONS_ACCESS);
   const is = (flag: string): boolean => flags[flag] === 't';
-  const grantee = quotedName(role!);
-  const grants = `GRANT USAGE ON SCHEMA tideline TO ${grantee}; GRANT SELECT, INSERT, UPDATE ON tideline.positions TO ${grantee};`;
+  const role = { name: name!, isOwn: is('is_own_role') };
+  const grantsOf = (to: string): string =>
+    `GRANT USAGE ON SCHEMA tideline TO ${to}; GRANT SELECT, INSERT, UPDATE ON tideline.positions TO ${to};`;
   if (is('has_table'))
     return is('may_use') && is('may_write')
       ? null
-      : { detail: 'the role may not write tideline.positions', sql: grants };
+      : missingRightOf(role, 'the role may not write tideline.positions', grantsOf);
   const creation = `${is('has_schema') ? '' : 'CREATE SCHEMA tideline; '}${CREATE_POSITIONS}`;
   if (is('may_create')) return creation;
-  return { detail: 'the role may not create the table tideline.positions', sql: `${creation} ${grants}` };
+  return missingRightOf(
+    role,
+    'the role may not create the table tideline.positions',
+    (to) => `${creation} ${grantsOf(to)}`,
+  );
 };
 
 const problemsOfColumns = (
@@ -100,31 +107,42 @@ const problemsOfColumns = (
   return [
     ...ofFields,
     ...unfilled.map(({ name }) => ({
-      detail: `requires its column ${name}, which no field fills`,
-      sql: `${alter} ALTER ${quotedName(name)} DROP NOT NULL;`,
+      detail: `requires its column ${name}, which no field fills: declare that field, or let the column have a default or nulls`,
+      sql: null,
     })),
   ];
 };
 
-const problemsOfTable = ({ target }: OutletTopic, table: CatalogTable, access: Access): DatabaseProblem[] => {
-  const [quoted, grantee] = [quotedTable(target), quotedName(access.role)];
-  const key = table.columns.find(({ name, base }) => name === 'key' && [TEXT, VARCHAR].includes(base.oid));
-  return [
-    (key === undefined || String(table.keys) !== String(key.number)) && {
-      detail: 'must be a table with the column: key text PRIMARY KEY',
-      sql: null,
-    },
-    !table.isLogged && { detail: 'is unlogged, so a crash would empty it', sql: `ALTER TABLE ${quoted} SET LOGGED;` },
-    !table.hasUsableSchema && {
-      detail: 'is in a schema that the role may not use',
-      sql: `GRANT USAGE ON SCHEMA ${quotedName(tableNameOf(target).schema)} TO ${grantee};`,
-    },
-    !access.mayWrite && { detail: 'cannot be written by the role', sql: `GRANT ${RIGHTS} ON ${quoted} TO ${grantee};` },
-    table.hidesRows && {
-      detail: 'has row-level security, which would hide rows from the outlet',
-      sql: `ALTER ROLE ${grantee} BYPASSRLS;`,
-    },
+const hasOutletKey = ({ columns, keys }: CatalogTable): boolean =>
+  columns.some(
+    ({ name, base, number }) => name === 'key' && [TEXT, VARCHAR].includes(base.oid) && String(keys) === String(number),
+  );
+
+const writingProblemOf = (role: Role, target: string): DatabaseProblem =>
+  missingRightOf(role, 'cannot be written by the role', (to) => `GRANT ${RIGHTS} ON ${quotedTable(target)} TO ${to};`);
+
+const problemsOfTable = ({ target }: OutletTopic, table: CatalogTable, { role, mayWrite }: Access): DatabaseProblem[] =>
+  [
+    !table.isLogged && { detail: `is unlogged, so a crash would empty it. ${LOGGING_ADVICE}`, sql: null },
+    !table.hasUsableSchema && schemaProblemOf(role, target),
+    !mayWrite && writingProblemOf(role, target),
+    table.hidesRows &&
+      missingRightOf(
+        role,
+        'has row-level security, which would hide rows from the outlet',
+        (to) => `ALTER ROLE ${to} BYPASSRLS;`,
+      ),
   ].filter((problem) => problem !== false);
+
+/** Returns the SQL of a missing table. It has the rights on that table only for Tideline's own role. */
+const creationOf = ({ target, fields }: OutletTopic, { role, mayUseSchema }: Access): string => {
+  const columns = ['key text PRIMARY KEY', ...fields.map(definitionOf)].join(', ');
+  const ofSchema = [
+    `CREATE SCHEMA IF NOT EXISTS ${quotedName(tableNameOf(target).schema)};`,
+    schemaProblemOf(role, target).sql,
+  ];
+  const ofTable = [`CREATE TABLE ${quotedTable(target)} (${columns});`, writingProblemOf(role, target).sql];
+  return [...(mayUseSchema ? [] : ofSchema), ...ofTable].filter((sql) => sql !== null).join(' ');
 };
 
 export const outletShapeOf = async (connection: PostgresConnection, outlet: OutletTopic): Promise<OutletShape> => {
@@ -133,25 +151,25 @@ export const outletShapeOf = async (connection: PostgresConnection, outlet: Outl
   const [table] = await catalogTablesOf(connection, '', [target]);
   const [{ described }] = await connection.rows(TABLE_ACCESS, [table?.oid ?? null, schema]);
   const access = JSON.parse(described!) as Access;
-  const named = ({ detail, sql }: DatabaseProblem): DatabaseProblem => ({ detail: `table ${target} ${detail}`, sql });
-  if (table === null) {
-    const columns = ['key text PRIMARY KEY', ...fields.map(definitionOf)].join(', ');
-    const [quoted, grantee] = [quotedTable(target), quotedName(access.role)];
-    const sql = [
-      `CREATE SCHEMA IF NOT EXISTS ${quotedName(schema)};`,
-      `GRANT USAGE ON SCHEMA ${quotedName(schema)} TO ${grantee};`,
-      `CREATE TABLE ${quoted} (${columns});`,
-      `GRANT ${RIGHTS} ON ${quoted} TO ${grantee};`,
-    ]
-      .slice(access.mayUseSchema ? 2 : 0)
-      .join(' ');
-    return { problems: [named({ detail: 'does not exist', sql })], columns: [], identity: null };
-  }
+  const named = (problem: DatabaseProblem): DatabaseProblem => ({
+    ...problem,
+    detail: `table ${target} ${problem.detail}`,
+  });
+  if (table === null)
+    return {
+      problems: [named({ detail: 'does not exist', sql: creationOf(outlet, access) })],
+      columns: [],
+      identity: null,
+    };
   const all = table.columns.map((column) => ({ ...column, ...access.columns?.[column.number] }));
   const used = fields.map((field) => columnOf(field, all));
   const columns = used.filter((column) => column !== undefined);
+  // A table with another key may be the application's, named by mistake. It gets no column, and the role no right to delete its rows.
+  const problems = hasOutletKey(table)
+    ? [...problemsOfTable(outlet, table, access), ...problemsOfColumns(outlet, all, used)]
+    : [{ detail: 'must be a table with the column: key text PRIMARY KEY', sql: null }];
   return {
-    problems: [...problemsOfTable(outlet, table, access), ...problemsOfColumns(outlet, all, used)].map(named),
+    problems: problems.map(named),
     columns,
     identity: [table.oid, table.files, columns.map(({ number, typeName }) => [number, typeName])],
   };

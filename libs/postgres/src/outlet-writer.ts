@@ -1,10 +1,10 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { TidelineError, type OutletChange, type OutletTopic, type OutletWriter, type TargetState } from '#kernel';
 import { quotedName, quotedTable, quotedText, sqlStateOf, tableNameOf, type PostgresConnection } from './connection.js';
+import { textOfProblem, textOfProblems } from './database-problem.js';
 import { outletShapeOf, positionsStateOf, type OutletColumn } from './outlet-checks.js';
 import { jsonOfRows, toColumnOf, type ToColumn } from './outlet-values.js';
 import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
-import { textOfProblem } from './table-shapes.js';
 
 const PAGE_KEYS = 1000;
 /** The classes of errors that concern the connection, the server, a lock, a right or the statement. Any other one refuses a row. */
@@ -168,7 +168,7 @@ export class PostgresOutletWriter implements OutletWriter {
 
   private async check(connection: PostgresConnection): Promise<Checked> {
     const { problems, columns, identity } = await outletShapeOf(connection, this.topic);
-    if (problems.length > 0) throw new TidelineError('bad-request', problems.map(textOfProblem).join(' · '));
+    if (problems.length > 0) throw new TidelineError('bad-request', textOfProblems(problems));
     const sql = writeOf(quotedTable(this.topic.target), columns);
     const toColumns = columns.map(({ base }) => toColumnOf(base));
     return { fingerprint: hashOf(identity), sql, toColumns, preparedOn: null };

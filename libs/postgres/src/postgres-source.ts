@@ -2,6 +2,7 @@ import { TidelineError, pause, type Clock, type Scheduler } from '#kernel';
 import type { ChangeSink, ChangeStream, Inspection, IntakeSource, SessionTopic } from '#kernel';
 import type { SourceClaim, SourceEnd, SourceFigures, SourceSession, TableSnapshot } from '#kernel';
 import { PostgresConnection, labelOf, quotedName, quotedTable, sqlStateOf } from './connection.js';
+import { textOfProblem, textOfProblems } from './database-problem.js';
 import { LogEnd } from './log-end.js';
 import { lsnOf } from './pgoutput.js';
 import { Publication } from './publication.js';
@@ -10,7 +11,7 @@ import { ReplicationStream } from './replication-stream.js';
 import { APPLICATION_PREFIX, serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { StreamLookups, type Encoding } from './stream-lookups.js';
 import { TableInspector } from './table-inspector.js';
-import { tableShapesOf, textOfProblem } from './table-shapes.js';
+import { tableShapesOf } from './table-shapes.js';
 import { CopiedTable } from './table-snapshot.js';
 
 /** PostgreSQL cuts longer names. */
@@ -213,7 +214,7 @@ class PostgresSession implements SourceSession {
   private async checkServer(): Promise<ServerProblem[]> {
     const problems = await serverProblemsOf(this.catalog, this.slot.name);
     const stopping = problems.filter(({ stops }) => stops);
-    if (stopping.length > 0) throw new TidelineError('not-ready', stopping.map(textOfProblem).join(' · '));
+    if (stopping.length > 0) throw new TidelineError('not-ready', textOfProblems(stopping));
     return problems;
   }
 

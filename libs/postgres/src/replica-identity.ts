@@ -3,8 +3,8 @@
  * whether PostgreSQL allows those statements while the table is published, and which index can be the key of a topic.
  */
 import { quotedName } from './connection.js';
+import type { DatabaseProblem } from './database-problem.js';
 import type { CatalogTable, Column, TablePart, UniqueIndex } from './table-catalog.js';
-import type { DatabaseProblem } from './table-shapes.js';
 
 const leavesOf = ({ kind, parts }: CatalogTable): TablePart[] =>
   parts.filter(({ isLeaf, link }) => isLeaf && (kind === 'p' || link === ''));
@@ -26,13 +26,21 @@ const candidatesOf = (table: CatalogTable): UniqueIndex[] =>
 const leavesWithout = (table: CatalogTable, index: UniqueIndex): TablePart[] =>
   leavesOf(table).filter((leaf) => !columnsOf(table, index).every((column) => logs(leaf, column)));
 
-const identitySqlOf = (leaves: readonly TablePart[], { isPrimary, name }: UniqueIndex): string =>
-  leaves
-    .map(
-      ({ quoted }) =>
-        `ALTER TABLE ${quoted} REPLICA IDENTITY ${isPrimary ? 'DEFAULT' : `USING INDEX ${quotedName(name)}`};`,
-    )
-    .join(' ');
+/** The filters and column lists of another publication must fit the replica identity, or updates fail, and its readers rely on it too. */
+const identityProblemOf = (
+  table: CatalogTable,
+  detail: string,
+  leaves: readonly TablePart[],
+  { isPrimary, name }: UniqueIndex,
+): DatabaseProblem => {
+  if (table.isPublishedElsewhere)
+    return {
+      detail: `${detail}. Another publication has the table too, so choose an identity that also suits it`,
+      sql: null,
+    };
+  const identity = isPrimary ? 'DEFAULT' : `USING INDEX ${quotedName(name)}`;
+  return { detail, sql: leaves.map(({ quoted }) => `ALTER TABLE ${quoted} REPLICA IDENTITY ${identity};`).join(' ') };
+};
 
 /** Returns the primary key, or else a unique index of columns that are not null, if the replica identity has its columns. */
 export const keyIndexOf = (table: CatalogTable): UniqueIndex | null =>
@@ -41,11 +49,10 @@ export const keyIndexOf = (table: CatalogTable): UniqueIndex | null =>
 /** Returns why the table has no `keyIndexOf`. */
 export const keyProblemOf = (table: CatalogTable): DatabaseProblem => {
   const [index] = candidatesOf(table);
-  if (index !== undefined)
-    return {
-      detail: `needs a replica identity with the columns of its ${index.isPrimary ? 'primary key' : `unique index ${index.name}`}, so that PostgreSQL logs which row an update has changed`,
-      sql: identitySqlOf(leavesWithout(table, index), index),
-    };
+  if (index !== undefined) {
+    const detail = `needs a replica identity with the columns of its ${index.isPrimary ? 'primary key' : `unique index ${index.name}`}, so that PostgreSQL logs which row an update has changed`;
+    return identityProblemOf(table, detail, leavesWithout(table, index), index);
+  }
   const other = table.kind === 'p' ? ', as it is partitioned' : ', or a unique index on columns that are not null';
   return {
     detail: `needs a primary key${other}. A deferrable one does not serve, since two rows can share it for a moment`,
@@ -62,8 +69,6 @@ export const harmOf = (table: CatalogTable): DatabaseProblem | null => {
   if (generated === undefined || table.serverVersion < 180_000) return null;
   const index = candidatesOf(table).find((each) => columnsOf(table, each).every(({ isStreamed }) => isStreamed));
   const affected = leaves.filter((leaf) => logs(leaf, generated));
-  return {
-    detail: `has the generated column ${generated.name} in its replica identity. The publication lacks that column, so PostgreSQL would refuse the table's updates and deletions. Choose a replica identity without it`,
-    sql: index === undefined ? null : identitySqlOf(affected, index),
-  };
+  const detail = `has the generated column ${generated.name} in its replica identity. The publication lacks that column, so PostgreSQL would refuse the table's updates and deletions. Choose a replica identity without it`;
+  return index === undefined ? { detail, sql: null } : identityProblemOf(table, detail, affected, index);
 };

@@ -1,6 +1,7 @@
 import type { ProblemCode } from '#kernel';
 import { quotedName, type PostgresConnection } from './connection.js';
-import type { DatabaseProblem } from './table-shapes.js';
+import type { DatabaseProblem } from './database-problem.js';
+import { IS_OWN_ROLE, missingRightOf } from './own-role.js';
 
 const VERSION_MIN = 140_000;
 /** The minor releases of May 2025, by major version. Before them, the stream could overlook a change of the catalog. */
@@ -22,6 +23,7 @@ export interface ServerProblem extends DatabaseProblem {
 const SERVER = `
   select current_setting('server_version_num') as version, current_setting('wal_level') wal_level, pg_is_in_recovery() is_standby,
     current_setting('synchronous_standby_names') standbys, current_setting('max_slot_wal_keep_size', true) keep_size, current_user as role,
+    ${IS_OWN_ROLE} is_own_role,
     (select rolreplication or rolsuper from pg_roles where rolname = current_user)
       or exists (select from pg_roles where rolname = 'rds_replication' and pg_has_role(oid, 'member')) may_replicate,
     has_database_privilege(current_database(), 'create') may_create,
@@ -47,13 +49,21 @@ const LOGICAL_PARAMETER: Readonly<Record<string, string>> = {
   cloudsqlsuperuser: 'cloudsql.logical_decoding = on',
 };
 
-/** Returns what the server and the role lack, and changes nothing. */
-export const serverProblemsOf = async (connection: PostgresConnection, slot: string): Promise<ServerProblem[]> => {
+/**
+ * Returns what the server and the role lack, and changes nothing. A role that may create the publication leaves that to the node, unless
+ * `needsPublication` says that another role has to add tables first.
+ */
+export const serverProblemsOf = async (
+  connection: PostgresConnection,
+  slot: string,
+  needsPublication = false,
+): Promise<ServerProblem[]> => {
   const [server] = await connection.rows(SERVER, [slot], 'server');
   const { service_role: service, encoding } = server;
-  const [version, role] = [Number(server['version']), quotedName(server['role']!)];
+  const version = Number(server['version']);
+  const role = { name: server['role']!, isOwn: server['is_own_role'] === 't' };
   const major = Math.floor(version / 10_000);
-  const stop = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: true });
+  const stop = (detail: string): ServerProblem => ({ detail, sql: null, stops: true });
   const warning = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: false });
   const ofSetting = (detail: string, setting: string, reload = ''): ServerProblem =>
     service === null
@@ -61,13 +71,22 @@ export const serverProblemsOf = async (connection: PostgresConnection, slot: str
       : warning(`${detail}. Set ${setting} in the parameters of your database service`);
   const shortageOf = (setting: string, used: string): ServerProblem | false => {
     const needed = Number(server[used]) + 2;
-    const detail = `${setting} must leave two for the intake's stream and its copies, which takes a restart of the server`;
+    const detail = `${setting} must leave two for the intake's stream and its copies, which takes a restart of the server. Raise it on any standby first`;
     return (
       Number(server[setting]) < needed && { ...ofSetting(detail, `${setting} = ${needed + SPARE}`), stopsCopies: true }
     );
   };
   const unbounded =
     "max_slot_wal_keep_size is unlimited, so the slot fills PostgreSQL's disk while Tideline is stopped";
+  const ofAllSlots = `${unbounded}. A limit holds for all slots of the server, so a standby or a reader such as Debezium that falls further behind loses its slot`;
+  const limit =
+    server['other_slots'] === '0'
+      ? ofSetting(ofAllSlots, "max_slot_wal_keep_size = '10GB'", ' SELECT pg_reload_conf();')
+      : warning(`${ofAllSlots}. This server has other slots, so choose a limit that suits them too`);
+  // The publication's owner can take a table out of it when a migration would make the table's updates fail. A service's administrator
+  // is no superuser, and may be unable to give it away.
+  const publicationFor = (owner: string): string =>
+    `${creationOf(slot, version)}${service === null ? ` ALTER PUBLICATION ${quotedName(slot)} OWNER TO ${owner};` : ''}`;
   if (version < VERSION_MIN) return [stop('PostgreSQL must be of version 14 or later')];
   return [
     server['is_standby'] === 't' && stop('the server is a standby, and the intake needs the primary'),
@@ -78,37 +97,45 @@ export const serverProblemsOf = async (connection: PostgresConnection, slot: str
       ),
       stops: true,
     },
-    server['may_replicate'] !== 't' &&
-      stop(
-        'the role may not replicate',
-        service === 'rds_replication' ? `GRANT rds_replication TO ${role};` : `ALTER ROLE ${role} REPLICATION;`,
+    server['may_replicate'] !== 't' && {
+      ...missingRightOf(role, 'the role may not replicate', (to) =>
+        service === 'rds_replication' ? `GRANT rds_replication TO ${to};` : `ALTER ROLE ${to} REPLICATION;`,
       ),
+      stops: true,
+    },
     server['standbys']!.includes('*') &&
       stop("synchronous_standby_names has *, so the database's commits would wait for the intake: name the standbys"),
     server['has_publication'] !== 't' &&
-      server['may_create'] !== 't' &&
-      stop(`there is no publication ${slot}, and the role may not create it`, creationOf(slot, version)),
+      (server['may_create'] !== 't' || needsPublication) && {
+        ...missingRightOf(
+          role,
+          `there is no publication ${slot}, and the role may not ${server['may_create'] === 't' ? 'add the tables to one' : 'create it'}`,
+          publicationFor,
+        ),
+        stops: true,
+      },
     shortageOf('max_replication_slots', 'other_slots'),
     shortageOf('max_wal_senders', 'other_senders'),
     // Azure does not let its customers change this setting, so a problem in the status would never end.
     server['keep_size'] === '-1' &&
       (service === 'azure_pg_admin'
         ? warning(`${unbounded}. Set an alert on the server's storage`)
-        : {
-            ...ofSetting(unbounded, "max_slot_wal_keep_size = '10GB'", ' SELECT pg_reload_conf();'),
-            code: 'slot-unbounded' as const,
-          }),
+        : { ...limit, code: 'slot-unbounded' as const }),
     isOutdated(version) && {
       ...warning(
         `PostgreSQL ${major}.${version % 10_000} can stream wrong or no changes of a table after somebody has altered the publication or an enum while that table was written. Upgrade the server to version ${major}.${FIRST_SOUND_MINOR[major]} or later`,
       ),
       code: 'postgres-outdated' as const,
     },
-    server['may_send_messages'] !== 't' &&
-      warning(
+    server['may_send_messages'] !== 't' && {
+      ...missingRightOf(
+        role,
         'the role may not call pg_logical_emit_message, so a default read beside an open transaction waits for wal_writer_delay',
-        `GRANT EXECUTE ON FUNCTION pg_logical_emit_message(boolean, text, text${major >= 17 ? ', boolean' : ''}) TO ${role};`,
+        (to) =>
+          `GRANT EXECUTE ON FUNCTION pg_logical_emit_message(boolean, text, text${major >= 17 ? ', boolean' : ''}) TO ${to};`,
       ),
+      stops: false,
+    },
     encoding === 'SQL_ASCII'
       ? warning(
           'the encoding SQL_ASCII takes any byte. A row is left out and reported if a declared column is not UTF-8',

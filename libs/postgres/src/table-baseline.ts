@@ -8,7 +8,8 @@
 import { createHash } from 'node:crypto';
 import type { CatalogTable, Column, TablePart } from './table-catalog.js';
 import { usedColumnsOf } from './table-rows.js';
-import type { DatabaseProblem, TableShape } from './table-shapes.js';
+import type { DatabaseProblem } from './database-problem.js';
+import type { TableShape } from './table-shapes.js';
 
 /** The things that must not change at all, each with the reason that people are given. */
 const CHANGES = {

@@ -79,6 +79,8 @@ export interface CatalogTable {
   readonly lacksChanges: boolean;
   /** Whether the publication has a row filter or a column list for it. */
   readonly isFiltered: boolean;
+  /** Whether another publication has the table or one of its partitions, by name, by schema or among all tables. */
+  readonly isPublishedElsewhere: boolean;
   readonly columns: readonly Column[];
 }
 
@@ -115,6 +117,12 @@ const TABLES = `
       select d.xmin::text from pg_depend d where (classid, objid, refclassid) = ('pg_class'::regclass, c.oid, 'pg_namespace'::regclass)) end),
     'lacksChanges', (pubinsert and pubupdate and pubdelete and pubtruncate and to_jsonb(pub) ->> 'pubviaroot' = 'true') is false,
     'isFiltered', coalesce(to_jsonb(r) ->> 'prqual', to_jsonb(r) ->> 'prattrs') is not null,
+    'isPublishedElsewhere', exists (
+      select from pg_publication other where other.pubname <> $3 and (other.puballtables
+        or exists (select from pg_publication_rel where prpubid = other.oid and prrelid = any(parts.oids))
+        or exists (select from pg_depend p join pg_depend s using (classid, objid)
+          where (p.refclassid, p.refobjid) = ('pg_publication'::regclass, other.oid) and classid <> 'pg_publication_rel'::regclass
+            and s.refclassid = 'pg_namespace'::regclass and s.refobjid = any(parts.schemas)))),
     'columns', array(
       select json_build_object('number', attnum, 'name', attname, 'type', atttypid::int8, 'version', a.xmin::text,
         'isGenerated', attgenerated <> '', 'isStreamed', attgenerated = '' or attgenerated = 's'
@@ -136,7 +144,7 @@ const TABLES = `
         'toast', p.reltoastrelid::int8, 'identity', case when p.relreplident = 'f' then '"full"' else (
           select json_agg(attname) from pg_index join pg_attribute on attrelid = indrelid and attnum = any(${KEY_COLUMNS})
           where indrelid = p.oid and indimmediate and case p.relreplident when 'd' then indisprimary when 'i' then indisreplident end) end
-      ) order by p.oid) described,
+      ) order by p.oid) described, array_agg(p.oid) oids, array_agg(distinct p.relnamespace) schemas,
       sum(case when p.relkind = 'p' then 0 when p.reltuples > 0 then p.reltuples::int8 else pg_stat_get_live_tuples(p.oid) end) estimate
     from tree join pg_class p using (oid) where root = c.oid
   ) parts`;

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { FollowedTopic, Inspection, SessionTopic } from '#kernel';
 import { STAMP, watchedOf } from './catalog-stamp.js';
 import type { PostgresConnection } from './connection.js';
+import { textOfProblems } from './database-problem.js';
 import { lsnOf } from './pgoutput.js';
 import type { Publication } from './publication.js';
 import {
@@ -12,7 +13,7 @@ import {
   type Baseline,
 } from './table-baseline.js';
 import type { TablePart } from './table-catalog.js';
-import { textOfProblem, type TableShape } from './table-shapes.js';
+import type { TableShape } from './table-shapes.js';
 
 const NOW = `select pg_current_wal_insert_lsn() as position, ${STAMP} stamp`;
 
@@ -88,7 +89,7 @@ export class TableInspector {
         fingerprint: baseline?.fingerprint ?? null,
         baseline,
         change,
-        problem: shape.problems.map(textOfProblem).join(' · ') || null,
+        problem: textOfProblems(shape.problems) || null,
         rowsEstimate: shape.topic.kind === 'table' ? (shape.table?.rowsEstimate ?? null) : null,
       });
     return inspections;

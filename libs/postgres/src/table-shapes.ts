@@ -1,15 +1,11 @@
 import type { FollowedField, FollowedTopic } from '#kernel';
 import { toJsonOf } from './column-json.js';
 import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
+import type { DatabaseProblem } from './database-problem.js';
+import { IS_OWN_ROLE, missingRightOf, type Role } from './own-role.js';
 import { catalogTablesOf, type CatalogTable, type Column, type UniqueIndex } from './table-catalog.js';
 import { harmOf, keyIndexOf, keyProblemOf } from './replica-identity.js';
 import type { RowField } from './table-rows.js';
-
-/** Something that is wrong in the database. `sql` mends it, if a statement can; the owner or a superuser runs that. */
-export interface DatabaseProblem {
-  readonly detail: string;
-  readonly sql: string | null;
-}
 
 /** A table that a topic follows, with the columns of its fields and of its key. */
 export interface TableShape {
@@ -26,9 +22,6 @@ export interface TableShape {
   /** Whether the team's updates and deletions go on while the table is published. */
   readonly mayBePublished: boolean;
 }
-
-export const textOfProblem = ({ detail, sql }: DatabaseProblem): string =>
-  sql === null ? detail : `${detail}. Run: ${sql}`;
 
 export const snakeCaseOf = (name: string): string =>
   name.replace(/([a-z\d])([A-Z])|([A-Z])([A-Z][a-z])/g, '$1$3_$2$4').toLowerCase();
@@ -48,11 +41,21 @@ export const additionOf = (publication: string, table: string): string =>
 export const removalOf = (publication: string, quoted: string): string =>
   `ALTER PUBLICATION ${quotedName(publication)} DROP TABLE ONLY ${quoted};`;
 
+export const schemaProblemOf = (role: Role, table: string): DatabaseProblem =>
+  missingRightOf(
+    role,
+    'is in a schema that the role may not use',
+    (to) => `GRANT USAGE ON SCHEMA ${quotedName(tableNameOf(table).schema)} TO ${to};`,
+  );
+
+/** A logged table also enters every publication of all tables, in which its updates may fail. So the team decides that. */
+export const LOGGING_ADVICE = 'A migration can make it logged, which rewrites it under a lock and slows its writes';
+
 /** Returns why the table must not be in a publication, or null. */
-const publishingProblemOf = (table: CatalogTable, quoted: string): DatabaseProblem | null => {
-  const problem = (detail: string, sql: string | null = null): DatabaseProblem => ({ detail, sql });
+const publishingProblemOf = (table: CatalogTable): DatabaseProblem | null => {
+  const problem = (detail: string): DatabaseProblem => ({ detail, sql: null });
   if (table.kind !== 'r' && table.kind !== 'p') return problem('is a view or a foreign table, which log no changes');
-  if (!table.isLogged) return problem('is unlogged', `ALTER TABLE ${quoted} SET LOGGED;`);
+  if (!table.isLogged) return problem(`is unlogged. ${LOGGING_ADVICE}`);
   if (table.isPartition) return problem('is a partition: follow the table that it is a partition of');
   // A stream of version 14 that has passed over a table's rows goes on doing so after that table has become a published partition.
   if (table.kind === 'p' && table.serverVersion < 150_000)
@@ -68,28 +71,31 @@ const streamingProblemsOf = (table: CatalogTable, origin: string, publication: s
   return [
     table.hasHeirs && {
       detail:
-        'has tables that inherit from it, whose rows would be missing: detach them with NO INHERIT, or make them partitions',
+        'has tables that inherit from it, as a hypertable of TimescaleDB does. Their rows would be missing, so it cannot be followed',
       sql: null,
     },
     unlogged.length > 0 && {
-      detail: `has the unlogged partition ${unlogged[0].quoted}, whose changes PostgreSQL does not stream`,
-      sql: unlogged.map(({ quoted }) => `ALTER TABLE ${quoted} SET LOGGED;`).join(' '),
+      detail: `has the unlogged partition ${unlogged[0].quoted}, whose changes PostgreSQL does not stream. ${LOGGING_ADVICE}`,
+      sql: null,
     },
     table.isFiltered && {
       detail: `has a row filter or a column list in the publication ${publication}: add it without them, and use postgres.where instead`,
-      sql: `${removalOf(publication, quotedTable(origin))} ${additionOf(publication, origin)}`,
+      sql:
+        harmOf(table) === null
+          ? `${removalOf(publication, quotedTable(origin))} ${additionOf(publication, origin)}`
+          : null,
     },
     table.lacksChanges && {
-      detail: `cannot be followed, since the publication ${publication} leaves out changes`,
-      sql: `ALTER PUBLICATION ${quotedName(publication)} SET (publish = 'insert, update, delete, truncate', publish_via_partition_root = true);`,
+      detail: `cannot be followed, since the publication ${publication} leaves out changes. Name a new one with --postgres-slot. Or let this one publish all four kinds of changes, with publish_via_partition_root, after which PostgreSQL refuses to update those of its tables that have no replica identity`,
+      sql: null,
     },
   ].filter((problem) => problem !== false);
 };
 
-interface Role {
-  readonly name: string;
+interface PublishingRole extends Role {
   /** Whether it owns the publication, or may create it. */
   readonly mayPublish: boolean;
+  readonly hasPublication: boolean;
 }
 
 /** An outbox is never read, so it needs no right. */
@@ -100,28 +106,32 @@ const readingProblemsOf = (
   role: Role,
 ): DatabaseProblem[] => {
   if (topic.kind !== 'table') return [];
-  const quoted = quotedTable(topic.origin);
-  const [grantee, schema] = [quotedName(role.name), quotedName(tableNameOf(topic.origin).schema)];
   return [
-    !table.hasUsableSchema && {
-      detail: 'is in a schema that the role may not use',
-      sql: `GRANT USAGE ON SCHEMA ${schema} TO ${grantee};`,
-    },
-    used.some(({ isReadable }) => !isReadable) && {
-      detail: 'cannot be read by the role',
-      sql: `GRANT SELECT ON ${quoted} TO ${grantee};`,
-    },
-    table.hidesRows && {
-      detail: 'has row-level security, which would hide rows from a copy',
-      sql: `ALTER ROLE ${grantee} BYPASSRLS;`,
-    },
+    !table.hasUsableSchema && schemaProblemOf(role, topic.origin),
+    used.some(({ isReadable }) => !isReadable) &&
+      missingRightOf(
+        role,
+        'cannot be read by the role',
+        (to) => `GRANT SELECT ON ${quotedTable(topic.origin)} TO ${to};`,
+      ),
+    table.hidesRows &&
+      missingRightOf(
+        role,
+        'has row-level security, which would hide rows from a copy. Its topic gets the rows of all tenants, so the role needs BYPASSRLS',
+        (to) => `ALTER ROLE ${to} BYPASSRLS;`,
+      ),
   ].filter((problem) => problem !== false);
 };
 
-const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: string, role: Role): TableShape => {
-  const named = ({ detail, sql }: DatabaseProblem): DatabaseProblem => ({
-    detail: `table ${topic.origin} ${detail}`,
-    sql,
+const shapeOf = (
+  topic: FollowedTopic,
+  table: CatalogTable | null,
+  publication: string,
+  role: PublishingRole,
+): TableShape => {
+  const named = (problem: DatabaseProblem): DatabaseProblem => ({
+    ...problem,
+    detail: `table ${topic.origin} ${problem.detail}`,
   });
   if (table === null) {
     const hint = /^"|"$/.test(topic.origin)
@@ -132,7 +142,7 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
   }
   const problems: DatabaseProblem[] = [];
   const add = (detail: string, sql: string | null = null): void => void problems.push({ detail, sql });
-  const unpublishable = publishingProblemOf(table, quotedTable(topic.origin));
+  const unpublishable = publishingProblemOf(table);
   const keyIndex = topic.kind === 'table' ? keyIndexOf(table) : null;
   const obstacle = unpublishable ?? (topic.kind === 'table' && keyIndex === null ? keyProblemOf(table) : null);
   if (obstacle !== null) problems.push(obstacle);
@@ -155,8 +165,13 @@ const shapeOf = (topic: FollowedTopic, table: CatalogTable | null, publication: 
   for (const { name } of new Set(used.filter(({ isStreamed }) => !isStreamed)))
     add(`generates its column ${name}, and PostgreSQL streams no such column: compute it in a view`);
   problems.push(...readingProblemsOf(topic, table, used, role));
-  if (table.membership === null && obstacle?.sql !== null && !(role.mayPublish && table.isOwn))
-    add(`is not in the publication ${publication}`, additionOf(publication, topic.origin));
+  // psql goes on after a statement has failed. So a table is added only once its obstacle is gone, or its updates could fail.
+  if (table.membership === null && obstacle === null && !(role.mayPublish && table.isOwn)) {
+    const detail = `is not in the publication ${publication}`;
+    const sql = additionOf(publication, topic.origin);
+    const addition = role.hasPublication ? { detail, sql } : missingRightOf(role, detail, () => sql);
+    problems.push({ ...addition, isUnpublished: true });
+  }
   return {
     topic,
     table,
@@ -175,12 +190,18 @@ export const tableShapesOf = async (
   topics: readonly FollowedTopic[],
 ): Promise<TableShape[]> => {
   const ofTables = topics.filter(({ kind }) => kind !== 'messages');
-  const [{ name, may_publish }] = await connection.rows(
-    `select current_user as name, coalesce((select pg_has_role(pubowner, 'usage') from pg_publication where pubname = $1),
+  const [{ name, is_own, may_publish, has_publication }] = await connection.rows(
+    `select current_user as name, ${IS_OWN_ROLE} is_own, exists (select from pg_publication where pubname = $1) has_publication,
+      coalesce((select pg_has_role(pubowner, 'usage') from pg_publication where pubname = $1),
       has_database_privilege(current_database(), 'create')) may_publish`,
     [publication],
   );
-  const role = { name: name!, mayPublish: may_publish === 't' };
+  const role = {
+    name: name!,
+    isOwn: is_own === 't',
+    mayPublish: may_publish === 't',
+    hasPublication: has_publication === 't',
+  };
   const tables = await catalogTablesOf(
     connection,
     publication,

@@ -173,8 +173,11 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
   test('prints no file if a named table cannot be followed, and says why', async () => {
     const { code, stdout, stderr } = await declare('guest', 'kinds', 'missing', 'orders');
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
-    expect(stderr).toMatch(
-      /table missing does not exist\n.*table orders cannot be read by the role\. Run: GRANT SELECT/,
+    expect(stderr).toMatch(/table missing does not exist\n.*table orders cannot be read by the role · .* CREATE ROLE/);
+    expect(stderr).not.toContain('GRANT');
+    await db.sql("COMMENT ON ROLE guest IS 'tideline'");
+    expect((await declare('guest', 'orders')).stderr).toMatch(
+      /table orders cannot be read by the role\. Run: GRANT SELECT/,
     );
   });
 

@@ -25,7 +25,10 @@ const WRITE = 'update t set n = n + 10; insert into t (id, name) values (3, 4); 
 const SWAP = 'alter table t rename n to x; alter table t rename spare to n; alter table t rename x to spare';
 const ALL = "alter publication PUB set (publish = 'insert, update, delete, truncate')";
 const UNIQUE = 'create unique index u on t (name)';
-const LEAVES_OUT = { stops: /the publication \w+ leaves out changes/ };
+const LEAVES_OUT = {
+  stops: /the publication \w+ leaves out changes/,
+  remedy: `${ALL}; alter publication PUB set (publish_via_partition_root = true)`,
+};
 const NO_KEY = {
   stops: /needs a primary key/,
   remedy: 'alter table t drop constraint if exists t_pkey, add primary key (id)',
@@ -103,7 +106,10 @@ export const OF_PLAIN: readonly Form[] = [
   ['alter table t cluster on t_pkey; cluster t; alter table t set without cluster, set without oids', 'follows'],
   ['alter table t set access method other', 'follows', 15],
   ['alter table t set tablespace other', 'follows'],
-  ['alter publication PUB drop table t; alter table t set unlogged', { stops: /is unlogged/ }],
+  [
+    'alter publication PUB drop table t; alter table t set unlogged',
+    { stops: /is unlogged/, remedy: 'alter table t set logged' },
+  ],
   ['alter table t set (fillfactor = 50); alter table t reset (fillfactor)', 'follows'],
   [
     'create table parent (n amount); alter table t inherit parent; update parent set n = 3; alter table t no inherit parent',
@@ -117,7 +123,10 @@ export const OF_PLAIN: readonly Form[] = [
     'create type whole as (id int, early int, n amount, spare amount, name varchar(9), mood mood, moods mood[], pair pair); alter table t of whole; alter table t not of',
     'follows',
   ],
-  ['reset role; alter table t owner to postgres', { stops: /cannot be read by the role/ }],
+  [
+    'reset role; alter table t owner to postgres',
+    { stops: /cannot be read by the role/, remedy: 'grant select on t to shop' },
+  ],
   [`alter table t replica identity full; ${WRITE}`, 'follows'],
   [`alter table t replica identity using index t_pkey; ${WRITE}`, 'follows'],
   ['alter table t replica identity nothing', NO_IDENTITY],
@@ -237,7 +246,10 @@ export const OF_PARTITIONED: readonly Form[] = [
   ],
   [`create table next partition of t ${NEXT}; ${FILL}; drop table next`, 'copies'],
   [`create table next partition of t ${NEXT}; ${FILL}; truncate next`, 'copies'],
-  [`create unlogged table next partition of t ${NEXT}; ${FILL}`, { stops: /unlogged partition shop.next/ }],
+  [
+    `create unlogged table next partition of t ${NEXT}; ${FILL}`,
+    { stops: /unlogged partition shop.next/, remedy: 'alter table next set logged' },
+  ],
   [`alter table low set unlogged; ${WRITE}; alter table low set logged`, 'copies'],
   ['alter table t detach partition high', 'copies'],
   [['alter table t detach partition high concurrently'], 'copies'],

@@ -52,7 +52,7 @@ const SCENES = [
             "select oid::regclass name from pg_class where relname in ('t', 'away') and relkind in ('r', 'p')",
           ))
             await db.sql(`update ${name} set name = name || '!'`);
-          await db.sql(outcome.remedy ?? /Run: (.*;)/.exec(refusal)![1]);
+          await db.sql(outcome.remedy?.replaceAll('PUB', db.slot) ?? /Run: (.*;)/.exec(refusal)![1]);
         }
         await expectRows();
         await db.sql("update t set n = 50 where id = 1; insert into t (id, name, pair) values (50, 'new', null)");

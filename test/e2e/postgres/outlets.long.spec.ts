@@ -166,7 +166,7 @@ test.each([
   test('prints the SQL that is missing, creates nothing of it, and goes on once that has run', async () => {
     const role = `writer_${db.slot}`;
     await db.sql(
-      `create role ${role} login; ${tableOf('others')} alter table others drop name, add extra int not null`,
+      `create role ${role} login; comment on role ${role} is 'tideline'; ${tableOf('others')} alter table others drop name, add extra int not null`,
     );
     const url = Object.assign(new URL(db.url), { username: role }).href;
     const reported = topic('rows', { value, postgres: { into: 'reports.rows' } });
@@ -179,10 +179,10 @@ test.each([
       'table reports.rows does not exist',
       'table others cannot be written by the role',
       'table others has no column for the field name',
-      'table others requires its column extra, which no field fills',
+      'table others requires its column extra, which no field fills: declare that field, or let the column have a default or nulls',
       'the role may not create the table tideline.positions',
     ]);
-    for (const { sql } of await check()) await db.sql(sql!);
+    for (const { sql } of await check()) await db.sql(sql ?? 'alter table others alter extra set default 0');
     expect(await check()).toEqual([]);
     connection.close();
     await untilNames({ a: 'ann' }, 'reports.rows');

@@ -59,7 +59,7 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
       "select string_agg(oid::regprocedure::text, ',') emit from pg_proc where proname = 'pg_logical_emit_message'",
     );
     await db.sql(`${ORDERS}; create role mute login replication; alter database ${db.slot} owner to mute; alter table orders owner to mute;
-      revoke execute on function ${emit} from public`);
+      comment on role mute is 'tideline'; revoke execute on function ${emit} from public`);
     const [warning] = await db.dryRun([orders], url);
     await db.follow([orders], { postgres: url });
     await db.rows('orders');
@@ -70,7 +70,9 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
   });
 
   test('is advised of the role and the parameters of its managed service', async () => {
-    await db.sql(`${ORDERS}; create role rds_replication; create role managed login`);
+    await db.sql(
+      `${ORDERS}; create role rds_replication; create role managed login; comment on role managed is 'tideline'`,
+    );
     await db.sql('alter system set max_slot_wal_keep_size = -1');
     await db.sql('select pg_reload_conf()');
     try {

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { buildProgram } from '../../../apps/cli/src/main.js';
@@ -7,6 +7,7 @@ import { runTideline } from '../../support/command-line.js';
 import { reservePorts } from '../../support/free-ports.js';
 import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
 import { startRealCluster } from '../../support/real-cluster.js';
+import { untilTrue } from '../../support/until-true.js';
 import { rest } from '../backup/shop.js';
 import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, moveIn, projectFolder } from './bank.js';
 
@@ -17,6 +18,33 @@ const NOTES_SQL = `
   INSERT INTO "Back ""Office"""."No:tes" VALUES (1, 'hello');
   ALTER TABLE "Back ""Office"""."No:tes" ENABLE ROW LEVEL SECURITY`;
 const TRACES = `SELECT (SELECT count(*) FROM pg_publication) AS publications, (SELECT count(*) FROM pg_replication_slots) AS slots`;
+
+/** The application's role owns these tables, and keeps its tenants apart. */
+const TENANTS_SQL = `
+  CREATE TABLE invoices (id int PRIMARY KEY, tenant text NOT NULL, cents int NOT NULL);
+  INSERT INTO invoices VALUES (1, 'ann', 5), (2, 'bob', 7);
+  ALTER TABLE invoices ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+  CREATE POLICY own_rows ON invoices USING (tenant = current_setting('app.tenant'));
+  CREATE TABLE totals (key text PRIMARY KEY, cents int);
+  ALTER TABLE totals ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`;
+
+/** What the role of the connection may do, and which rows it reads and updates for the tenant Ann. */
+const ABILITIES = `
+  SET app.tenant = 'ann';
+  WITH updated AS (UPDATE invoices SET cents = cents RETURNING id)
+  SELECT array(SELECT tenant FROM invoices) AS seen, array(TABLE updated) AS updated,
+    (SELECT to_jsonb(r) FROM pg_roles r WHERE rolname = current_user) AS attributes,
+    array(SELECT rolname::text FROM pg_roles WHERE pg_has_role(oid, 'member') ORDER BY 1) AS roles,
+    array(SELECT concat_ws(' ', relname, wanted, relowner, relrowsecurity, relforcerowsecurity, relreplident)
+      FROM pg_class, unnest('{select,insert,update,delete,truncate}'::text[]) wanted
+      WHERE relkind = 'r' AND has_table_privilege(oid, wanted) ORDER BY 1) AS tables,
+    array(SELECT nspname || wanted FROM pg_namespace, unnest('{usage,create}'::text[]) wanted
+      WHERE has_schema_privilege(oid, wanted) ORDER BY 1) AS schemas`;
+
+const urlOf = (role: string, url: string): string => url.replace('postgres@', `${role}@`);
+
+/** Returns the lines of a script that psql would run. */
+const statementsOf = (script: string): string[] => script.split(/[\r\n]/).filter((line) => !/^(-- |$)/.test(line));
 
 /** Runs a dry run in this process. Its default address is a reserved port, at which nothing listens. */
 const dryRunWithoutNode = async (...args: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> => {
@@ -57,7 +85,11 @@ const billsOf = (fields: string): string => {
 
   beforeAll(async () => {
     server = await startPostgres({ settings: { wal_level: 'replica', max_replication_slots: 1 } });
-    await server.sql(`${BANK_SQL}; ${NOTES_SQL}; CREATE ROLE "No Body" LOGIN; REVOKE ALL ON SCHEMA public FROM PUBLIC`);
+    await server.sql(`${BANK_SQL}; ${NOTES_SQL}; CREATE ROLE "No Body" LOGIN; COMMENT ON ROLE "No Body" IS 'tideline';
+      REVOKE ALL ON SCHEMA public FROM PUBLIC`);
+    await server.sql(
+      `CREATE ROLE shop LOGIN; ${/^CREATE ROLE .*/m.exec(readFileSync('docs/postgres.md', 'utf8'))![0]}`,
+    );
   });
   afterAll(() => server.stop());
 
@@ -72,10 +104,10 @@ const billsOf = (fields: string): string => {
     const args = [views, '--postgres', given.postgres, '--postgres-slot', 'bank'];
     const first = await dryRunWithoutNode(...args);
     expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining('no node answers') });
-    expect(first.stdout.split('\n').filter((line) => /^\w/.test(line))).toEqual([
+    expect(statementsOf(first.stdout)).toEqual([
       "ALTER SYSTEM SET wal_level = 'logical';",
       'ALTER ROLE "No Body" REPLICATION;',
-      `CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true${server.majorVersion >= 18 ? ', publish_generated_columns = stored' : ''});`,
+      `CREATE PUBLICATION "bank" WITH (publish_via_partition_root = true${server.majorVersion >= 18 ? ', publish_generated_columns = stored' : ''}); ALTER PUBLICATION "bank" OWNER TO "No Body";`,
       'ALTER SYSTEM SET max_replication_slots = 6;',
       "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();",
       'GRANT USAGE ON SCHEMA "public" TO "No Body";',
@@ -102,8 +134,97 @@ const billsOf = (fields: string): string => {
     expect(await rest(basePort, 'GET', '/views/notes/entries/1')).toEqual({ text: 'hello' });
     const env = { TIDELINE_POSTGRES: given.postgres, TIDELINE_POSTGRES_SLOT: 'bank' };
     const later = await runTideline(['-a', cluster.addresses[0], 'apply', views, '--dry-run'], env);
-    expect(later).toMatchObject({ code: 0, stdout: expect.stringContaining(`all topics are as declared\n${ready}`) });
+    expect(later).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining(`-- all topics are as declared\n${ready}`),
+    });
     expect((await dryRunWithoutNode(...args)).stdout).toContain('-- warning: the slot bank exists');
+  });
+
+  test("leaves the application's role as it is, and lets the manual's role follow and fill tables with row-level security", async () => {
+    const url = await server.createDatabase();
+    const asShop = (sql: string) => server.sql(sql, undefined, urlOf('shop', url));
+    await server.sql(`ALTER DATABASE ${new URL(url).pathname.slice(1)} OWNER TO shop`);
+    await asShop(TENANTS_SQL);
+    await server.sql('CREATE TABLE salaries (id int PRIMARY KEY, cents int NOT NULL)', undefined, url);
+    const views = viewsOf(
+      "{ table: 'invoices' }",
+      "{ into: 'totals' }",
+      "{ into: 'reports.sums' }",
+      "{ table: 'salaries' }",
+    );
+    const dryRunAs = (role: string) => dryRunWithoutNode(views, '--postgres', urlOf(role, url));
+    const before = await asShop(ABILITIES);
+    expect(before).toMatchObject([{ seen: ['ann'], updated: [1] }]);
+
+    const { stdout } = await dryRunAs('shop');
+    expect(stdout.match(/CREATE ROLE tideline/g)).toHaveLength(1);
+    expect(statementsOf(stdout).join()).not.toContain('shop');
+    await paste(stdout, url);
+    expect(await asShop(ABILITIES)).toEqual(before);
+
+    await server.sql('GRANT tideline TO shop');
+    expect(statementsOf((await dryRunAs('tideline')).stdout)).toEqual([]);
+    await server.sql('REVOKE tideline FROM shop');
+
+    await paste((await dryRunAs('tideline')).stdout, url);
+    expect(await dryRunAs('tideline')).toMatchObject({ code: 0, stdout: expect.stringMatching(/^.* is ready\n$/) });
+    const given = { postgres: urlOf('tideline', url), views };
+    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], given });
+    cleanups.push(() => cluster.stop());
+    const { basePort } = cluster.launcher.processes[0];
+    expect(await rest(basePort, 'GET', '/views/t0/entries/2')).toEqual({ cents: 7 });
+    await asShop("SET app.tenant = 'bob'; UPDATE invoices SET cents = 8");
+    expect(await rest(basePort, 'GET', '/views/t0/entries/2')).toEqual({ cents: 8 });
+    for (const topic of ['t1', 't2']) await rest(basePort, 'PUT', `/views/${topic}/entries/all`, { cents: 13 });
+    const filled = 'SELECT FROM totals JOIN reports.sums USING (key, cents)';
+    await untilTrue('the filled tables', async () => (await server.sql(filled, undefined, url)).length === 1);
+    expect(await asShop(ABILITIES)).toEqual(before);
+
+    // The role owns the publication, so the node takes a table out of it before the application's updates fail for long.
+    await asShop('ALTER TABLE invoices DROP CONSTRAINT invoices_pkey');
+    await untilTrue('an update', () => asShop(ABILITIES).then(Boolean, () => false));
+  });
+
+  test("prints no statement after which the application's writes would fail, or another reader would lose its slot", async () => {
+    const url = await server.createDatabase();
+    const sql = (text: string) => server.sql(text, undefined, url);
+    const odd = 'odd\n\\echo\rDROP TABLE logs;';
+    await sql(`
+      CREATE UNLOGGED TABLE cache (cents int NOT NULL); CREATE TABLE logs (cents int NOT NULL);
+      CREATE TABLE links (id int NOT NULL UNIQUE, cents int NOT NULL);
+      CREATE TABLE shared (id int PRIMARY KEY, cents int NOT NULL UNIQUE); ALTER TABLE shared REPLICA IDENTITY USING INDEX shared_cents_key;
+      CREATE PUBLICATION other FOR TABLE shared ${server.majorVersion >= 15 ? 'WHERE (cents > 0)' : ''};
+      CREATE PUBLICATION narrow FOR TABLE logs WITH (publish = 'insert');
+      CREATE TABLE users (id int PRIMARY KEY, name text NOT NULL); CREATE TABLE sums (key text PRIMARY KEY, cents int, "${odd}" int NOT NULL);
+      GRANT SELECT ON cache, logs, links, shared TO "No Body"; GRANT ALL ON sums TO "No Body"`);
+    await server.sql('ALTER SYSTEM RESET max_slot_wal_keep_size');
+    await server.sql("SELECT pg_reload_conf(), pg_create_physical_replication_slot('standby')");
+    cleanups.push(async () => {
+      await server.sql("ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'");
+      await server.sql("SELECT pg_reload_conf(), pg_drop_replication_slot('standby')");
+    });
+    await untilTrue(
+      'the setting',
+      async () => (await sql('SHOW max_slot_wal_keep_size'))[0]['max_slot_wal_keep_size'] === '-1',
+    );
+    const followed = ['cache', 'links', 'shared'].map((table) => `{ table: '${table}' }`);
+    const views = viewsOf(...followed, "{ into: 'users' }", "{ into: 'sums' }");
+    const { stdout } = await dryRunWithoutNode(
+      views,
+      '--postgres',
+      urlOf('No%20Body', url),
+      '--postgres-slot',
+      'narrow',
+    );
+    expect(stdout).toMatch(/^-- warning: max_slot_wal_keep_size .* all slots of the server/m);
+    expect(statementsOf(stdout)).toEqual([
+      'ALTER TABLE public.links REPLICA IDENTITY USING INDEX "links_id_key";',
+      expect.stringMatching(/^CREATE SCHEMA tideline;/),
+    ]);
+    await paste(stdout, url);
+    for (const table of ['cache', 'logs', 'links', 'shared'])
+      await sql(`UPDATE ${table} SET cents = 1; DELETE FROM ${table}`);
   });
 
   test('names each table that cannot be followed, publishes none, and has the findings as JSON', async () => {
@@ -167,10 +288,11 @@ const billsOf = (fields: string): string => {
     const url = await server.createDatabase();
     const name = new URL(url).pathname.slice(1);
     await server.sql(`REVOKE CONNECT ON DATABASE ${name} FROM PUBLIC`);
-    const args = [viewsOf("{ table: 'a' }"), '--postgres', url.replace('postgres@', 'No%20Body@')];
-    expect(await dryRunWithoutNode(...args)).toMatchObject({
+    const dryRunAs = (role: string) => dryRunWithoutNode(viewsOf("{ table: 'a' }"), '--postgres', urlOf(role, url));
+    expect(statementsOf((await dryRunAs('shop')).stdout)).toEqual([]);
+    expect(await dryRunAs('tideline')).toMatchObject({
       code: 1,
-      stdout: expect.stringContaining(`\nGRANT CONNECT ON DATABASE "${name}" TO "No Body";\n`),
+      stdout: expect.stringContaining(`\nGRANT CONNECT ON DATABASE "${name}" TO "tideline";\n`),
     });
   });
 
@@ -178,13 +300,15 @@ const billsOf = (fields: string): string => {
     const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 't0,t1' });
     cleanups.push(() => cluster.stop());
     await rest(cluster.launcher.processes[0].basePort, 'PUT', '/views/t0/entries/1', { cents: 1 });
-    const views = viewsOf("{ table: 'accounts' }", "{ table: 'accounts' }");
+    const views = viewsOf("{ table: 'accounts' }", "{ table: 'accounts' }", "{ table: 'accounts' }");
     const args = ['-a', cluster.addresses[0], 'apply', views, '--postgres', server.url];
     const { code, stdout } = await runTideline([...args, '--dry-run']);
     expect([code, stdout.match(/^-- topic .*? writers/gm)]).toEqual([
       1,
       ['-- topic t0: it has records of other writers'],
     ]);
+    expect(stdout).toMatch(/^-- topic +action/m);
+    expect(statementsOf(stdout)).toEqual([]);
     expect(await runTideline(args)).toMatchObject({ code: 2, stderr: expect.stringContaining('need --dry-run') });
     await cluster.launcher.stop();
     expect(await runTideline([...args, '--dry-run'])).toMatchObject({

@@ -4,7 +4,7 @@ import type { TidelineClient } from '#client';
 import { TidelineError, isTidelineError, type GivenTopicSettings, type TopicChanges } from '#kernel';
 import type { DataFinding, DataScope, DataTrial, DeclarationFinding, ViewStep } from '#view-files';
 import { confirmByTyping } from '../confirmation.js';
-import { databaseTrialOf, failIfStopped, scriptOf, type DatabaseOptions } from '../database-trial.js';
+import { commentOf, databaseTrialOf, failIfStopped, scriptOf, type DatabaseOptions } from '../database-trial.js';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { printRows } from '../output.js';
 import { addressesOf, asWrite, formatOf, withClient } from '../session.js';
@@ -127,8 +127,10 @@ has and the new one drops, and of an upgrade by which an old instance's update w
 
 With a database, a dry run also checks PostgreSQL's version and settings, the role's rights, the
 publication, and the tables' keys and columns. It changes nothing there. It prints what is missing as a
-script for psql, and the exit code is 1 if that stops a topic. This needs no node, but the exit
-code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`,
+script for psql, in which all other lines are comments, and the exit code is 1 if that stops a topic.
+The script has rights only for Tideline's own role, which has tideline as its name or as its comment.
+This needs no node, but the exit code is also 1 if --address or TIDELINE_ADDRESS names one that does
+not answer.`,
     )
     .action(async (path: string, { dryRun = false, yes = false, data, ...given }: ApplyOptions, command: Command) => {
       if (!dryRun && (given.postgres ?? given.postgresSlot) !== undefined)
@@ -155,7 +157,9 @@ code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`
         const existing = new Map(topics.map((topic) => [topic.name, topic]));
         const plan = new Map(declared.map((each) => [each.name, stepsFor(each, existing.get(each.name))]));
         const steps = [...plan.values()].flat();
-        const say = format === 'json' ? () => undefined : console.log;
+        // With a database, the whole output is a script for psql, which must not run a stored key that a line quotes.
+        const sayText = tryDatabase === null ? console.log : (line: string) => console.log(commentOf(line));
+        const say = format === 'json' ? () => undefined : sayText;
         const views = await release.viewSteps(client);
         if (views.length > 0) say('when the nodes restart with these declarations:');
         for (const step of views) say(terminalText(lineOfStep(step)));
@@ -174,11 +178,11 @@ code is also 1 if --address or TIDELINE_ADDRESS names one that does not answer.`
               ...step,
             })),
           );
-        else if (steps.length > 0) printRows(format, steps.map(rowOfStep));
+        else if (steps.length > 0) printRows(format, steps.map(rowOfStep), say);
         else if (!findings.some(isHarmful))
           say(declared.length > 0 ? 'all topics are as declared' : `${path} declares no topic`);
         if (database !== undefined) {
-          say(scriptOf(database).join('\n'));
+          if (format !== 'json') console.log(scriptOf(database).join('\n'));
           failIfStopped(database);
         }
         const rejected = views.filter(isRejected).map(({ view }) => view);

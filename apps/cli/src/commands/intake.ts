@@ -39,9 +39,9 @@ unless another role owns it. Outlets go on until their declarations lack into.
 Run it while the nodes still have --postgres. It needs the right admin, and
 cannot be undone.
 
-To leave PostgreSQL, then restart the nodes without that option, and have the
-owner run \`DROP PUBLICATION IF EXISTS tideline\` and
-\`DROP SCHEMA IF EXISTS tideline CASCADE\`.`;
+To leave PostgreSQL, then restart the nodes without that option, and have a
+superuser run \`DROP PUBLICATION IF EXISTS tideline\`,
+\`DROP TABLE IF EXISTS tideline.positions\` and \`DROP SCHEMA IF EXISTS tideline\`.`;
 
 const LEFTOVERS =
   'The slot is dropped. If another role owns the publication, that role drops it with DROP PUBLICATION.';

@@ -1,8 +1,9 @@
 /** Reads what `tideline declare` needs of the catalog. It reads no row of a table, and changes nothing. */
 import { TidelineError, type FollowedTopic } from '#kernel';
 import { PostgresConnection, labelOf, tableNameOf } from '../connection.js';
+import { textOfProblems } from '../database-problem.js';
 import { declaredTypesOf, scalarOf } from '../field-checks.js';
-import { additionOf, tableShapesOf, textOfProblem, type TableShape } from '../table-shapes.js';
+import { tableShapesOf, type TableShape } from '../table-shapes.js';
 
 export interface DescribedColumn {
   readonly name: string;
@@ -179,8 +180,8 @@ const readTables = async (
   const tables: DescribedTable[] = [];
   for (const shape of await tableShapesOf(connection, publication, topics)) {
     // Publishing a table is a later step, for which the dry run prints the SQL.
-    const problems = shape.problems.filter(({ sql }) => sql !== additionOf(publication, shape.topic.origin));
-    if (problems.length > 0) refusals.push(problems.map(textOfProblem).join(' · '));
+    const problems = shape.problems.filter(({ isUnpublished }) => !isUnpublished);
+    if (problems.length > 0) refusals.push(textOfProblems(problems));
     else tables.push(await describe(connection, shape, references));
   }
   return { tables, refusals };
