@@ -3,6 +3,8 @@
 #   docker compose up --build        then: curl -X PUT 127.0.0.1:7400/v1/views/default/entries/hello -d world
 #   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose up --build      with the result of `tideline bundle`
 #
+# If your topics follow or fill a PostgreSQL, put TIDELINE_POSTGRES=postgres://tideline:PASSWORD@HOST/DATABASE into .env beside this file.
+#
 # The log nodes found the cluster together at their first start. Containers reach each other over the compose network, where nothing asks for credentials (TIDELINE_INSECURE);
 # only the gateway is published, and only to this machine. For Kafka clients on the Compose network, set KAFKA_ADVERTISED=gateway:7405.
 
@@ -42,6 +44,7 @@ x-materializer-environment: &materializer-environment
   <<: *environment
   TIDELINE_CATALOG_URL: postgres://tideline:${POSTGRES_PASSWORD:-tideline}@catalog:5432/tideline
   TIDELINE_VIEWS: ${VIEWS:+/views}
+  TIDELINE_POSTGRES: ${TIDELINE_POSTGRES:-}
 
 services:
   log-1:
@@ -82,6 +85,9 @@ services:
     environment:
       <<: *environment
       TIDELINE_KAFKA_ADVERTISED: ${KAFKA_ADVERTISED:-127.0.0.1:7405}
+      # The gateway checks writes against the declarations.
+      TIDELINE_VIEWS: ${VIEWS:+/views}
+    volumes: ['${VIEWS:-./deploy}:/views:ro']
     ports:
       - 127.0.0.1:7400:7400
       - 127.0.0.1:7401:7401

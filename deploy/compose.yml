@@ -3,6 +3,8 @@
 #   docker compose -f deploy/compose.yml up --build
 #   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose -f deploy/compose.yml up --build      with the result of `tideline bundle`
 #
+# If your topics follow or fill a PostgreSQL, put TIDELINE_POSTGRES=postgres://tideline:PASSWORD@HOST/DATABASE into .env beside this file.
+#
 # Nothing asks for credentials, so ports are published only to this machine. The nodes advertise their names: Kafka and TypeScript clients
 # belong on the Compose network.
 name: tideline
@@ -26,6 +28,7 @@ x-environment: &environment
   TIDELINE_SHUTDOWN_TIMEOUT_MS: 10s
   TIDELINE_TOPICS: ${TOPICS:-default}
   TIDELINE_VIEWS: ${VIEWS:+/views}
+  TIDELINE_POSTGRES: ${TIDELINE_POSTGRES:-}
 
 services:
   node-1:

@@ -57,7 +57,12 @@ spec:
       automountServiceAccountToken: false
       # Longer than the wait of preStop and TIDELINE_SHUTDOWN_TIMEOUT_MS together, so that a stop is a clean one.
       terminationGracePeriodSeconds: 330
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -89,6 +94,9 @@ spec:
             # A bundle without packages can also be at /views: kubectl create configmap tideline-views --from-file=views-bundle
             # After a change of that: kubectl rollout restart statefulset/tideline
             - { name: TIDELINE_VIEWS, value: '' }
+            # The database that topics follow or fill. A secret without this key leaves the variable unset.
+            - name: TIDELINE_POSTGRES
+              valueFrom: { secretKeyRef: { name: tideline, key: postgres-url, optional: true } }
             # For the command line in this container: in preStop, and with kubectl exec.
             - { name: TIDELINE_ADDRESS, value: '$(POD).$(DOMAIN):7401' }
             - { name: TIDELINE_TLS, value: 'true' }

@@ -1,5 +1,5 @@
 /**
- * Runs the containers of the files in deploy/ as processes, with the image's command and the files' variables. Only what a container
+ * Runs the containers of docker-compose.yml and of the files in deploy/ as processes, with their commands and variables. Only what a container
  * engine provides is replaced: host names become ports of the loopback address, and mounts become folders.
  */
 import { execFileSync } from 'node:child_process';
@@ -20,7 +20,7 @@ import { basename, delimiter, join, resolve } from 'node:path';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { parse, parseAllDocuments } from 'yaml';
 import { TidelineClient, type TidelineClientOptions } from '#client';
-import { loadOptions } from '#platform';
+import { loadOptions, type AppName } from '#platform';
 import { Repository } from '../../libs/view-files/src/testing/index.js';
 import { reservePorts } from '../support/free-ports.js';
 import { TestProcess } from '../support/test-process.js';
@@ -52,18 +52,19 @@ interface Deployment {
 
 const CERTIFICATES = 'test/support/certificates';
 const ca = readFileSync(join(CERTIFICATES, 'authority.pem'));
+const POSTGRES_URL = 'postgres://tideline:secret@127.0.0.1/shop';
 const PASSWORD = 'a password for this test';
-const VIEW = `import { Apply, View } from 'tideline/views';
-import { next } from '@app/shared';
+const VIEW = `import { Apply, View, topic } from 'tideline/views';
+import { next, user } from '@app/shared';
+export const users = topic('users', { value: user, partitions: 1 });
 @View({ topic: 'default', name: 'writes', version: 1 })
 export class Writes { @Apply() any(count: number | null): number { return next(count); } }
 `;
 
 const dockerfile = readFileSync('Dockerfile', 'utf8');
 const instruction = (name: string): string[] => JSON.parse(new RegExp(`^${name} (.*)$`, 'm').exec(dockerfile)![1]);
-const [program, ...args] = [...instruction('ENTRYPOINT'), ...instruction('CMD')].map((word) =>
-  word.replace(/^dist\//, 'dist/image/'),
-);
+const inImage = (words: readonly string[]): string[] => words.map((word) => word.replace(/^dist\//, 'dist/image/'));
+const [program, ...args] = inImage([...instruction('ENTRYPOINT'), ...instruction('CMD')]);
 const IMAGE_VARIABLES: Variables = Object.fromEntries(
   [...dockerfile.matchAll(/^(?:ENV|   ) (\w+)=(\S+)/gm)].map(([, name, value]) => [name, value]),
 );
@@ -79,7 +80,8 @@ const bundleOfViews = (): string => {
     application = new Repository({
       'tsconfig.json': { compilerOptions: { paths: { '@app/shared': ['./libs/shared'] } } },
       'src/views.ts': VIEW,
-      'libs/shared/index.ts': `import { number, nullish, parse } from 'valibot';
+      'libs/shared/index.ts': `import { number, nullish, object, parse, string } from 'valibot';
+export const user = object({ email: string() });
 export const next = (count: unknown) => parse(nullish(number(), 0), count) + 1;
 setInterval(() => undefined, 1000);`,
       'node_modules/valibot': `-> ${resolve('node_modules/valibot')}`,
@@ -90,7 +92,7 @@ setInterval(() => undefined, 1000);`,
       encoding: 'utf8',
       timeout: 120_000,
     });
-    expect(said).toBe('views-bundle has no topics, 1 view and 1 package\n');
+    expect(said).toBe('views-bundle has 1 topic, 1 view and 1 package\n');
     for (const name of ['src', 'libs', 'node_modules']) application.remove(name);
   }
   return application.path(/^# +COPY (\S+)/m.exec(dockerfile)![1]);
@@ -179,12 +181,24 @@ class Engine {
       host,
       { ...container, command: [program, ...args] },
       {
-        TIDELINE_BIND: '127.0.0.1',
-        TIDELINE_ADVERTISE_HOST: '127.0.0.1',
-        TIDELINE_BASE_PORT: this.addressOf(host, 7400).split(':')[1],
+        ...this.loopbackOf(host),
         TIDELINE_JOIN: options.join.map((peer) => this.addressOf(peer.host, peer.port)).join(),
       },
     );
+  }
+
+  /** Starts one of the separate programs. The first container is the only log node. */
+  startProgram({ host, ...container }: Container, command: readonly string[], replaced: Variables = {}): TestProcess {
+    return this.spawn(
+      host,
+      { ...container, command: inImage([...instruction('ENTRYPOINT'), ...command]) },
+      { ...this.loopbackOf(host), TIDELINE_JOIN: this.addressOf(this.nodes[0].host, 7410), ...replaced },
+    );
+  }
+
+  private loopbackOf(host: string): Variables {
+    const TIDELINE_BASE_PORT = this.addressOf(host, 7400).split(':')[1];
+    return { TIDELINE_BIND: '127.0.0.1', TIDELINE_ADVERTISE_HOST: '127.0.0.1', TIDELINE_BASE_PORT };
   }
 
   async run(job: Job): Promise<void> {
@@ -249,11 +263,44 @@ const composeServices = (file: string, given: Variables = {}) => {
       build?: string;
       image: string;
       entrypoint?: string[];
+      command?: string[];
       environment: Record<string, string | null>;
-      volumes: string[];
+      volumes?: string[];
     }
   >;
 };
+
+const containerOf = ({
+  environment,
+  volumes = [],
+}: ReturnType<typeof composeServices>[string]): Omit<Container, 'host'> => ({
+  variables: Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, value ?? ''])),
+  mounts: Object.fromEntries(volumes.map((volume) => [volume.split(':')[1], basename(volume.split(':')[0])])),
+});
+
+/** Returns the services of a Compose file that start with these variables, and have this option. */
+const servicesWith = (option: 'views' | 'postgres', file: string, given: Variables): string[] =>
+  Object.entries(composeServices(file, given)).flatMap(([name, service]) => {
+    if (service.image !== 'tideline' || service.entrypoint !== undefined) return [];
+    const app = (service.command?.[0].split('/')[2] ?? 'standalone') as AppName;
+    const { variables: env, mounts } = containerOf(service);
+    const options = loadOptions({ app, argv: [], env, readFile: () => '' });
+    if (options.views) expect(mounts[options.views]).toBe('views');
+    return options[option] ? [name] : [];
+  });
+
+test.each([
+  ['docker-compose.yml', ['materializer-1', 'materializer-2'], ['gateway']],
+  ['deploy/compose.yml', ['node-1', 'node-2', 'node-3'], []],
+])(
+  '%s passes the views and the database to all programs that need them, and needs neither',
+  (file, hosts, gateways) => {
+    const given = { VIEWS: './views', TIDELINE_POSTGRES: POSTGRES_URL };
+    expect(servicesWith('views', file, given)).toEqual([...hosts, ...gateways]);
+    expect(servicesWith('postgres', file, given)).toEqual(hosts);
+    expect([servicesWith('views', file, {}), servicesWith('postgres', file, {})]).toEqual([[], []]);
+  },
+);
 
 test.each(['docker-compose.yml', 'deploy/compose.yml'])('one service of %s builds the image', (file) => {
   expect(Object.values(composeServices(file)).flatMap(({ build, image }) => (build ? [image] : []))).toEqual([
@@ -267,13 +314,6 @@ const onLinux = process.platform === 'linux' ? test : test.skip;
 onLinux(
   "the nodes of deploy/compose.yml form a cluster with the given views, which the manual's commands back up and restore",
   async () => {
-    const containerOf = ({
-      environment,
-      volumes,
-    }: ReturnType<typeof composeServices>[string]): Omit<Container, 'host'> => ({
-      variables: Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, value ?? ''])),
-      mounts: Object.fromEntries(volumes.map((volume) => [volume.split(':')[1], basename(volume.split(':')[0])])),
-    });
     const { variables: env } = containerOf(composeServices('deploy/compose.yml')['node-1']);
     expect(loadOptions({ app: 'standalone', argv: [], env, readFile: () => '' }).views).toBeNull();
     const { cli, ...nodes } = composeServices('deploy/compose.yml', { VIEWS: './views' });
@@ -289,6 +329,29 @@ onLinux(
   },
 );
 
+onLinux('the gateway of docker-compose.yml checks writes, and reads the views of a materializer', async () => {
+  // One program of each kind shows that. SQLite stands in for the catalog's server.
+  const services = composeServices('docker-compose.yml', { VIEWS: './views' });
+  const containers = ['log-1', 'materializer-1', 'gateway'].map((host) => ({ host, ...containerOf(services[host]) }));
+  const { basePort, release } = await reservePorts(containers.length);
+  cleanUps.push(release);
+  const engine = new Engine(containers, basePort);
+  const children = containers.map((each) =>
+    engine.startProgram(each, services[each.host].command!, {
+      ...('TIDELINE_CATALOG_URL' in each.variables && { TIDELINE_CATALOG_URL: 'sqlite::memory:' }),
+    }),
+  );
+  for (const [i, { host }] of containers.entries())
+    await children[i].until(() => answers(`http://${engine.addressOf(host, 7400)}/readyz`));
+  await children[2].until(() => answers(`http://${engine.addressOf('gateway', 7400)}/v1/topics/users`));
+  const client = await TidelineClient.connect({ addresses: [engine.addressOf('gateway', 7401)], timeoutMs: 30_000 });
+  cleanUps.push(() => client.close());
+  await client.set('users', 'ann', '{"email":"ann@example.com"}');
+  await expect(client.set('users', 'bob', '{"email":5}')).rejects.toThrow(/email/);
+  await client.set('default', 'k', '1');
+  expect(await client.view('writes').get('k')).toBe(1);
+});
+
 const resources = ['', '-backup', '-restore'].flatMap((name) =>
   parseAllDocuments(readFileSync(`deploy/kubernetes${name}.yaml`, 'utf8')).map((one) => one.toJS()),
 );
@@ -297,7 +360,7 @@ const resourceOf = (wanted: string) => resources.find(({ kind }) => kind === wan
 interface PodSpec {
   readonly containers: readonly {
     readonly command?: readonly string[];
-    readonly env: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
+    readonly env: readonly { name: string; value?: string; valueFrom?: { fieldRef?: { fieldPath: string } } }[];
     readonly volumeMounts: readonly Variables[];
   }[];
   readonly volumes: readonly { name: string; persistentVolumeClaim?: { claimName: string } }[];
@@ -310,12 +373,39 @@ const containerOfPod = (pod: string, { containers: [{ command = [], env, volumeM
   const expanded = (text: string): string =>
     text.replaceAll(/\$\$|\$\((\w+)\)/g, (_all, name?: string) => (name ? variables[name] : '$'));
   for (const { name, value, valueFrom } of env)
-    variables[name] = value === undefined ? fields[valueFrom!.fieldRef.fieldPath] : expanded(value);
+    // The secret of these tests lacks the optional keys, whose variables then stay unset.
+    if (value !== undefined) variables[name] = expanded(value);
+    else if (valueFrom!.fieldRef !== undefined) variables[name] = fields[valueFrom!.fieldRef.fieldPath];
   const volumeOf = (name: string): string =>
     volumes.find((one) => one.name === name)?.persistentVolumeClaim?.claimName ?? `${name}-${pod}`;
   const mounts = Object.fromEntries(volumeMounts.map(({ name, mountPath }) => [mountPath, volumeOf(name)]));
   return { command: command.map(expanded), variables, mounts };
 };
+
+test('every pod meets the Pod Security level restricted', () => {
+  const pods = resources.flatMap(({ spec }) => (spec.jobTemplate?.spec ?? spec).template?.spec ?? []);
+  expect(pods).toHaveLength(3);
+  for (const { securityContext, containers, initContainers = [], volumes, ...others } of pods) {
+    expect(securityContext).toMatchObject({
+      runAsNonRoot: true,
+      runAsUser: 1000,
+      seccompProfile: { type: 'RuntimeDefault' },
+    });
+    expect(JSON.stringify([others, containers])).not.toMatch(/"host(Network|PID|IPC|Port)"/);
+    for (const container of [...containers, ...initContainers])
+      expect(container.securityContext).toEqual({ allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } });
+    for (const volume of volumes)
+      expect(Object.keys(volume).join()).toMatch(/^name,(secret|configMap|persistentVolumeClaim)$/);
+  }
+});
+
+test("pods take the database's URL from an optional key of the secret, which the manual names", () => {
+  expect(resourceOf('StatefulSet').spec.template.spec.containers[0].env).toContainEqual({
+    name: 'TIDELINE_POSTGRES',
+    valueFrom: { secretKeyRef: { name: 'tideline', key: 'postgres-url', optional: true } },
+  });
+  expect(readFileSync('docs/operations.md', 'utf8')).toContain('--from-file=postgres-url');
+});
 
 test("pods accept the Service's names in other namespaces, which the manual's certificate has", () => {
   const { variables: env } = containerOfPod('tideline-0', resourceOf('StatefulSet').spec.template.spec);
