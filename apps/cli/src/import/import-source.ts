@@ -43,9 +43,13 @@ export class ImportSource {
   /** A pipe can be read only once, so it is copied to an unlinked temporary file, which disappears with this process. */
   private static async copyOf(name: string, stream: NodeJS.ReadableStream): Promise<ImportSource> {
     const path = join(tmpdir(), `tideline-import-${randomUUID()}`);
-    const copy = await open(path, 'wx+', 0o600);
+    const refuse = (cause: Error): never => {
+      const remedy = 'Set TMPDIR (TEMP on Windows) to a writable folder with room for it, or import a file';
+      throw new Error(`${name} cannot be copied to a temporary file: ${cause.message}. ${remedy}`, { cause });
+    };
+    const copy = await open(path, 'wx+', 0o600).catch(refuse);
     await rm(path);
-    for await (const piece of stream) await copy.writeFile(piece as Buffer);
+    for await (const piece of stream) await copy.writeFile(piece as Buffer).catch(refuse);
     return new ImportSource(name, copy, (await copy.stat()).size);
   }
 
