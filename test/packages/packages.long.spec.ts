@@ -265,6 +265,8 @@ await node.stop();`;
         '@photostructure/sqlite',
       ];
       expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(bundled));
+      // Scanners report the advisories of every listed package against Tideline, whose server is Fastify.
+      expect(components.filter(({ name }) => /express|^(multer|body-parser|qs)$/.test(name))).toEqual([]);
       for (const { name, version } of components) expect(notices).toContain(`\n${name} ${version} (`);
       expect(notices).toMatch(/Copyright.*Kamil Mysliwiec/);
     }

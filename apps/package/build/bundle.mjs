@@ -5,8 +5,11 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { copy, sourcesIn } from './folders.mjs';
 
-/** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
-const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs'];
+/**
+ * Databases, brokers and servers that Nest and TypeORM have adapters for, and that our tests have here. Nest loads Express only if it is
+ * given no adapter, and a node always gives it Fastify's.
+ */
+const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs', '@nestjs/platform-express'];
 
 /** Makes a pattern in which `/` stands for either separator, because esbuild gives its plugins the system's own paths. */
 const pathPattern = (source) => new RegExp(source.replaceAll('/', String.raw`[/\\]`));
