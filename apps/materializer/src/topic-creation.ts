@@ -77,6 +77,8 @@ export const assertAgreement = (
 export class TopicCreation {
   /** True until each declared topic was found, created or refused. */
   isStarting = true;
+  /** A test node runs without the database on purpose, so it logs that, and leaves it out of the status. */
+  isTestNode = false;
   private isClosed = false;
   private cancelRound: () => void = () => undefined;
   private readonly problemLog = new ProblemLog((line) => this.parts.warn(line));
@@ -98,6 +100,14 @@ export class TopicCreation {
   }
 
   get problems(): NodeProblem[] {
+    const warnings = this.isTestNode ? [] : this.warnings;
+    return [
+      ...this.topicProblems,
+      ...warnings.map((detail): NodeProblem => ({ code: 'postgres-missing', view: '', detail })),
+    ];
+  }
+
+  private get topicProblems(): NodeProblem[] {
     const { topics } = this.parts.cluster.describe();
     const own = this.own.flatMap(({ name, settings }): NodeProblem[] => {
       const topic = topics.find((each) => each.name === name);
@@ -113,7 +123,7 @@ export class TopicCreation {
     return [...own, ...(this.parts.bindings?.problemsOf(this.own) ?? [])];
   }
 
-  /** Tests and development run without the database on purpose, so its absence is logged, and is no problem in the status. */
+  /** Development can run without the database on purpose, so its absence is only a warning. */
   private get warnings(): string[] {
     const names = this.own.filter(followsPostgres).map(({ name }) => name);
     if (this.parts.bindings !== null || names.length === 0) return [];
@@ -153,7 +163,11 @@ export class TopicCreation {
     );
     if (this.isClosed) return;
     this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
-    this.problemLog.update([...this.problems.map(({ detail }) => detail), ...this.warnings, ...this.unknownFields]);
+    this.problemLog.update([
+      ...this.topicProblems.map(({ detail }) => detail),
+      ...this.warnings,
+      ...this.unknownFields,
+    ]);
     this.cancelRound = scheduler.after(this.isStarting ? FIRST_ROUND_MS : ROUND_MS, () => void this.round());
   }
 

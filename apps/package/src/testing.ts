@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { INestApplication } from '@nestjs/common';
 import { Doors } from '#apps/gateway';
-import { ViewHost } from '#apps/materializer';
+import { TopicCreation, ViewHost } from '#apps/materializer';
 import { StandaloneModule } from '#apps/standalone';
 import { TidelineClient } from '#client';
 import {
@@ -123,6 +123,7 @@ export const startTestNode = async ({
     const platform = openPlatform(options, { clock });
     app = await createApp(platform, StandaloneModule.forRoot(platform, { views }));
     app.get(ViewHost, { strict: false }).hints.warn = onQueryWarning;
+    app.get(TopicCreation, { strict: false }).isTestNode = true;
     for (const declared of views.filter(isDeclaredTopic))
       for (const problem of unknownFieldProblems(declared)) onQueryWarning(`topic ${declared.name}: ${problem}`);
     await app.listen(0, '127.0.0.1');

@@ -41,6 +41,7 @@ export const PROBLEM_KINDS = {
   'outlet-skipped': 'warning',
   'outlet-stopped': 'problem',
   'outlet-throttled': 'warning',
+  'postgres-missing': 'warning',
   'postgres-outdated': 'warning',
   'projection-outdated': 'problem',
   'region-cut-off': 'problem',

@@ -193,3 +193,16 @@ test(
     expect([await get('c'), areSorted()]).toEqual([404, [false, false]]);
   }),
 );
+
+test(
+  'a node without --postgres warns in its status of the topics that should follow a table, until it gets the option',
+  onNotes(async (notes) => {
+    await notes.cluster.start({ nodes: 1, views: viewsOf('undefined') });
+    await notes.untilProblem('postgres-missing', /has no --postgres.*: notes\./);
+    const { problems } = await call<{ problems: unknown[] }>(notes.running[0], '/v1/cluster');
+    expect(problems).toMatchObject([{ code: 'postgres-missing', isWarning: true }]);
+    await notes.restart(viewsOf('undefined'));
+    expect(await notes.keys()).toEqual(['a', 'b', 'c']);
+    expect(await notes.problems('postgres-missing')).toEqual([]);
+  }),
+);
