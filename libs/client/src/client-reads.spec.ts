@@ -77,6 +77,10 @@ describe('views', () => {
     expect(await time.until(client.get('orders', 'k'))).toBeNull();
     const both = client.set.bind(client, 'orders', 'k', '1', { ifAbsent: true, ifOffset: 1 });
     expect((await time.until(errorOf(both()))).code).toBe('bad-request');
+    for (const ifOffset of [{}, []] as never[])
+      expect((await time.until(errorOf(client.set('orders', 'k', '1', { ifOffset })))).message).toMatch(
+        /^ifOffset is an/,
+      );
   });
 
   test('plain and conditional writes of one turn keep their order', async () => {

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { TidelineError } from '#kernel';
-import { QUERY_OPTIONS, refuseIgnored } from './argument-checks.js';
+import { QUERY_OPTIONS, refuseIgnored, wrongKind } from './argument-checks.js';
 import type { ReadOptions, ScanOptions, ScanPage, SortedBounds } from './client-requests.js';
 
 export interface PageOptions extends ReadOptions, SortedBounds {
@@ -65,6 +65,7 @@ export const scanOfPage = (options: PageOptions): ScanOptions => {
     if (hasBounds || order === 'desc') throw wrong('from, to and order need sorted, the name of a sorted index');
     return { ...scan, ...(prefix !== undefined && { prefix }) };
   }
+  if (prefix && typeof prefix !== 'string') throw wrongKind('the prefix', prefix, 'pass text');
   if (prefix && hasBounds) throw wrong('a page has a prefix, or from and to');
   const [least, greatest] = prefix ? [prefix, textAfter(prefix)] : [from, to];
   const bounds = { ...(least !== undefined && { from: least }), ...(greatest !== undefined && { to: greatest }) };

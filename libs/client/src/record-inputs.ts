@@ -22,6 +22,8 @@ export const toBuffer = (bytes: Uint8Array): Buffer =>
 export const conditionOf = ({ ifOffset, ifAbsent, ifPresent }: SetOptions): EntryCondition | null => {
   const given = Number(ifOffset !== undefined) + Number(ifAbsent === true) + Number(ifPresent === true);
   if (given > 1) throw new TidelineError('bad-request', 'ifOffset, ifAbsent and ifPresent exclude each other');
+  // An object would be encoded as the offset 0, which stands for a missing entry.
+  if (typeof ifOffset === 'object' && ifOffset !== null) throw wrongKind('ifOffset', ifOffset, 'pass a number');
   if (ifAbsent) return { kind: 'absent' };
   if (ifPresent) return { kind: 'present' };
   return ifOffset === undefined ? null : { kind: 'offset', offset: ifOffset };

@@ -35,3 +35,15 @@ test("changes end when any partition's watch ends, after its last events", async
   await reading;
   expect(seen).toEqual([{ type: 'delete', partition: 1, key: 'a', offset: 7 }]);
 });
+
+test.each([[[]], [[97]], [{ length: 0 }], [{ type: 'Buffer', data: [97] }]])(
+  '%j is no key, prefix or cursor',
+  async (given) => {
+    const handle = handleOf([NEVER]);
+    const text = given as never;
+    await expect(handle.get(text)).rejects.toThrow('the key is no text');
+    await expect(handle.scan(text)).rejects.toThrow('the prefix is no text');
+    await expect(handle.scan('', { cursor: text })).rejects.toThrow('the cursor is no text');
+    await expect(handle.changes(text)[Symbol.asyncIterator]().next()).rejects.toThrow('the prefix is no text');
+  },
+);

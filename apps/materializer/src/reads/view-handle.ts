@@ -105,7 +105,7 @@ export class ViewHandle<State = unknown> {
 
   /** Resolves with the state, its offset and its expiry time, or null if the key has no state. */
   async entry(key: string, options: ReadOptions = {}): Promise<ViewStateEntry<State> | null> {
-    const bytes = Buffer.from(key);
+    const bytes = bytesOf(key, 'key');
     const { entry } = await this.read(options, async (readable, consistency, deadlineMs) => {
       const partition = await this.places.of(readable, bytes, consistency, deadlineMs);
       const at = await this.points.pointFor(readable.topic, partition, consistency, deadlineMs);
@@ -153,8 +153,8 @@ export class ViewHandle<State = unknown> {
   }
 
   /** Returns the states whose keys have this prefix, ascending by key. */
-  scan(prefix: string, options: PageOptions = {}): Promise<StatePage<State>> {
-    return this.page({ kind: 'scan', prefix: Buffer.from(prefix) }, options);
+  async scan(prefix: string, options: PageOptions = {}): Promise<StatePage<State>> {
+    return await this.page({ kind: 'scan', prefix: bytesOf(prefix, 'prefix') }, options);
   }
 
   /**
@@ -167,7 +167,7 @@ export class ViewHandle<State = unknown> {
     const watched = (topic: ReadableView['topic'], partition: number) =>
       defer(() => points.watchFrom(topic, partition, LINEARIZABLE, points.deadlineMs(TIMEOUT_MS))).pipe(
         mergeMap((from) =>
-          views.watch({ view, partition, partitions: topic.partitions, prefix: Buffer.from(prefix), from }),
+          views.watch({ view, partition, partitions: topic.partitions, prefix: bytesOf(prefix, 'prefix'), from }),
         ),
         map(({ events, release }) => ({ parts: [events.map((event) => changeOf<State>(event, partition))], release })),
         endWith(null),
@@ -197,7 +197,7 @@ export class ViewHandle<State = unknown> {
 
   private async page(selection: Selection, options: PageOptions): Promise<StatePage<State>> {
     const { limit = PAGE_LIMIT, cursor = null } = options;
-    const after = cursor === null ? null : Buffer.from(cursor, 'base64url');
+    const after = cursor === null ? null : bytesOf(cursor, 'cursor', 'base64url');
     const { entries, more } = await this.scanned({ selection, after, limit }, options);
     return {
       entries: entries.map((entry) => stateOf<State>(entry)),
@@ -205,6 +205,15 @@ export class ViewHandle<State = unknown> {
     };
   }
 }
+
+/**
+ * `Buffer.from` alone also takes lists and objects, so that `[]` from a request would be the prefix of every key.
+ * @throws TidelineError `bad-request`
+ */
+const bytesOf = (given: string, parameter: string, encoding?: BufferEncoding): Buffer => {
+  if (typeof given === 'string' || ArrayBuffer.isView(given)) return Buffer.from(given, encoding);
+  throw new TidelineError('bad-request', `the ${parameter} is no text`, { details: { parameter } });
+};
 
 /** @throws TidelineError `wrong-type` for an entry of a map view that is not JSON */
 const changeOf = <State>(event: WatchEvent, partition: number): ViewStateChange<State> => {
