@@ -1,7 +1,7 @@
 import { user } from './api';
 import { isFiltered, type EntryQuery } from './entry-query';
 import type { RecordFilter } from './filter';
-import { isSameInSearch } from './find-query';
+import { codeOfQuery, isSameInSearch } from './find-query';
 
 /** Quotes a text as one shell word. */
 const shellWord = (text: string): string =>
@@ -53,10 +53,12 @@ export const scanCommands = (path: string, view: string, query: EntryQuery, comp
   const scan = comparesLists ? null : tideline('scan', [], { ...options, where, contains, 'values-at': valuesAt });
   if (find) {
     const json = JSON.stringify(find);
+    const code = codeOfQuery(find);
+    const imports = code === json ? '' : "import { op } from 'tideline';\n\n";
     return {
       curl: `${curl(path)} -H 'content-type: application/json' -d ${shellWord(json)}`,
       tideline: find.orderBy || !isSameInSearch(where ?? null) ? null : scan,
-      typescript: `await client.view(${JSON.stringify(view)}).find(${json});`,
+      typescript: `${imports}await client.view(${JSON.stringify(view)}).find(${code});`,
     };
   }
   return {

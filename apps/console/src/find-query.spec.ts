@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findQueryOf, prefersFind, whereOfTexts, type Ordering } from './find-query';
+import { codeOfQuery, findQueryOf, prefersFind, whereOfTexts, type Ordering } from './find-query';
 
 const BY_KEY: Ordering = { keys: [], hasNullsLast: false };
 
@@ -69,4 +69,12 @@ test('a comparison with a number asks whether its field holds texts', () => {
   expect(whereOfTexts('a=x day>2027-01-04')).toBeNull();
   expect(whereOfTexts('a=x n>1 n<5')).toEqual({ a: ['x'], n: { gte: '' } });
   expect(whereOfTexts('n>1 or a=x m<2')).toEqual({ or: [{ n: { gte: '' } }, { m: { gte: '' } }] });
+});
+
+test('the code of a query marks its operators, also in alternatives, and is JSON otherwise', () => {
+  const plain = { where: { state: ['open', null] }, prefix: 'acme/' };
+  expect(codeOfQuery(plain)).toBe(JSON.stringify(plain));
+  expect(codeOfQuery({ where: { qty: { gt: 2 }, or: [{ a: ['x'] }, { b: { not: ['y'] } }] }, nulls: 'last' })).toBe(
+    '{"where":{"qty":op({"gt":2}),"or":[{"a":["x"]},{"b":op({"not":["y"]})}]},"nulls":"last"}',
+  );
 });

@@ -99,6 +99,27 @@ export const findQueryOf = (conditions: string | null, prefix: string, ordering:
   return where && { where, ...(prefix && { prefix }), ...(ordering.keys.length > 0 && order) };
 };
 
+const codeOfMembers = (members: readonly (readonly [name: string, code: string])[]): string =>
+  `{${members.map(([name, code]) => `${JSON.stringify(name)}:${code}`).join()}}`;
+
+const codeOfCondition = (condition: Where[string]): string => {
+  if (!Array.isArray(condition)) return `op(${JSON.stringify(condition)})`;
+  const isAlternatives = condition.some((each) => typeof each === 'object' && each !== null);
+  return isAlternatives ? `[${condition.map(codeOfWhere).join()}]` : JSON.stringify(condition);
+};
+
+const codeOfWhere = (where: Where): string =>
+  codeOfMembers(Object.entries(where).map(([field, condition]) => [field, codeOfCondition(condition)]));
+
+/** Returns the query as TypeScript. Its operators stand in `op(…)`, which a client takes whatever its option `operators` says. */
+export const codeOfQuery = (query: FindQuery): string =>
+  codeOfMembers(
+    Object.entries(query).map(([name, value]) => [
+      name,
+      name === 'where' ? codeOfWhere(query.where) : JSON.stringify(value),
+    ]),
+  );
+
 /** A search tells null from a missing field, and compares whatever reads as a number as one, with or without quotes. */
 const differsInSearch = (condition: Condition): boolean => {
   const { wanted, isQuoted } = condition;

@@ -61,7 +61,7 @@ const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
       <Command text={`npx tideline set greeting hello --ttl 30s\nnpx tideline history greeting`} />
       <h3>TypeScript</h3>
       <Command
-        text={`import { TidelineClient } from 'tideline';\n\nconst client = await TidelineClient.connect({ addresses: ['${hostname}:${nativePort}'] });\nawait client.set('default', 'greeting', 'hello', { ttlMs: 30_000 });\nfor await (const record of client.tail('default', { from: 'earliest' })) console.log(record.offset);`}
+        text={`import { TidelineClient } from 'tideline';\n\nconst client = await TidelineClient.connect({ addresses: ['${hostname}:${nativePort}'], operators: 'marked' });\nawait client.set('default', 'greeting', 'hello', { ttlMs: 30_000 });\nfor await (const record of client.tail('default', { from: 'earliest' })) console.log(record.offset);`}
       />
       <p>
         <a href="./docs">Every route, with its parameters</a>
