@@ -12,7 +12,7 @@ test('a test node serves its topics and views, and an advance of its clock expir
     .aggregate({ carts: count() })
     .view({ name: 'wanted', version: 1 });
   const options = { 'request-timeout-ms': String(DEADLINE_MS), 'view-time-max': String(DEADLINE_MS) };
-  const node = await startTestNode({ topics: ['carts:1'], views: [wanted], options });
+  const node = await startTestNode({ topics: ['carts:1'], views: [wanted], options, operators: 'marked' });
   let client: TidelineClient | undefined;
   try {
     // The node's own client has the default deadlines, which a busy machine can miss.
@@ -21,6 +21,7 @@ test('a test node serves its topics and views, and an advance of its clock expir
     await client.view('carts').set('ann', { item: 'tea' }, { ttlMs: HOUR_MS });
     await client.view('carts').set('bob', { item: 'tea' }, { ttlMs: 3 * HOUR_MS });
     expect(await client.view('wanted').get('tea')).toEqual({ item: 'tea', carts: 2 });
+    await expect(node.client.find('wanted', { where: { carts: { gt: 1 } } })).rejects.toThrow("operators: 'marked'");
 
     await node.advance('2h');
     expect(await client.get('carts', 'ann')).toBeNull();

@@ -7,7 +7,7 @@ import type { INestApplication } from '@nestjs/common';
 import { Doors } from '#apps/gateway';
 import { TopicCreation, ViewHost } from '#apps/materializer';
 import { StandaloneModule } from '#apps/standalone';
-import { TidelineClient } from '#client';
+import { TidelineClient, type TidelineClientOptions } from '#client';
 import {
   DURATION_MS_MAX,
   DURATION_SYNTAX,
@@ -46,6 +46,8 @@ export interface TestNodeOptions {
   readonly views?: readonly unknown[];
   /** More options of `tideline start`, by their names there, e.g. `{ 'kafka-topics': 'orders' }`. */
   readonly options?: Readonly<Record<string, string>>;
+  /** The option `operators` of the node's `client`. Give it your application's, so that tests refuse the same queries. Default `plain`. */
+  readonly operators?: TidelineClientOptions['operators'];
   /**
    * Gets the warnings about queries, each once: no index serves a query, the rows of a view without a schema lack its field, or
    * a topic's `by`, `unique` or `belongsTo` names a field that its schema lacks. By default they go to `console.warn`. To fail a test run on them, collect them, and expect none at its end.
@@ -95,6 +97,7 @@ export const startTestNode = async ({
   topics = [],
   views = [],
   options: more = {},
+  operators = 'plain',
   onQueryWarning = printWarning,
 }: TestNodeOptions = {}): Promise<TestNode> => {
   if ('tls-cert' in more)
@@ -132,7 +135,7 @@ export const startTestNode = async ({
     await waits.ready(options.topics);
     const doors = app.get(Doors, { strict: false });
     const address = `127.0.0.1:${doors.portOf('native')}`;
-    const client = await TidelineClient.connect({ addresses: [address], clock });
+    const client = await TidelineClient.connect({ addresses: [address], clock, operators });
     return {
       client,
       address,

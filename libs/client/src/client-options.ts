@@ -21,6 +21,13 @@ export interface TidelineClientOptions {
   readonly pollMs?: number;
   /** The name of this client in the server's logs. Default `tideline-client`. */
   readonly name?: string;
+  /**
+   * With `marked`, a `where` takes operators only from `op`, as in `{ price: op({ gt: 2 }) }`, and any other object in place of a value is
+   * refused with `bad-request`. So a request that sends `{ "not": "" }` for a text cannot widen `find`, `first` or `deleteMany`, also within
+   * a transaction or `live`. Null and lists remain values, and the names of the fields and `or` are not checked. Default `plain`, which
+   * takes every object for operators.
+   */
+  readonly operators?: 'marked' | 'plain';
   /** Batching, pipelining and the limits of the write queue. */
   readonly producer?: Omit<ProducerOptions, 'timeoutMs' | 'clock' | 'scheduler'>;
   /** The transport, clock, scheduler and random numbers can be replaced in tests. */

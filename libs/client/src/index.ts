@@ -58,6 +58,7 @@ export { TidelineClient } from './tideline-client.js';
 export type { By, FieldOf, Operators, QueryOptions, SortBy, Where } from '#views';
 export type { DeleteManyOptions, DeletedMany, DependentRows } from './delete-many.js';
 export type { FindOptions, Found } from './finds.js';
+export { op } from './marked-operators.js';
 export type { LiveOptions } from './live/live-queries.js';
 export type { Page, PageOptions } from './pages.js';
 export { FoldedStates, type Decision } from './rounds/decide.js';

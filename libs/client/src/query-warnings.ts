@@ -12,7 +12,7 @@ export const warningOfQuery = (options: QueryOptions): { readonly code: string; 
     return {
       code: 'TIDELINE_UNDEFINED_PREFIX',
       message:
-        "find was given prefix: undefined, and so reads the keys of every prefix. If you mean that, give ''. For a tenant's keys, write where: { $key: { startsWith: prefix } }, which refuses undefined",
+        "find was given prefix: undefined, and so reads the keys of every prefix. If you mean that, give ''. For a tenant's keys, write where: { $key: op({ startsWith: prefix }) }, which refuses undefined",
     };
   if (limit !== 1 || total !== false || orderBy !== undefined) return null;
   const [[field, wanted] = [], ...others] = Object.entries<unknown>(where);
@@ -20,7 +20,7 @@ export const warningOfQuery = (options: QueryOptions): { readonly code: string; 
   if (!isWide || others.length > 0) return null;
   return {
     code: 'TIDELINE_WIDE_LOOKUP',
-    message: `first was given ${wanted === null ? 'null' : 'a list'} for ${field}, and returns any entry that matches. If you mean that, give an orderBy. For a value from a request, write { ${field}: { equals: value } }, which refuses null and lists`,
+    message: `first was given ${wanted === null ? 'null' : 'a list'} for ${field}, and returns any entry that matches. If you mean that, give an orderBy. For a value from a request, write { ${field}: op({ equals: value }) }, which refuses null and lists`,
   };
 };
 

@@ -74,6 +74,7 @@ import { LiveQueries, type LiveOptions } from './live/live-queries.js';
 import { currentRun, refuseInLive } from './live/live-run.js';
 import { LiveWarnings } from './live/live-warnings.js';
 import { SharedWatches } from './live/shared-watches.js';
+import { checkOperatorsOption, refuseUnmarked } from './marked-operators.js';
 import { GatewayPool } from './routing/gateway-pool.js';
 import { GatewayRouter } from './routing/gateway-router.js';
 import { unreachable } from './routing/unreachable.js';
@@ -129,6 +130,8 @@ export class TidelineClient {
   private readonly rng: Rng;
   private readonly timeoutMs: number;
   private readonly name: string;
+  /** Refuses the operators of a query that the option `operators` does not allow. */
+  private readonly checkOperators: (query: unknown) => void;
   private closing: Promise<void> | null = null;
 
   private constructor(options: TidelineClientOptions) {
@@ -137,7 +140,8 @@ export class TidelineClient {
     this.rng = options.rng ?? new SeededRng(randomInt(2 ** 32));
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.name = options.name ?? 'tideline-client';
-    const { clock, scheduler, rng, timeoutMs } = this;
+    this.checkOperators = options.operators === 'marked' ? refuseUnmarked : () => undefined;
+    const { clock, scheduler, rng, timeoutMs, checkOperators } = this;
     this.pool = new GatewayPool({
       seeds: options.addresses,
       transport: options.transport ?? transportOf(options),
@@ -177,7 +181,8 @@ export class TidelineClient {
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
-    this.transactions = new Transactions({ ...parts, scheduler, reader: this.reader, level: () => this.cluster.level });
+    const level = (): number => this.cluster.level;
+    this.transactions = new Transactions({ ...parts, scheduler, reader: this.reader, level, checkOperators });
     this.rounds = new KeyRounds({ ...parts, beforeWrite: (topic, key) => this.transactions.refuseBypass(topic, key) });
   }
 
@@ -193,6 +198,7 @@ export class TidelineClient {
         "addresses: connect takes a list, such as { addresses: ['127.0.0.1:7401'] }",
       );
     if (options.addresses.length === 0) throw new TidelineError('bad-option', 'addresses: at least one is needed');
+    checkOperatorsOption(options);
     const client = new TidelineClient(options);
     try {
       await client.reach(options.timeoutMs === undefined);
@@ -339,6 +345,7 @@ export class TidelineClient {
   async deleteMany(topic: string, options: DeleteManyOptions): Promise<DeletedMany> {
     refuseInLive('write');
     const { router, writer, clock, rng, timeoutMs } = this;
+    this.checkOperators(options);
     const query = deletionQueryOf(options);
     if (this.cluster.level < LEVEL_OF.deleteMany) await this.untilLevel(LEVEL_OF.deleteMany, 'deleteMany');
     const span = sendSpan(topic);
@@ -428,7 +435,10 @@ export class TidelineClient {
 
   /** Runs a query like `TypedView.find`, without types. */
   find(view: string, options: FindOptions = {}): Promise<Found<ViewEntry>> {
-    return inFindSpan(view, () => this.reads.find(view, options)).catch(atCaller);
+    return inFindSpan(view, async () => {
+      this.checkOperators(options);
+      return await this.reads.find(view, options);
+    }).catch(atCaller);
   }
 
   /**
@@ -479,7 +489,8 @@ export class TidelineClient {
     if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);
     if (isView(view))
       return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new ComputedView(this, nameOfView(view));
-    if (!isDerivedView(view)) return new TypedView(this, view as string);
+    if (!isDerivedView(view))
+      return new TypedView(this, view as string, undefined, () => this.reads.uniqueOf(view as string).catch(atCaller));
     const dates = new RowDates(view.step);
     return new ComputedView(this, view.step.options.name, (entry) => dates.read(entry.keyText(), () => entry.json()));
   }

@@ -81,7 +81,7 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
     private readonly topic: Topic,
     private readonly rounds: KeyRounds,
   ) {
-    super(client, topic.name, (entry) => parsedValue(topic, { key: entry.key, type: null }, entry.value));
+    super(client, topic.name, (entry) => parsedValue(topic, { key: entry.key, type: null }, entry.value), topic.unique);
   }
 
   /** Validates the value, and sets the key's entry. Errors: as the client's `set` · `invalid-value` */

@@ -1,8 +1,9 @@
 import { TidelineError, isTidelineError } from '#kernel';
 import type { ItemStream } from '#net';
-import type { IndexName, IndexNames, OrderFieldOf, Where } from '#views';
+import type { FieldLists, IndexName, IndexNames, OrderFieldOf, Where } from '#views';
 import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
 import type { FindOptions, Found } from './finds.js';
+import { lookupCheckOf } from './lookups.js';
 import { cursorOf, scanOfPage, type Page, type PageOptions } from './pages.js';
 import type { TidelineClient } from './tideline-client.js';
 import { json, type ViewEntry } from './values.js';
@@ -53,6 +54,8 @@ export class TypedView<Value, Input = Value> {
     protected readonly client: ViewClient,
     readonly name: string,
     private readonly parse: (entry: ViewEntry) => unknown = (entry) => entry.json(),
+    /** The fields of each `unique` of the topic. A handle that has only a name asks a node for them. */
+    private readonly unique: FieldLists | (() => Promise<FieldLists>) = [],
   ) {}
 
   /** Resolves with the value, or null if there is no entry. */
@@ -81,7 +84,7 @@ export class TypedView<Value, Input = Value> {
    * partition at its own moment.
    *
    *     find({ where: { author: followed }, orderBy: 'createdAt', order: 'desc', limit: 20 })
-   *     find({ where: { assignee: { not: me }, or: [{ priority: { gt: 2 } }, { labels: 'bug' }] }, orderBy: [['priority', 'desc'], 'due'] })
+   *     find({ where: { assignee: op({ not: me }), or: [{ priority: op({ gt: 2 }) }, { labels: 'bug' }] }, orderBy: [['priority', 'desc'], 'due'] })
    *
    * With an index of the fields of `where` and then `orderBy`, it costs one search for each listed value, whatever the number of matches.
    * Otherwise the node checks the other conditions on what its best index leaves: up to about 200,000 items, or 10,000 rows.
@@ -111,19 +114,29 @@ export class TypedView<Value, Input = Value> {
     return { ...found, entries, ...(skipInvalid && { invalid }) };
   }
 
-  /** Resolves with the first entry that `find` would give, or null. */
+  /**
+   * Resolves with the first entry that `find` would give, or null.
+   *
+   * A call without `orderBy` that names all fields of a `unique`, outside of `or`, is a *lookup*. Those fields then take no operator but
+   * `equals`, so that an object from a request cannot find another user's entry. A handle that was made from a name asks the node for the
+   * topic's `unique` whenever a call without `orderBy` has another operator. Errors: as `find`
+   */
   async first<const Order extends OrderFieldOf<Value> = '$key', Row extends Value = Value>(
     where: Where<NoInfer<Row>>,
     options: Omit<FindOptions<NoInfer<Row>, Order>, 'where' | 'limit' | 'total'> = {},
   ): Promise<TypedEntry<Value> | null> {
     // A missing argument must not select every entry.
-    const { entries } = await this.find<Order, Row>({
-      ...options,
-      where: where ?? (null as never),
-      limit: 1,
-      total: false,
-    });
-    return entries[0] ?? null;
+    const query = { ...options, where: where ?? (null as never), limit: 1, total: false };
+    const { name, unique } = this;
+    const checkLookup = lookupCheckOf(query);
+    if (typeof unique !== 'function') checkLookup?.(name, unique);
+    const found = this.find<Order, Row>(query);
+    if (typeof unique === 'function' && checkLookup !== null) {
+      // Both requests are under way together. A refusal comes first, since even the query's error may tell something about the rows.
+      found.catch(() => undefined);
+      checkLookup(name, await unique());
+    }
+    return (await found).entries[0] ?? null;
   }
 
   /** Iterates over all entries in key order. `limit` is the size of each request; `page` reads a part. */

@@ -3,12 +3,13 @@ import {
   NO_OFFSET,
   TidelineError,
   asOffset,
+  isTidelineError,
   partitionOf,
   type Clock,
   type Scheduler,
   type TopicReads,
 } from '#kernel';
-import type { FindRequest } from '#views';
+import type { FieldLists, FindRequest, Unique } from '#views';
 import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
 import { QUERY_OPTIONS, isKey, refuseIgnored, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
@@ -213,6 +214,17 @@ export class ViewReader {
     );
     this.noteSeen(view, found.positions);
     return found;
+  }
+
+  /** Resolves with the fields of each `unique` that a node knows of the view's topic. */
+  async uniqueOf(view: string): Promise<FieldLists> {
+    const text = await this.ask(gatewayServiceV1.declaration, { topic: view }, null).catch((error: unknown) => {
+      // A node before 0.5.0 has neither this call nor constraints.
+      if (isTidelineError(error, 'unsupported-version')) return 'null';
+      throw error;
+    });
+    const declaration = JSON.parse(text) as { readonly constraints?: { readonly unique: readonly Unique[] } } | null;
+    return declaration?.constraints?.unique.map(({ fields }) => fields) ?? [];
   }
 
   private pageReadOf(view: string, options: ReadOptions, target: AppendTarget | null, timeoutMs: number) {

@@ -139,7 +139,7 @@ export {
   type RowReader,
 } from './queries/fields.js';
 export * from './queries/query.js';
-export { COMPARISONS, KEY_FIELD, isValueList, keysOfWhere, partsOfWhere } from './queries/where.js';
+export { COMPARISONS, KEY_FIELD, isPlainObject, isValueList, keysOfWhere, partsOfWhere } from './queries/where.js';
 export type { CheckedCondition, CheckedWhere } from './queries/where.js';
 export type * from './queries/selection.js';
 export type * from './queries/query-types.js';

@@ -33,7 +33,7 @@ import type { Access } from '../access/access.js';
 import { positionOf } from '../groups/group-offsets.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { backupSourceFor } from '../service/backup-source.js';
-import { describedConstraints } from '../service/described-constraints.js';
+import { constraintsOfViews } from '../service/described-constraints.js';
 import { jsonSchemasOf } from '../service/json-schemas.js';
 import { outlineOf } from '../service/schema-outline.js';
 import { checkRecord } from '../service/records/record-json.js';
@@ -140,7 +140,7 @@ const serveUser = (
                 isChecked: found.check === 'node',
                 schemas: jsonSchemasOf(found, outlineOf),
                 recordsMax: services.commits.recordsMaxOf(topic),
-                constraints: describedConstraints(services.declared.constrained.get(topic), user),
+                constraints: constraintsOfViews(services.declared, user).get(topic),
               }
             : null,
         );

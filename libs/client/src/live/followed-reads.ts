@@ -6,7 +6,7 @@ import type { ViewReader } from '../view-reader.js';
 import { FoundRange, type Scope } from './read-index.js';
 import { ownCopyOf } from './result-copy.js';
 
-export type ViewReads = Pick<ViewReader, 'get' | 'scan' | 'find' | 'readCommand'>;
+export type ViewReads = Pick<ViewReader, 'get' | 'scan' | 'find' | 'readCommand' | 'uniqueOf'>;
 
 /** A read that a live function has made, in a form in which it can be made again. */
 export interface FollowedRead<Value = unknown> {
@@ -106,4 +106,14 @@ export const followedReads = (follow: <Value>(read: FollowedRead<Value>) => Prom
       },
     });
   },
+  // No write changes this answer. It is followed so that viewers share it, and so that a query outlasts a passing failure to get it.
+  uniqueOf: (view) =>
+    follow({
+      view,
+      name: 'unique',
+      fields: [],
+      newScope: () => ({ keys: [] }),
+      ask: (reader) => reader.uniqueOf(view),
+      contentOf: (unique) => unique,
+    }),
 });

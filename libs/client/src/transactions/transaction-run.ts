@@ -2,11 +2,12 @@ import { isUtf8 } from 'node:buffer';
 import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError } from '#kernel';
 import { isReadCommand, otherKeysOf } from '#maps';
 import { QueryMatcher, findRequestOf, isDeclaredTopic, keysOfWhere, parsedValue, readJsonRow } from '#views';
-import type { DeclaredTopic, FindRequest, Query, QueryOptions, RangeCondition, ValueTopic } from '#views';
+import type { DeclaredTopic, FieldLists, FindRequest, Query, QueryOptions, RangeCondition, ValueTopic } from '#views';
 import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
 import { CONDITIONS, wrongKind } from '../argument-checks.js';
 import type { ArgumentInput, RecordToAppend } from '../client-requests.js';
 import type { Found } from '../finds.js';
+import { lookupCheckOf } from '../lookups.js';
 import { recordBytes } from '../producer/record-limits.js';
 import { recordInput, setRecord, toBuffer } from '../record-inputs.js';
 import { warnOfWideQuery } from '../query-warnings.js';
@@ -47,6 +48,10 @@ export interface EntryReader extends CascadeReader {
   find(topic: string, request: FindRequest): Promise<PlacedPage>;
   /** Whether the nodes have a schema of the topic. */
   isDeclared(topic: string): Promise<boolean>;
+  /** Resolves with the fields of each `unique` that the nodes know of the topic. */
+  uniqueOf(topic: string): Promise<FieldLists>;
+  /** Refuses the operators of a query that the client's option `operators` does not allow. */
+  checkOperators(query: unknown): void;
 }
 
 const NO_ROWS: ReadonlyMap<ViewEntry, unknown> = new Map();
@@ -153,7 +158,9 @@ export class TransactionRun implements TransactionScope {
   private async query(method: 'find' | 'first', topic: GivenTopic, options: unknown): Promise<Found<unknown>> {
     this.checkOpen(method);
     const name = nameOf(topic, method, 'values');
+    this.reader.checkOperators(options);
     const request = findRequestOf(options);
+    const checkLookup = method === 'first' ? lookupCheckOf(options as QueryOptions) : null;
     warnOfWideQuery(options as QueryOptions);
     const own = this.ownEntries(method, name, new QueryMatcher(request.query));
     const isNamed = typeof topic === 'string';
@@ -168,6 +175,10 @@ export class TransactionRun implements TransactionScope {
     this.pendingReads++;
     try {
       if (this.cascades !== null) nulledRows = await this.addCascaded(method, name, request.query, own).catch(failed);
+      if (checkLookup !== null) {
+        const unique = isNamed ? await this.reader.uniqueOf(name).catch(failed) : (topic as ValueTopic).unique;
+        checkLookup(name, unique ?? []);
+      }
       if (
         isNamed &&
         [...own.values()].some((entry) => entry && !nulledRows.has(entry)) &&

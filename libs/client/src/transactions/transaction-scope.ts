@@ -53,7 +53,10 @@ export interface TransactionScope {
   ): Promise<Found<TransactionMatch<RowOf<Topic>>>>;
   find(topic: string, options?: QueryOptions): Promise<Found<TransactionEntry>>;
 
-  /** Resolves with the first entry that `find` would give, or null. The transaction commits only if that is still the answer. */
+  /**
+   * Resolves with the first entry that `find` would give, or null. The transaction commits only if that is still the answer. As in
+   * `TypedView.first`, a lookup by unique fields takes no operator but `equals` on them.
+   */
   first<Topic extends ValueTopic, const Order extends OrderFieldOf<RowOf<Topic>> = '$key'>(
     topic: Topic,
     where: Where<NoInfer<RowOf<Topic>>>,

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { LEVEL_OF, TidelineError, isTidelineError, randomBelow, toTidelineError, type Scheduler } from '#kernel';
-import { QueryMatcher, type FindRequest, type RangeCondition } from '#views';
+import { QueryMatcher, type FieldLists, type FindRequest, type RangeCondition } from '#views';
 import { gatewayServiceV1, type NamingRowsAnswer, type NamingRowsRequest } from '#wire';
 import type { ReadValuesAnswer, ReadValuesRequest } from '#wire';
 import { OwnError, atCaller } from '../caller-errors.js';
@@ -22,10 +22,12 @@ import type { TransactionFunction, TransactionOptions } from './transaction-scop
 export interface TransactionParts extends Omit<RoundParts, 'beforeWrite'> {
   readonly router: GatewayRouter;
   readonly writer: RecordWriter;
-  readonly reader: Pick<ViewReader, 'findPart'>;
+  readonly reader: Pick<ViewReader, 'findPart' | 'uniqueOf'>;
   readonly scheduler: Scheduler;
   /** Returns the last known level of the cluster. */
   level(): number;
+  /** Refuses the operators of a query that the client's option `operators` does not allow. */
+  checkOperators(query: unknown): void;
 }
 
 /** One call of `run`. */
@@ -213,6 +215,14 @@ export class Transactions {
 
   async isDeclared(topic: string): Promise<boolean> {
     return (await this.parts.router.ask(gatewayServiceV1.declaration, { topic }, null)) !== 'null';
+  }
+
+  uniqueOf(topic: string): Promise<FieldLists> {
+    return this.parts.reader.uniqueOf(topic).catch(rethrowRejected);
+  }
+
+  checkOperators(query: unknown): void {
+    this.parts.checkOperators(query);
   }
 
   async referencesAbove(topic: string): ReturnType<CascadeReader['referencesAbove']> {

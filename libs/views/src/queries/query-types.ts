@@ -81,11 +81,12 @@ type TextIn<Value> = [Extract<Value, string>] extends [never] ? never : string;
 
 /**
  * The operators on one field. All that you give must hold, as in `{ gte: 1, lt: 5 }`. If the field holds a list, one element must pass the
- * comparisons and the text operators together. A comparison matches only values of its own type, and so never null.
+ * comparisons and the text operators together. A comparison matches only values of its own type, and so never null. A client with
+ * `operators: 'marked'` takes them only from its function `op`.
  */
 export interface Operators<Value> {
   /**
-   * The field has this one value. Null, a list and an object are refused, so write `{ equals: body.token }` for a value from a request: as
+   * The field has this one value. Null, a list and an object are refused, so write `op({ equals: body.token })` for a value from a request: as
    * a bare `body.token`, `null` or `{ "not": "" }` would match other users' rows.
    */
   readonly equals?: Exclude<Value, null>;
@@ -141,7 +142,7 @@ export interface QueryOptions<Row = unknown, Order = OrderFieldOf<Row>> {
   where?: Where<Row> | undefined;
   /**
    * Selects the keys that begin with this text. A reader with rights to some keys gives this or `$key`. Undefined selects all keys, so write
-   * a tenant's prefix as `where: { $key: { startsWith } }`, which does the same but refuses undefined.
+   * a tenant's prefix as `where: { $key: op({ startsWith }) }`, which does the same but refuses undefined.
    */
   prefix?: string | undefined;
   /**
