@@ -24,7 +24,7 @@ export const programOf = (page: string): string => {
   return [
     "import { startTestNode } from 'tideline/testing';",
     ...declarations,
-    `const node = await startTestNode({ views: [${names.join(', ')}] });`,
+    `const node = await startTestNode({ views: [${names.join(', ')}], operators: 'marked' });`,
     'const { client } = node;',
     'try {',
     ...blocks.filter((code) => !declarations.includes(code)),

@@ -4,6 +4,7 @@ import * as api from '@opentelemetry/api';
 import * as sdk from '@opentelemetry/sdk-trace-node';
 import { transformSync } from 'esbuild';
 import * as zod from 'zod';
+import * as client from '#client';
 import * as views from '#views/package';
 import * as testing from '../../apps/package/src/testing.js';
 import { PROGRAM_PAGES, programOf, promisedLinesOf } from './page-program.js';
@@ -13,6 +14,7 @@ const startTestNode: typeof testing.startTestNode = (options) =>
   testing.startTestNode({ ...options, onQueryWarning: (text) => queryWarnings.push(text) });
 
 const PACKAGES: Record<string, unknown> = {
+  tideline: client,
   'tideline/views': views,
   'tideline/testing': { startTestNode },
   zod,

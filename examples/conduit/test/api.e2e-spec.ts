@@ -16,7 +16,11 @@ let bobId: string;
 const warnings: string[] = [];
 
 beforeAll(async () => {
-  node = await startTestNode({ views: Object.values(views), onQueryWarning: (text) => warnings.push(text) });
+  node = await startTestNode({
+    views: Object.values(views),
+    operators: 'marked',
+    onQueryWarning: (text) => warnings.push(text),
+  });
   conduit = await startConduit(node.address);
   guest = conduit.guest;
   const ids = await storeUsers(node.client, ['ann', 'bob']);

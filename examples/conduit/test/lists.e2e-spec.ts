@@ -38,7 +38,7 @@ let relay: Server;
 let relayedBytes = 0;
 
 beforeAll(async () => {
-  node = await startTestNode({ views: Object.values(views) });
+  node = await startTestNode({ views: Object.values(views), operators: 'marked' });
   relay = createServer((near) => {
     const far = connect(Number(node.address.split(':')[1]), '127.0.0.1');
     for (const [from, to] of [

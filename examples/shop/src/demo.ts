@@ -6,7 +6,7 @@ import { AppModule } from './app.module.js';
 import { OrdersService } from './orders.service.js';
 import * as views from './views.js';
 
-const node = await startTestNode({ views: Object.values(views) });
+const node = await startTestNode({ views: Object.values(views), operators: 'marked' });
 process.env.TIDELINE_ADDRESS = node.address;
 const app = await NestFactory.create(AppModule, { forceCloseConnections: true });
 await app.listen(process.env.PORT ?? 3000, '127.0.0.1');

@@ -10,7 +10,7 @@ let app: INestApplication;
 let shop: ReturnType<typeof request>;
 
 beforeAll(async () => {
-  node = await startTestNode({ views: Object.values(views) });
+  node = await startTestNode({ views: Object.values(views), operators: 'marked' });
   process.env.TIDELINE_ADDRESS = node.address;
   app = (await Test.createTestingModule({ imports: [AppModule] }).compile()).createNestApplication();
   shop = request(await app.listen(0, '127.0.0.1'));

@@ -1,5 +1,5 @@
 import { Injectable, NotFoundException } from '@nestjs/common';
-import { TidelineClient } from 'tideline';
+import { TidelineClient, op } from 'tideline';
 import type { RowOf, Where } from 'tideline/views';
 import { newId, slugOf } from '../ids.js';
 import { UsersService } from '../users/users.service.js';
@@ -37,7 +37,7 @@ export class ArticlesService {
   }
 
   bySlug(slug: string) {
-    return this.db.topic(articles).first({ slug });
+    return this.db.topic(articles).first({ slug: op({ equals: slug }) });
   }
 
   async create(given: NewArticle, author: string) {

@@ -1,5 +1,5 @@
 import { Injectable, NotFoundException, UnauthorizedException } from '@nestjs/common';
-import { TidelineClient } from 'tideline';
+import { TidelineClient, op } from 'tideline';
 import { hashPassword, isPassword } from '../auth/passwords.js';
 import { newId } from '../ids.js';
 import { follows, users } from '../views.js';
@@ -16,7 +16,7 @@ export class UsersService {
   }
 
   async login({ email, password }: Login) {
-    const user = await this.db.topic(users).first({ email });
+    const user = await this.db.topic(users).first({ email: op({ equals: email }) });
     if (!(await isPassword(password, user?.value.password)) || !user) throw new UnauthorizedException();
     return user.key;
   }
@@ -26,7 +26,7 @@ export class UsersService {
   }
 
   async idOf(username: string) {
-    return (await this.db.topic(users).first({ username }))?.key;
+    return (await this.db.topic(users).first({ username: op({ equals: username }) }))?.key;
   }
 
   async update(id: string, changes: UserChanges) {

@@ -37,7 +37,7 @@ const clientProvider: FactoryProvider<TidelineClient> = {
  * Gives a Nest application a connected TidelineClient to inject. The application starts when a cluster has answered; on shutdown the client
  * is closed after the modules that use it, and waits for its pending writes.
  *
- *     imports: [TidelineModule.forRoot({ addresses: ['127.0.0.1:7401'] })]
+ *     imports: [TidelineModule.forRoot({ addresses: ['127.0.0.1:7401'], operators: 'marked' })]
  *     constructor(private readonly tideline: TidelineClient) {}
  */
 @Module({})
