@@ -175,6 +175,15 @@ test.each(['has left the filter', 'is deleted'])(
 );
 
 test(
+  'a lookup in a followed topic refuses operators on its unique field, also by the name of the topic',
+  onNotes(async (notes) => {
+    await notes.restart(viewsOf('undefined').replace('partitions: 2', "unique: ['text']"));
+    const handle = (await notes.connect()).view('notes');
+    await expect(handle.first({ text: { not: '' } })).rejects.toThrow('where.text takes a value or equals');
+  }),
+);
+
+test(
   'a copy and a truncation do not make the topic keep its keys in order',
   onNotes(async (notes) => {
     const hosts: ViewHost[] = [];
