@@ -15,6 +15,7 @@ export {
   isTidelineError,
   ItemStream,
   json,
+  op,
   positionOf,
   RecordTail,
   TidelineClient,

@@ -10,8 +10,6 @@ import type { TidelineClientOptions } from './client-options.js';
  */
 const MARK = Symbol.for('tideline.operators');
 
-type AnyOperators = Operators<FieldValue | Date>;
-
 /**
  * Marks the operators of one field as the program's own, as in `{ price: op({ gte: 2, lt: 5 }) }`. A client with `operators: 'marked'` takes
  * operators only in this form, and every other client takes it too. Operators within `not` need a mark of their own:
@@ -21,8 +19,8 @@ type AnyOperators = Operators<FieldValue | Date>;
  * the request has sent. The result is a copy. A spread keeps its mark, whereas JSON and `structuredClone` lose it.
  * @throws TidelineError `bad-request` if the argument is no object
  */
-export function op<const Given extends AnyOperators>(
-  operators: Given & { readonly [Name in Exclude<keyof Given, keyof AnyOperators>]: never },
+export function op<const Given extends Operators<FieldValue | Date>>(
+  operators: Given & { readonly [Name in Exclude<keyof Given, keyof Operators<unknown>>]: never },
 ): Given {
   if (!isPlainObject(operators)) throw wrongKind('the argument of op', operators, 'pass operators, as op({ gt: 2 })');
   return { ...operators, [MARK]: true };
