@@ -15,7 +15,7 @@ const PUBLIC_NAMES = {
       ArchivedViewEntry BatchingProducer CONTENT_TYPE_HEADER ComputedView DATA_TYPE_HEADER FoldedStates ItemStream RecordTail
       TAIL_CREDIT_BYTES TailLineage TidelineClient TidelineError TypedEvents TypedValue TypedValues TypedView USER_HEADER ViewEntry
       ViewExportReader appendIdempotently bytesOfRecord contentBytesOf decodeOp encodeOp fold inTraceOf isTidelineError json keyBytes
-      partsByPartition passingKeyBytes placeTogether positionOf recordBytes recordBytesMaxOf recordInput recordToJson refillingRecords
+      op partsByPartition passingKeyBytes placeTogether positionOf recordBytes recordBytesMaxOf recordInput recordToJson refillingRecords
       restoredRecord tailBatches topic valueBytes withoutCondition`),
     types: words(`
       AnyOf AppendCompletion AppendOptions AppendPort AppendReceipt AppendTarget AppendedRange ArchiveOptions ArchivedEntryMessage
