@@ -11,12 +11,18 @@ import { sentTo } from '../support/timed-writes.js';
 import { untilTrue } from '../support/until-true.js';
 import { ROUND_MS, ready, statusOf, upgrade } from './rolling-upgrade.js';
 
-const RELEASES: Record<string, string | undefined> = {
-  '0.4.0': process.env['TIDELINE_TEST_RELEASE_040'],
-  '0.5.0': process.env['TIDELINE_TEST_RELEASE_050'],
+const LAST_RELEASE = '0.6.0';
+const variableOf = (release: string): string => `TIDELINE_TEST_RELEASE_${release.replaceAll('.', '')}`;
+
+/** Defines a test for each release, which takes the place of `%s` in the name. */
+const testWithReleases = (releases: string[], name: string, run: (release: string) => Promise<void>): void => {
+  for (const release of releases) {
+    const variable = variableOf(release);
+    const tag = release === LAST_RELEASE ? '' : '[versions] ';
+    const define = process.env[variable] === undefined ? test.skip : test;
+    define(tag + name.replace('%s', `${release} (built in ${variable})`), () => run(release));
+  }
 };
-const lacksRelease = Object.values(RELEASES).includes(undefined);
-const testWithRelease = (lacksRelease ? test.skip : test).each(Object.keys(RELEASES));
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
 const USERS = ['ann', 'bob', 'cem'];
@@ -104,7 +110,7 @@ afterEach(async () => {
 
 const startRelease = async (release: string, places: number[], ...options: string[]): Promise<LaunchedProcess[]> => {
   machines = await separateMachines();
-  machines.dist = join(RELEASES[release]!, 'dist/image');
+  machines.dist = join(process.env[variableOf(release)]!, 'dist/image');
   const views = join(machines.directory, 'views.ts');
   writeFileSync(views, VIEWS);
   const args = ['--views', views, '--topics', TOPICS.map((name) => `${name}:2`).join(), ...options];
@@ -122,8 +128,9 @@ const untilSwitched = async ({ url }: LaunchedProcess): Promise<void> => {
     });
 };
 
-testWithRelease(
-  '[versions] streams of %s (built in TIDELINE_TEST_RELEASE_040 or _050) go on through a rolling upgrade under load, with open states and timers, and send each record once',
+testWithReleases(
+  ['0.4.0', '0.5.0', LAST_RELEASE],
+  'streams of %s go on through a rolling upgrade under load, with open states and timers, and send each record once',
   async (release) => {
     const nodes = await startRelease(release, [0, 1, 2], '--snapshot-interval-ms', '2s', '--digest-interval-ms', '1s');
     let isLoaded = true;
@@ -153,8 +160,9 @@ testWithRelease(
   },
 );
 
-testWithRelease(
-  '[versions] a node of %s (built in TIDELINE_TEST_RELEASE_040 or _050) that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
+testWithReleases(
+  ['0.4.0', '0.5.0'],
+  'a node of %s that was killed without a snapshot is replayed by the old rule, and nothing is sent twice',
   async (release) => {
     const [node] = await startRelease(release, [0], '--catalog-url', 'sqlite::memory:');
     // By stream time, `firsts` would pass each of these clicks, since they are hours apart. 0.5.0 does so unless it is live.

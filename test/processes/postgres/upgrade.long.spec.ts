@@ -46,33 +46,37 @@ const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
   },
 );
 
-const FOLLOWING_RELEASE = process.env['TIDELINE_TEST_RELEASE_050'];
-
-(FOLLOWING_RELEASE !== undefined && hasPostgres('the upgrade of an intake') ? test : test.skip)(
-  '[versions] a node goes on where 0.5.0 (built in TIDELINE_TEST_RELEASE_050) has stopped following, without a copy or a gap',
-  async () => {
-    const server = await startPostgres({ settings: { log_replication_commands: 'on' } });
-    cleanups.push(() => server.stop());
-    const partitions =
-      server.majorVersion >= 15 ? 'PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF bills DEFAULT' : '';
-    await server.sql(
-      `${BANK_SQL}; CREATE TYPE state AS ENUM ('open'); CREATE TABLE bills (id int PRIMARY KEY, states state[]) ${partitions}`,
-    );
-    const views = bankViewsFile(
-      "export const bills = topic('bills', { value: z.object({ states: z.any() }), postgres: { table: 'bills' } });",
-    );
-    const args = ['start', ...argsOf({ views, postgres: server.url, 'data-dir': join(projectFolder(), 'data') })];
-    for (const program of [join(FOLLOWING_RELEASE!, 'apps/cli/bin/tideline.cjs'), TIDELINE]) {
-      const node = await startNodeProcess([program, ...args]);
-      cleanups.push(() => node.stop());
-      await untilFollowing(node.basePort);
-      await moveIn(server, 1, 50);
-      await expectRowsOf(server, node.basePort);
-      await expectEventsOf(server, node.basePort);
-      expect(await gapsOf(node.basePort)).toEqual([]);
-      await node.stop();
-      await moveIn(server, 1, 50);
-    }
-    expect(server.process.output.match(/command: CREATE_REPLICATION_SLOT "tideline_copy_/g)).toHaveLength(2);
-  },
-);
+for (const [tag, version, variable] of [
+  ['', '0.6.0', 'TIDELINE_TEST_RELEASE_060'],
+  ['[versions] ', '0.5.0', 'TIDELINE_TEST_RELEASE_050'],
+]) {
+  const folder = process.env[variable];
+  (folder !== undefined && hasPostgres('the upgrade of an intake') ? test : test.skip)(
+    `${tag}a node goes on where ${version} (built in ${variable}) has stopped following, without a copy or a gap`,
+    async () => {
+      const server = await startPostgres({ settings: { log_replication_commands: 'on' } });
+      cleanups.push(() => server.stop());
+      const partitions =
+        server.majorVersion >= 15 ? 'PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF bills DEFAULT' : '';
+      await server.sql(
+        `${BANK_SQL}; CREATE TYPE state AS ENUM ('open'); CREATE TABLE bills (id int PRIMARY KEY, states state[]) ${partitions}`,
+      );
+      const views = bankViewsFile(
+        "export const bills = topic('bills', { value: z.object({ states: z.any() }), postgres: { table: 'bills' } });",
+      );
+      const args = ['start', ...argsOf({ views, postgres: server.url, 'data-dir': join(projectFolder(), 'data') })];
+      for (const program of [join(folder!, 'apps/cli/bin/tideline.cjs'), TIDELINE]) {
+        const node = await startNodeProcess([program, ...args]);
+        cleanups.push(() => node.stop());
+        await untilFollowing(node.basePort);
+        await moveIn(server, 1, 50);
+        await expectRowsOf(server, node.basePort);
+        await expectEventsOf(server, node.basePort);
+        expect(await gapsOf(node.basePort)).toEqual([]);
+        await node.stop();
+        await moveIn(server, 1, 50);
+      }
+      expect(server.process.output.match(/command: CREATE_REPLICATION_SLOT "tideline_copy_/g)).toHaveLength(2);
+    },
+  );
+}
