@@ -35,6 +35,12 @@ export const encodeDirectory = (offsets: readonly Offset[]): Buffer => {
   return bytes;
 };
 
+/** Returns a copy of the directory that has one more offset, at this index. */
+export const directoryWith = (directory: Buffer, index: number, offset: Offset): Buffer => {
+  const at = index * NUMBER_BYTES;
+  return Buffer.concat([directory.subarray(0, at), encodeDirectory([offset]), directory.subarray(at)]);
+};
+
 export const decodeDirectory = (bytes: Buffer): Offset[] =>
   Array.from({ length: bytes.length / NUMBER_BYTES }, (_, i) => asOffset(bytes.readDoubleLE(i * NUMBER_BYTES)));
 

@@ -7,6 +7,7 @@ import {
   cursorAt,
   decodeDirectory,
   decodeParked,
+  directoryWith,
   encodeDirectory,
   parkedKey,
   withFailedAttempt,
@@ -48,14 +49,16 @@ export class ParkedEvents {
     return this.offsets.length + count <= PARKED_EVENTS_MAX && this.bytes + bytes <= PARKED_BYTES_MAX;
   }
 
-  /** `value` is the result of `encodeParked`. */
+  /** `value` is the result of `encodeParked`. Events fail in bursts, so the directory is not sorted and encoded again for each of them. */
   add(offset: Offset, value: Buffer, at: Position): void {
+    const { map, offsets } = this;
+    const index = offsets.findLastIndex((each) => each <= offset) + 1;
+    const before = map.get(PARKED_DIRECTORY_KEY, map.logTime)?.value ?? Buffer.alloc(0);
+    const directory = directoryWith(before, index, offset);
     this.bytes += value.length;
-    this.map.set(parkedKey(offset), { value, isComputed: false }, at);
-    this.storeDirectory(
-      [...this.offsets, offset].sort((a, b) => a - b),
-      at,
-    );
+    this.offsets = offsets.toSpliced(index, 0, offset);
+    map.set(parkedKey(offset), { value, isComputed: false }, at);
+    map.set(PARKED_DIRECTORY_KEY, { value: directory, isComputed: false }, at);
   }
 
   /** Calls `attempt` with a cursor at each of these events. An event stays if it fails. A call that had to be stopped ends the round. */
@@ -88,15 +91,8 @@ export class ParkedEvents {
       this.map.set(parkedKey(offset), null, at);
     }
     const removed = new Set(offsets);
-    this.storeDirectory(
-      this.offsets.filter((offset) => !removed.has(offset)),
-      at,
-    );
-  }
-
-  private storeDirectory(offsets: readonly Offset[], at: Position): void {
-    this.offsets = offsets;
-    const directory = offsets.length === 0 ? null : { value: encodeDirectory(offsets), isComputed: false };
+    this.offsets = this.offsets.filter((offset) => !removed.has(offset));
+    const directory = this.offsets.length === 0 ? null : { value: encodeDirectory(this.offsets), isComputed: false };
     this.map.set(PARKED_DIRECTORY_KEY, directory, at);
   }
 
