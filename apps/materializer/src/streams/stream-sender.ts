@@ -218,28 +218,42 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     return results.map((each) => (typeof each !== 'string' && each.some(({ key }) => key === null) ? keyless : each));
   }
 
+  /**
+   * Looks up the lane's next events, and sends or lists them one after the other. Each failure ends a batch, and the results serve the
+   * batches behind it too: looking the rest up again would cost a burst of failures the square of its size.
+   */
   private async appendOrFail(lane: Lane<OutboxItem>): Promise<number | null> {
     const { writer } = lane;
     const events = byPlace(nextBatchOf(lane, STREAM_SIZES.lookupRecords));
-    const [results, [[place]]] = [await this.resultsOf(events), events];
-    if (this.forwarder.isStopped) return null;
-    const isMarked = comparePlaces(writer.bookmark!, failureMarkOf(place)) === 0;
-    if (isMarked || typeof results[0] === 'string') {
-      const failure = { error: typeof results[0] === 'string' ? results[0] : FAILED_ELSEWHERE, items: events[0] };
-      if (!isMarked) this.assertMayFail(failure);
-      if (!isMarked && !(await writer.append([], failureMarkOf(place)))) return null;
-      await this.report(failure, lane);
-      return (await writer.append([], place)) ? 0 : null;
+    const results = await this.resultsOf(events);
+    let sent: number | null = null;
+    for (let at = 0, bytes = 0; at < events.length && bytes < BATCH_BYTES && !this.forwarder.isStopped; sent ??= 0) {
+      const [place] = events[at];
+      const first = results[at];
+      const isMarked = comparePlaces(writer.bookmark!, failureMarkOf(place)) === 0;
+      if (isMarked || typeof first === 'string') {
+        const failure = { error: typeof first === 'string' ? first : FAILED_ELSEWHERE, items: events[at++] };
+        if (!isMarked) this.assertMayFail(failure);
+        if (!isMarked && !(await writer.append([], failureMarkOf(place)))) break;
+        await this.report(failure, lane);
+        // The mark of a next failure moves the bookmark past this event as well.
+        if (typeof results[at] !== 'string' && !(await writer.append([], place))) break;
+        continue;
+      }
+      const from = at;
+      const complete: (readonly StreamRecord[])[] = [];
+      for (; at < events.length && bytes < BATCH_BYTES; at++) {
+        const result = results[at];
+        if (typeof result === 'string') break;
+        bytes += bytesOf(result);
+        complete.push(result);
+      }
+      const origins = complete.flatMap((records, i) => records.map(() => events[from + i][0]));
+      const count = await this.send(lane, complete.flat(), origins, events[at - 1][0]);
+      if (count === null) break;
+      sent = (sent ?? 0) + count;
     }
-    const complete: (readonly StreamRecord[])[] = [];
-    for (let bytes = 0; complete.length < results.length && bytes < BATCH_BYTES;) {
-      const result = results[complete.length];
-      if (typeof result === 'string') break;
-      bytes += bytesOf(result);
-      complete.push(result);
-    }
-    const origins = complete.flatMap((records, i) => records.map(() => events[i][0]));
-    return this.send(lane, complete.flat(), origins, events[complete.length - 1][0]);
+    return sent;
   }
 
   /** An event that may not become a dead letter stays in the outbox, and is tried again. @throws TidelineError `view-halted` */

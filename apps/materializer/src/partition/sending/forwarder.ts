@@ -48,7 +48,7 @@ export interface Outbox<Item extends RemovalPlace, Collected extends Round<Item>
   partitionOf(item: Item, partitions: number): number;
   /** Finishes what a split has interrupted, given the bookmarks of each earlier count. Returns the items that remain to be sent. */
   afterSplits?(items: readonly Item[], frozen: readonly (readonly RemovalPlace[])[]): Promise<readonly Item[]>;
-  /** Appends one batch, and returns its number of records. Returns null if another host's batch has come first. */
+  /** Appends the next batch, or a few, and returns their number of records. Returns null if another host's batch has come before the first. */
   append(lane: Lane<Item>): Promise<number | null>;
   /** Called when all items of the round have arrived. */
   release(round: Collected): void;
