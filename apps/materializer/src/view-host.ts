@@ -87,8 +87,11 @@ import { Leftovers } from './maintenance/leftovers.js';
  * most this long plus one step.
  */
 const TURN_BUDGET_MS = 4;
-/** The derived views that are being built share a second budget. It grows up to this while other work makes the turns long. */
-const BUILD_BUDGET_MS_MAX = 50;
+/**
+ * While other work makes the turns long, the budget grows up to this if a read waits for a view. Otherwise a busy node would need seconds
+ * for a burst that costs a view a few hundred milliseconds. The derived views that are being built share a second budget, which always grows.
+ */
+const TURN_BUDGET_MS_MAX = 50;
 
 export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions {
   readonly log: CommandLog;
@@ -167,7 +170,8 @@ export class ViewHost implements VersionHost, ViewCopies {
     const { log, cluster, bookmarks, archive, snapshots, clock, scheduler, declared } = options;
     const { store = null, peers = null, digestIntervalMs } = snapshots ?? {};
     const { events } = this;
-    const share = new TurnBudget(options, TURN_BUDGET_MS);
+    const isAwaited = (): boolean => this.hosted.isAwaited || this.derived.isAwaited;
+    const share = new TurnBudget(options, TURN_BUDGET_MS, TURN_BUDGET_MS_MAX, isAwaited);
     const views = (this.hosted = new HostedViews(log, clock));
     const placement = (this.placement = new HostPlacement(options.node, options));
     const memory = (this.memory = new MemoryBudget(options));
@@ -254,7 +258,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     if (this.outlets !== null) memory.holders.add(this.outlets);
     const { upstream } = (this.streams = new HostedStreams(this, parts, hosts));
     this.projected = new ProjectionVersions(this, { ...this.reading, log, bookmarks, cluster });
-    const buildShare = new TurnBudget(options, TURN_BUDGET_MS, BUILD_BUDGET_MS_MAX);
+    const buildShare = new TurnBudget(options, TURN_BUDGET_MS, TURN_BUDGET_MS_MAX);
     this.derived = new DerivedViews(
       { ...options, ...parts, hosts, upstream, digestIntervalMs, rounds, buildShare },
       views,

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { TurnBudget, repeatWithin } from './turn-budget.js';
 
 /** A fake event loop: turns run one at a time, and time passes only when a step uses it. */
-const loopOf = (ms: number, msMax?: number) => {
+const loopOf = (ms: number, msMax?: number, mayGrow?: () => boolean) => {
   let now = 0;
   let deferred: (() => void)[] = [];
   const seen: string[] = [];
@@ -13,6 +13,7 @@ const loopOf = (ms: number, msMax?: number) => {
     },
     ms,
     msMax,
+    mayGrow,
   );
   /** A step that takes `durationMs` ms. */
   const step = (name: string, durationMs: number) => (): void => {
@@ -57,6 +58,22 @@ test('a budget with a maximum is half as long as its steps have waited, without 
     turn();
   }
   expect(given).toEqual([4, 15, 50, 4]);
+});
+
+test('a budget grows only while its owner allows that', () => {
+  const answers = [false, true];
+  const { share, turn, pass } = loopOf(4, 50, () => answers.shift()!);
+  const given: number[] = [];
+  const again = (left: () => number): void => {
+    given.push(left());
+    share.run(again);
+  };
+  share.run(again);
+  for (const otherWorkMs of [0, 30, 1, 30]) {
+    pass(otherWorkMs);
+    turn();
+  }
+  expect(given).toEqual([4, 4, 4, 15]);
 });
 
 test('a step that takes longer than the whole budget still runs', () => {

@@ -10,17 +10,19 @@ export type MsLeft = () => number;
  *
  * With `msMax`, the budget of a turn is half as long as the steps have waited for it, between `ms` and `msMax`. They thus get up to a third
  * of the time while other work makes the turns long. With the whole wait, two processes on one core would keep each other at `msMax`.
+ * `mayGrow` is asked only after such a long wait, and can keep the turn at `ms`.
  */
 export class TurnBudget {
   private waiting: ((left: MsLeft) => void)[] = [];
   private scheduled = false;
-  /** Since when the steps have waited, by the monotonic clock. It is only kept with `msMax`. */
-  private sinceMs = 0;
+  /** When the last turn ended, by the monotonic clock. It is null without `msMax`, and if that turn has left no step waiting. */
+  private sinceMs: number | null = null;
 
   constructor(
     private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
     private readonly ms: number,
     private readonly msMax: number | null = null,
+    private readonly mayGrow: () => boolean = () => true,
   ) {}
 
   /** Runs the step once, in the turn in which a deferred task would run or in a later one. */
@@ -44,17 +46,14 @@ export class TurnBudget {
   private schedule(): void {
     if (this.scheduled) return;
     this.scheduled = true;
-    this.beginWait();
     this.time.scheduler.defer(this.turn);
   }
 
-  private beginWait(): void {
-    if (this.msMax !== null) this.sinceMs = this.time.clock.monotonicMs();
-  }
-
   private get turnMs(): number {
-    const { ms, msMax } = this;
-    return msMax === null ? ms : Math.min(msMax, Math.max(ms, (this.time.clock.monotonicMs() - this.sinceMs) / 2));
+    const { ms, msMax, sinceMs } = this;
+    if (msMax === null || sinceMs === null) return ms;
+    const grownMs = Math.min(msMax, (this.time.clock.monotonicMs() - sinceMs) / 2);
+    return grownMs > ms && this.mayGrow() ? grownMs : ms;
   }
 
   private readonly turn = (): void => {
@@ -68,12 +67,12 @@ export class TurnBudget {
       do steps[done++](left);
       while (done < steps.length && left() > 0);
     } finally {
-      this.beginWait();
       // If a step throws, the remaining steps run in the next turn.
       if (done < steps.length) {
         this.waiting = [...steps.slice(done), ...this.waiting];
         this.schedule();
       }
+      this.sinceMs = this.msMax !== null && this.scheduled ? this.time.clock.monotonicMs() : null;
     }
   };
 }

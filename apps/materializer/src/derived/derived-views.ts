@@ -151,6 +151,11 @@ export class DerivedViews {
     throw hosted.haltedError ?? new TidelineError('not-ready', message);
   }
 
+  /** Whether a default read waits for one of the views. */
+  get isAwaited(): boolean {
+    return this.running.some(({ hasWaitingReads }) => hasWaitingReads);
+  }
+
   private get running(): RunningView[] {
     return [...this.byName.values()].flatMap(({ running }) => running);
   }

@@ -36,6 +36,13 @@ export class HostedViews extends Map<string, HostedView> {
     super();
   }
 
+  /** Whether a read waits until one of these views has applied more of its log. */
+  get isAwaited(): boolean {
+    return [...this.values()].some(({ partitions }) =>
+      partitions.some((each) => each !== null && each.waiters.size > 0),
+    );
+  }
+
   served(name: string): ServedView | undefined {
     return this.declared.get(name) ?? this.get(name)?.served;
   }
