@@ -193,10 +193,10 @@ module.exports = {
       },
     },
     {
-      name: 'api-has-only-types',
-      comment: 'libs/api is imported with `import type`',
+      name: 'api-schemas-stay-in-the-gateway',
+      comment: 'others import libs/api with `import type`, so that their bundles get neither the schemas nor TypeBox',
       severity: 'error',
-      from: {},
+      from: { pathNot: '^(apps/gateway|libs/api|test)/' },
       to: { path: '^libs/api/', dependencyTypesNot: ['type-only'] },
     },
     {

@@ -2,7 +2,17 @@ import { expect, test } from '@jest/globals';
 import type { DeadLetter } from '#api';
 import { joinedLists } from './left-out';
 
-const base = { position: '1:7', offset: 7, key: 'a', value: 1, type: 'placed', error: 'bad', attempts: 1 };
+const base = {
+  position: '1:7',
+  partition: 1,
+  logTime: 0,
+  offset: 7,
+  key: 'a',
+  value: 1,
+  type: 'placed',
+  error: 'bad',
+  attempts: 1,
+};
 const event: DeadLetter = { ...base, topic: 'orders', topicPartition: 1 };
 const row: DeadLetter = { ...base, isRow: true };
 

@@ -1,125 +1,126 @@
-import type { Intake, Outlet } from './intakes.js';
+import { Type } from 'typebox';
+import { Intake, Outlet } from './intakes.js';
+import {
+  all,
+  array,
+  boolean,
+  described,
+  integer,
+  integers,
+  number,
+  object,
+  optional,
+  orNull,
+  string,
+  time,
+  typed,
+  type JsonOf,
+} from './schema-parts.js';
 
-/** Bytes of a disk, or of the memory that views may fill. */
-export interface Room {
-  readonly free: number;
-  readonly size: number;
-}
+const room = orNull(object(integers('free', 'size')));
 
-export interface ClusterNode {
-  readonly id: number;
-  readonly state: string;
-  readonly since: string | null;
-  readonly region: string;
-  readonly zone: string;
-  readonly addresses: Readonly<Record<string, string>>;
-  readonly leads: number;
-  readonly copies: number;
-  readonly viewBytes: number | null;
-  readonly memory: Room | null;
-  readonly disk: Room | null;
-  readonly fullInDays: number | null;
-  readonly version: string;
-}
+export const ClusterNode = object({
+  ...integers('id', 'leads', 'copies'),
+  ...all(string, 'region', 'zone', 'version'),
+  addresses: typed<Record<string, string>>(Type.Object({}, { additionalProperties: string })),
+  state: Type.Enum(['up', 'away', 'draining']),
+  since: orNull(time),
+  viewBytes: orNull(integer),
+  memory: described(room, 'Bytes of the memory that views may fill'),
+  disk: described(room, 'Bytes of the disk'),
+  fullInDays: orNull(integer),
+});
+export type ClusterNode = JsonOf<typeof ClusterNode>;
 
-export interface Cluster {
-  readonly id: string;
-  /** The level that all nodes understand. */
-  readonly level: number;
-  /** The id of the node that answered. */
-  readonly node: number;
-  readonly nodes: readonly ClusterNode[];
-  readonly home: string | null;
-  /** The home region is first. The list is empty if all nodes are in one region. */
-  readonly regions: readonly {
-    readonly region: string;
-    readonly nodes: number;
-    readonly rttMs: number | null;
-    readonly behindMs: number | null;
-  }[];
-  readonly topics: readonly {
-    readonly name: string;
-    readonly copies: number;
-    readonly partitions: readonly {
-      readonly partition: number;
-      readonly leader: number;
-      readonly replicas: readonly number[];
-      readonly learners: readonly number[];
-      readonly hosts: readonly number[];
-      readonly ends: readonly { readonly node: number; readonly offset: number; readonly bytes?: number }[];
-    }[];
-  }[];
-  /** The time of the last complete backup; null if there is none, absent if it is not known. */
-  readonly lastBackupAt?: string | null;
-  /** The topics that gain partitions; absent if there is none. */
-  readonly splits?: readonly {
-    readonly topic: string;
-    readonly from: number;
-    readonly to: number;
-    readonly percent: number;
-    readonly waitsFor: string;
-  }[];
-  /** The streams that go on in version `to`, while `nodes` still have the version `from`. Absent if there are none. */
-  readonly handovers?: readonly {
-    readonly view: string;
-    readonly from: number;
-    readonly to: number;
-    readonly nodes: readonly number[];
-  }[];
-  /** Absent if no node runs an intake. */
-  readonly intakes?: readonly Intake[];
-  /** Absent unless a topic fills a table or is published to Kafka. */
-  readonly outlets?: readonly Outlet[];
-  readonly moves: readonly {
-    readonly topic: string;
-    readonly partition: number;
-    readonly from: number | null;
-    readonly to: number | null;
-    readonly percent: number;
-  }[];
-  /** A warning names a danger, while everything works. */
-  readonly problems: readonly {
-    readonly code: string;
-    readonly detail: string;
-    readonly isWarning?: true;
-    /** The path at which the answering node explains the problem. */
-    readonly help?: string;
-  }[];
-  /** The newest event is first. */
-  readonly events: readonly { readonly at: string; readonly code: string; readonly detail: string }[];
-}
+const placedTopic = object({
+  name: string,
+  copies: integer,
+  partitions: array(
+    object({
+      ...integers('partition', 'leader'),
+      ...all(array(integer), 'replicas', 'learners', 'hosts'),
+      ends: described(
+        array(object(integers('node', 'offset', 'bytes'))),
+        "Last offset and size in bytes of each replica's log",
+      ),
+    }),
+  ),
+});
+
+const problem = object(all(string, 'code', 'detail'), {
+  isWarning: described(boolean, 'The problem names a danger, while everything works'),
+  help: described(
+    string,
+    'The path at which this node explains the cause and the remedy, such as /troubleshooting#node-away',
+  ),
+});
+
+export const Cluster = object({
+  id: string,
+  replaceAfterMs: orNull(integer),
+  moveRateBytes: orNull(integer),
+  home: described(orNull(string), 'Region of the voting replicas; null if all nodes are in one region'),
+  regions: described(
+    array(object({ region: string, nodes: integer, ...all(orNull(integer), 'rttMs', 'behindMs') })),
+    'Regions, home first, each with its round-trip time from home (rttMs) and replication lag (behindMs). Empty if all nodes are in one region',
+  ),
+  level: described(integer, 'Feature version that all nodes support; it rises after the last node is upgraded'),
+  node: described(integer, 'Id of the node that answered'),
+  nodes: array(ClusterNode),
+  topics: array(placedTopic),
+  moves: array(object({ topic: string, ...integers('partition', 'percent'), ...all(orNull(integer), 'from', 'to') })),
+  handovers: optional(
+    array(object({ view: string, ...integers('from', 'to'), nodes: array(integer) })),
+    'The streams that go on in version `to`, while `nodes` still have the version `from`; absent if there are none',
+  ),
+  splits: optional(
+    array(object({ ...all(string, 'topic', 'waitsFor'), ...integers('from', 'to', 'percent') })),
+    'The topics that gain partitions; absent if there are none',
+  ),
+  lastBackupAt: optional(
+    orNull(time),
+    'Time of the last complete backup; null if there is none, absent if it is not known',
+  ),
+  intakes: optional(array(Intake), 'The sources that topics follow; absent if no node runs an intake'),
+  outlets: optional(
+    array(Outlet),
+    'The tables that topics fill, and the topics that are published to Kafka; absent if there are none',
+  ),
+  problems: array(problem),
+  events: described(
+    array(object({ at: time, ...all(string, 'code', 'detail') })),
+    'The last 50 cluster events, newest first',
+  ),
+});
+export type Cluster = JsonOf<typeof Cluster>;
 
 /** Whether the cluster would go on without a node. */
-export interface StopVerdict {
-  /** Null for a separate gateway, which is no member. */
-  readonly node: number | null;
-  readonly mayStop: boolean;
-  /** Why the node should not stop yet. */
-  readonly reasons: readonly string[];
-  /** The partitions and views that only this node has. They are unavailable while it is stopped. */
-  readonly unavailable: readonly string[];
-}
+export const StopVerdict = object({
+  node: described(orNull(integer), 'Null for a separate gateway, which is no member'),
+  mayStop: boolean,
+  reasons: described(array(string), 'Why the node should not stop yet'),
+  unavailable: described(
+    array(string),
+    'The partitions and views that only this node has. They are unavailable while it is stopped',
+  ),
+});
+export type StopVerdict = JsonOf<typeof StopVerdict>;
 
 /** The plan or the result of a recovery from a lost region. */
-export interface Recovery {
-  readonly home: string;
-  readonly nodes: readonly number[];
-  readonly givenUp: readonly number[];
-  readonly lost: readonly string[];
-}
+export const Recovery = object({ home: string, nodes: array(integer), givenUp: array(integer), lost: array(string) });
+export type Recovery = JsonOf<typeof Recovery>;
 
 /** A node's metrics of the last hour. */
-export interface NodeHistory {
-  /** The id is null for a gateway that runs as a process of its own. */
-  readonly node: number | null;
-  readonly stepMs: number;
-  /** The time of the newest values. */
-  readonly at: string;
-  readonly series: readonly {
-    readonly name: string;
-    /** The topic, view or group; null: the whole node. */
-    readonly of: string | null;
-    /** The values, oldest first; null for a step without a value. */
-    readonly values: readonly (number | null)[];
-  }[];
-}
+export const NodeHistory = object({
+  node: described(orNull(integer), 'Null for a gateway that runs as a separate program'),
+  stepMs: integer,
+  at: described(time, 'Time of the latest sample'),
+  series: array(
+    object({
+      name: string,
+      of: described(orNull(string), 'The topic, view or group; null: the whole node'),
+      values: described(array(orNull(number)), 'Samples, oldest first; null: no sample'),
+    }),
+  ),
+});
+export type NodeHistory = JsonOf<typeof NodeHistory>;

@@ -1,67 +1,93 @@
+import { Type } from 'typebox';
 import type { LogRecord } from './records.js';
+import {
+  all,
+  array,
+  boolean,
+  described,
+  integer,
+  integers,
+  object,
+  orNull,
+  pageOf,
+  ref,
+  string,
+  time,
+  type JsonOf,
+} from './schema-parts.js';
 
-export interface GroupSummary {
-  readonly group: string;
-  readonly state: 'empty' | 'rebalancing' | 'stable';
-  /** The members' assignment strategy, or null if the group is empty. */
-  readonly protocol: string | null;
-  readonly members: number;
-  /** Present if it was asked for, and if the user may use the group. */
-  readonly partitions?: readonly PartitionProgress[];
-}
+export const HandlerFailure = described(
+  object(
+    {
+      ...integers('offset', 'attempts'),
+      stopped: described(boolean, 'Whether the last attempt has ended the consumer'),
+      lastAttemptAt: time,
+    },
+    {
+      ...all(string, 'error', 'stack'),
+      record: described(
+        ref<LogRecord>('Record'),
+        'Absent in a list of groups, if the record is too large, and if the topic no longer has it',
+      ),
+    },
+  ),
+  'The record at which a handler has thrown, until the group is past it. The error, its stack and the record need the right to read the topic',
+);
+export type HandlerFailure = JsonOf<typeof HandlerFailure>;
 
-export interface GroupList {
-  readonly groups: readonly GroupSummary[];
-}
+export const PartitionProgress = object(
+  {
+    topic: string,
+    partition: integer,
+    committedOffset: described(orNull(integer), 'Next offset that the group reads; null if it has committed none'),
+    endOffset: described(orNull(integer), 'Offset after the last record; null if currently unavailable'),
+    lag: described(
+      orNull(integer),
+      'The offsets from committedOffset to endOffset, without those of deleted records; null if nothing was committed',
+    ),
+    member: orNull(string),
+  },
+  { stuckSince: described(time, 'Present while the group is stuck in this partition'), failure: HandlerFailure },
+);
+export type PartitionProgress = JsonOf<typeof PartitionProgress>;
 
-/** `lag` counts the offsets from the committed one to the end of the records. It is null if nothing was committed. */
-export interface PartitionProgress {
-  readonly topic: string;
-  readonly partition: number;
-  readonly committedOffset: number | null;
-  readonly endOffset: number | null;
-  readonly lag: number | null;
-  readonly member: string | null;
-  /** Present while the group is stuck in this partition. */
-  readonly stuckSince?: string;
-  readonly failure?: HandlerFailure;
-}
+const group = {
+  group: string,
+  state: Type.Enum(['empty', 'rebalancing', 'stable']),
+  protocol: described(orNull(string), "The group's partition assignment strategy; null if the group is empty"),
+};
 
-/** The record at which a handler has thrown, until the group is past it. */
-export interface HandlerFailure {
-  readonly offset: number;
-  readonly attempts: number;
-  /** Whether the last attempt has ended the consumer. */
-  readonly stopped: boolean;
-  readonly lastAttemptAt: string;
-  /** The error, its stack and the record are only for those who may read the topic. */
-  readonly error?: string;
-  readonly stack?: string;
-  /** Absent in a list of groups, if the record is too large, and if the topic no longer has it. */
-  readonly record?: LogRecord;
-}
+export const GroupSummary = object(
+  { ...group, members: integer },
+  { partitions: described(array(PartitionProgress), 'Present if asked for, and if the user may use the group') },
+);
+export type GroupSummary = JsonOf<typeof GroupSummary>;
 
-/** The answer to a replay of a group's dead letters. It continues with `cursor` until that is null. */
-export interface Replayed {
-  readonly replayed: number;
-  readonly cursor: string | null;
-}
+export const GroupList = object({ groups: array(ref<GroupSummary>('Group')) });
+export type GroupList = JsonOf<typeof GroupList>;
 
-export interface GroupProgress extends Omit<GroupSummary, 'members'> {
-  readonly generation: number;
-  readonly members: readonly {
-    readonly id: string;
-    readonly instanceId: string | null;
-    readonly clientId: string;
-    readonly clientHost: string;
-    readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
-  }[];
-  readonly partitions: readonly PartitionProgress[];
-  readonly lag: number;
-  /** The topics whose consumers have a dead-letter topic, each with the replayed letters that have not been handled. Absent if there is none. */
-  readonly deadLetters?: readonly {
-    readonly topic: string;
-    readonly deadLetterTopic: string;
-    readonly waiting: number;
-  }[];
-}
+export const GroupProgress = object(
+  {
+    ...group,
+    ...integers('generation', 'lag'),
+    members: array(
+      object({
+        ...all(string, 'id', 'clientId', 'clientHost'),
+        instanceId: orNull(string),
+        partitions: array(object({ topic: string, partition: integer })),
+      }),
+    ),
+    partitions: array(PartitionProgress),
+  },
+  {
+    deadLetters: described(
+      array(object({ ...all(string, 'topic', 'deadLetterTopic'), waiting: integer })),
+      "The dead-letter topic of each of the group's topics, and the replayed letters that it has not handled yet. Absent if no consumer has such a topic",
+    ),
+  },
+);
+export type GroupProgress = JsonOf<typeof GroupProgress>;
+
+/** The answer to a replay of a group's dead letters. */
+export const Replayed = pageOf({ replayed: integer });
+export type Replayed = JsonOf<typeof Replayed>;

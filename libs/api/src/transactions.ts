@@ -1,24 +1,27 @@
+import { array, boolean, described, integer, object, orNull, string, type JsonOf } from './schema-parts.js';
+
 /** A Kafka transaction that has begun in partitions, and has not ended in all of them. */
-export interface ListedTransaction {
-  readonly transactionalId: string;
-  /** The log time at which it reached its first partition. */
-  readonly since: string;
-  /** The size of its records as they are stored. */
-  readonly bytes: number;
-  readonly partitions: readonly {
-    readonly topic: string;
-    readonly partition: number;
-    /** The offset before which readers stop; null while it has no record there. */
-    readonly firstOffset: number | null;
-  }[];
-}
+export const ListedTransaction = object({
+  transactionalId: string,
+  since: described(string, 'The log time at which the transaction reached its first partition'),
+  bytes: described(integer, 'The size of its records as they are stored'),
+  partitions: array(
+    object({
+      topic: string,
+      partition: integer,
+      firstOffset: described(
+        orNull(integer),
+        'The offset before which readers stop; null while the transaction has no record there',
+      ),
+    }),
+  ),
+});
+export type ListedTransaction = JsonOf<typeof ListedTransaction>;
 
-export interface TransactionList {
-  /** The oldest is first. */
-  readonly transactions: readonly ListedTransaction[];
-}
+export const TransactionList = object({ transactions: described(array(ListedTransaction), 'The oldest is first') });
+export type TransactionList = JsonOf<typeof TransactionList>;
 
-export interface TransactionAbort {
-  /** False if the transaction had ended, or had been decided, before. */
-  readonly aborted: boolean;
-}
+export const TransactionAbort = object({
+  aborted: described(boolean, 'False if the transaction had ended, or had been decided, before'),
+});
+export type TransactionAbort = JsonOf<typeof TransactionAbort>;

@@ -1,216 +1,215 @@
-import type { KeyAndValue } from './records.js';
-import type { TopicConstraints, ViewSettings } from './topics.js';
+import { Type } from 'typebox';
+import { TopicConstraints } from './constraints.js';
+import { logPosition } from './records.js';
+import {
+  all,
+  array,
+  boolean,
+  described,
+  integer,
+  integers,
+  number,
+  object,
+  optional,
+  orNull,
+  ref,
+  string,
+  time,
+  typed,
+  type JsonOf,
+} from './schema-parts.js';
+import { ViewSettings } from './topics.js';
 
 /** A partition whose view is being built, or cannot be built. */
-export interface Restoring {
-  readonly partition: number;
-  readonly phase?: string;
-  readonly percent?: number;
-  readonly etaSeconds?: number | null;
-  readonly problem: string | null;
-}
+export const Restoring = object(
+  {
+    partition: integer,
+    problem: described(orNull(string), 'Why the partition currently cannot be built; the node keeps retrying'),
+  },
+  {
+    phase: Type.Enum(['snapshot', 'log']),
+    source: string,
+    ...integers('percent', 'offset', 'target'),
+    etaSeconds: orNull(integer),
+  },
+);
+export type Restoring = JsonOf<typeof Restoring>;
 
-/** The streams that follow a view's changes at the answering gateway. */
-export interface Followers {
-  /** A client has one stream for all its live queries that read the view. */
-  readonly live: number;
-  readonly watches: number;
-}
+export const Followers = described(
+  object({
+    live: described(integer, 'A client counts once for all its live queries that read the view'),
+    watches: integer,
+  }),
+  'The clients whose live queries read the view at the answering gateway, and its watches there. It needs the right to read all keys',
+);
+export type Followers = JsonOf<typeof Followers>;
 
-export interface View {
-  readonly view: string;
-  readonly topic: string;
-  readonly kind: 'map' | 'projection';
-  /** Present in place of the counts and sizes if the user has rights to only some keys. */
-  readonly isWithheld?: boolean;
-  readonly entries?: number;
-  readonly bytes?: number;
-  /** The parts of `bytes`. They are absent while a host of the view runs a release before 0.5.0. */
-  readonly memory?: { readonly entries: number; readonly indexes: number; readonly workingState: number };
-  readonly lag?: number;
-  /** The partitions that a host serves, each with the last offset that it has applied. */
-  readonly partitions?: readonly {
-    readonly partition: number;
-    readonly offset: number;
-    readonly commitOffset: number;
-  }[];
-  readonly settings?: ViewSettings | null;
-  readonly restoring?: readonly Restoring[];
-  readonly version?: number;
-  readonly state?: 'live' | 'building' | 'halted' | 'rejected';
-  readonly building?: { readonly version: number; readonly percent: number; readonly etaSeconds: number | null } | null;
-  readonly halted?: readonly { readonly partition: number; readonly offset: number; readonly reason: string }[];
-  readonly deadLetters?: number;
-  /** Whether a projection archives its expired states. */
-  readonly archive?: boolean;
-  /** The fields of each index that serves `find`. */
-  readonly by?: readonly (readonly string[])[];
-  /** Says that the indexes were resumed from a node's cache at its start, or why they were built. */
-  readonly indexesStart?: string;
-  /** Present for a topic's own view, if constraints concern the topic. */
-  readonly constraints?: TopicConstraints | undefined;
-  /** Present for a user who may read all keys of the view. */
-  readonly followers?: Followers | undefined;
-  readonly indexes?: readonly string[];
-  readonly sorted?: readonly string[];
-  readonly derived?: {
-    readonly sources: readonly {
-      readonly kind: 'table' | 'events';
-      readonly view: string;
-      readonly topic: string;
-      readonly lag: number;
-      readonly problem: string;
-    }[];
-    /** `lag` counts the keys whose changes have not reached the topic. */
-    readonly publishTo?: { readonly topic: string; readonly lag: number; readonly problem: string } | null;
-    /** False if the rows may show a part of a transaction. */
-    readonly isWhole?: boolean;
-    /** The partition that keeps the view from its next whole state, or empty. */
-    readonly waitsFor?: string;
-    /** Says that the view was resumed from a node's cache, or why it was built. */
-    readonly start?: string;
-  };
-  /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
-  readonly stream?: {
-    readonly to: string;
-    /** The views whose rows it looks up. */
-    readonly lookups: readonly string[];
-    /** Null while a version is rejected or hands over. */
-    readonly lag: number | null;
-    readonly lateEvents: number;
-    readonly problem: string;
-    /** Present while the answering node's version has given way to a later one. */
-    readonly handover?: { readonly from: number; readonly to: number };
-    /** The last late event. `isRecent` says that it was counted within the last hour. */
-    readonly lastLate?: {
-      readonly partition: number;
-      readonly offset: number;
-      readonly key: string | null;
-      readonly countedAt: number;
-      readonly isRecent: boolean;
-    };
-    /** The topic that takes the late events. */
-    readonly lateTo?: string;
-    /** The greatest `delayMs` of the topics before the stream, which is that far behind the clock. */
-    readonly delayMs?: number;
-    /** The greatest delay of a recent late event, the `delayMs` that would have covered it if any can, and the topics that need it. */
-    readonly lateDelay?: {
-      readonly measuredMs: number;
-      readonly coveringMs: number | null;
-      readonly topics: readonly string[];
-    };
-    /** Present once events were skipped because their key was at a limit. `keys` have one of them in the list of skipped events. */
-    readonly fullKeys?: { readonly keys: number; readonly events: number };
-    /** Present if the stream keeps its own time. `time` is the least of its partitions, and null before the first event. */
-    readonly clock?: { readonly time: number | null; readonly isHistory: boolean; readonly waitingEvents: number };
-    /** The input that has held the time back for seconds. Its name is null for a user who may not know it. */
-    readonly waitsFor?: {
-      readonly stream: string | null;
-      readonly partition: number;
-      readonly reason: string;
-      readonly seconds: number;
-    };
-  };
-  readonly rejection?: string;
-  /** The log time from which the view has every event; absent if it has the whole history. */
-  readonly eventsSince?: number;
-}
+const by = optional(array(array(string)), 'The fields of each index that serves find');
+const indexesStart = optional(
+  string,
+  "Says that the indexes were resumed from a node's cache at its start, or why they were built",
+);
+const memory = optional(
+  object(integers('entries', 'indexes', 'workingState')),
+  'The parts of `bytes`; absent while a host of the view runs a release before 0.5.0',
+);
 
-export interface ViewList {
-  readonly views: readonly View[];
-}
+/** A topic's own view. */
+export const TopicView = object(
+  {
+    ...all(string, 'view', 'topic'),
+    kind: Type.Enum(['map']),
+    lag: integer,
+    restoring: described(array(ref<Restoring>('Restoring')), 'Partitions that are being rebuilt or cannot be built'),
+    settings: orNull(ViewSettings),
+    by,
+    indexesStart,
+    constraints: Type.Optional(TopicConstraints),
+    followers: Type.Optional(Followers),
+    memory,
+    partitions: described(
+      array(
+        object(
+          { ...logPosition, ...integers('commitOffset', 'lag'), memory },
+          { ...integers('entries', 'bytes'), digest: string },
+        ),
+      ),
+      'The partitions that a host serves, each with the last offset that it has applied',
+    ),
+  },
+  {
+    ...integers('slots', 'entries', 'bytes'),
+    isWithheld: described(
+      boolean,
+      'Present in place of counts, sizes and digests if the user has rights to only some keys',
+    ),
+  },
+);
 
-export interface ListedEntry extends KeyAndValue {
-  readonly offset: number;
-  readonly expiresAt?: string;
-  /** The reason why the log does not tell the value of a past time. */
-  readonly problem?: string;
-}
+const derived = object({
+  isPartitioned: boolean,
+  isWhole: described(boolean, 'False if the rows may show a part of a transaction'),
+  waitsFor: described(string, 'The partition that keeps the view from its next whole state, or empty'),
+  start: optional(string, "Says that the view was resumed from a node's cache, or why it was built"),
+  sources: array(
+    object({
+      kind: Type.Enum(['table', 'events']),
+      ...all(string, 'view', 'topic', 'problem'),
+      ...integers('lag', 'lateEvents'),
+    }),
+  ),
+  publishTo: orNull(
+    object({
+      ...all(string, 'topic', 'problem'),
+      lag: described(integer, 'The keys whose changes have not reached the topic'),
+    }),
+  ),
+});
 
-export interface EntryPage {
-  readonly entries: readonly ListedEntry[];
-  readonly cursor: string | null;
-  /** The number of entries that a filter has examined for this page. */
-  readonly searched?: number;
-  /** The number of all matches of a query. */
-  readonly total?: number;
-}
+const stream = object(
+  {
+    ...all(string, 'to', 'problem'),
+    lookups: described(array(string), 'The views whose rows the stream looks up'),
+    lag: described(orNull(integer), 'Null while a version is rejected or hands over'),
+    lateEvents: integer,
+  },
+  {
+    handover: described(
+      object(integers('from', 'to')),
+      "Present while the answering node's version has given way to a later one",
+    ),
+    lastLate: described(
+      object({ ...integers('partition', 'offset', 'countedAt'), key: orNull(string), isRecent: boolean }),
+      'The last late event. `isRecent` says that it was counted within the last hour',
+    ),
+    lateTo: described(string, 'The topic that takes the late events'),
+    delayMs: described(
+      integer,
+      'The greatest `delayMs` of the topics before the stream, which is that far behind the clock',
+    ),
+    lateDelay: described(
+      object({ measuredMs: integer, coveringMs: orNull(integer), topics: array(string) }),
+      'The greatest delay of a recent late event, the `delayMs` that would have covered it if any can, and the topics that need it',
+    ),
+    fullKeys: described(
+      object(integers('keys', 'events')),
+      'Present once events were skipped because their key was at a limit. `keys` have one of them in the list of skipped events',
+    ),
+    clock: described(
+      object({ time: orNull(integer), isHistory: boolean, waitingEvents: integer }),
+      'Present if the stream keeps its own time. `time` is the least of its partitions, and null before the first event',
+    ),
+    waitsFor: described(
+      object({ stream: orNull(string), ...integers('partition', 'seconds'), reason: string }),
+      'The input that has held the time back for seconds. Its name is null for a user who may not know it',
+    ),
+    form: object({
+      version: integer,
+      shape: string,
+      columns: orNull(array(object(all(string, 'name', 'kind', 'code')))),
+    }),
+  },
+);
 
-export interface Snapshot {
-  readonly host: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly entries: number;
-  readonly slots: number;
-  readonly bytes: number;
-  readonly createdAt: string;
-  readonly verified: boolean;
-  readonly digest: string;
-}
+/** A view that the user's code computes: a projection, a derived view or a stream. */
+export const Projection = object(
+  {
+    ...all(string, 'view', 'topic', 'rejection'),
+    kind: Type.Enum(['projection']),
+    ...integers('version', 'deadLetters'),
+    state: Type.Enum(['live', 'building', 'halted', 'rejected']),
+    indexes: array(string),
+    by,
+    indexesStart,
+    followers: Type.Optional(Followers),
+    sorted: Type.Optional(array(string)),
+    archive: described(boolean, 'Whether the projection archives its expired states'),
+    missedOutcomes: described(boolean, 'Releases before 0.3.0 may have given it rejected writes; raise its version'),
+    building: orNull(
+      object({ ...integers('version', 'offset', 'target'), percent: number, etaSeconds: orNull(integer) }),
+    ),
+    halted: array(object({ ...integers('partition', 'offset'), reason: string })),
+  },
+  {
+    memory,
+    eventsSince: described(
+      integer,
+      "Present if it lacks the topic's earlier events: the log time from which it has them all",
+    ),
+    derived: described(
+      derived,
+      'Present for a derived view: its sources, each with the committed records that the view lacks',
+    ),
+    stream: described(
+      stream,
+      "Present for a stream: its topic, the views that it looks up, and the source's committed records whose results have not arrived there",
+    ),
+  },
+);
 
-export interface SnapshotList {
-  readonly snapshots: readonly Snapshot[];
-}
+export type TopicView = JsonOf<typeof TopicView>;
+export type Projection = JsonOf<typeof Projection>;
+type InEveryView = 'view' | 'topic' | 'kind';
 
-export interface LateEvent extends KeyAndValue {
-  readonly position: string;
-  readonly offset: number;
-  readonly type: string | null;
-  readonly timestamp: number;
-  /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
-  readonly lateMs: number;
-  /** Present if the caller may not read the source, and so gets no key or value. */
-  readonly isWithheld?: true;
-}
+/** A view of either kind. A projection that a host serves also has the figures of a topic's own view, such as `lag`. */
+export type View = Pick<TopicView | Projection, InEveryView> &
+  Partial<Omit<TopicView, InEveryView> & Omit<Projection, InEveryView>>;
 
-export interface DeadLetter extends KeyAndValue {
-  readonly position: string;
-  readonly offset: number;
-  /** An event's topic, and its partition there. A derived view's `position` numbers the partitions of all its topics through. */
-  readonly topic?: string;
-  readonly topicPartition?: number;
-  readonly type: string | null;
-  readonly error: string;
-  /** The file and line of the code that has failed, or else of its declaration. */
-  readonly place?: string;
-  readonly attempts: number;
-  /** Present for a row of a table, which is neither replayed nor discarded. */
-  readonly isRow?: true;
-  /** Present if the caller may not read the source, and so gets no key, value or error. */
-  readonly isWithheld?: true;
-}
+export const View = typed<View>(Type.Union([ref('View'), ref('Projection')]));
 
-export interface DeadLetterPage {
-  readonly events: readonly DeadLetter[];
-  readonly cursor: string | null;
-}
+export const ViewList = object({ views: array(View) });
+export type ViewList = JsonOf<typeof ViewList>;
 
-export interface ArchivedEntry extends KeyAndValue {
-  readonly partition: number;
-  readonly offset: number;
-  readonly expiresAt: string;
-  readonly cause: string;
-}
+export const Snapshot = object({
+  host: described(string, 'View service address of the node that stores the snapshot'),
+  ...logPosition,
+  ...all(string, 'view', 'digest'),
+  ...integers('bytes', 'entries'),
+  slots: described(integer, "Number of the partition's hash ranges (slots) that have ever been used"),
+  createdAt: time,
+  verified: described(boolean, 'The snapshot was read back in full after writing, and no damage has been found since'),
+});
+export type Snapshot = JsonOf<typeof Snapshot>;
 
-export interface ArchivePage {
-  readonly entries: readonly ArchivedEntry[];
-  readonly cursor: string | null;
-}
-
-/** An element of a collection is text if it is UTF-8. */
-export type ItemElement = string | { readonly base64: string };
-
-export interface Item {
-  readonly index: number;
-  readonly elements: readonly ItemElement[];
-}
-
-/** A page of a hash, list, set, sorted set or stream. */
-export interface ItemPage {
-  readonly type: string;
-  /** The offset of the entry's last write. */
-  readonly offset: number;
-  readonly length: number;
-  readonly items: readonly Item[];
-  readonly next: number | null;
-}
+export const SnapshotList = object({ snapshots: array(ref<Snapshot>('Snapshot')) });
+export type SnapshotList = JsonOf<typeof SnapshotList>;

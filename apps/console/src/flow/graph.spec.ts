@@ -19,7 +19,7 @@ const view = (name: string, source: string, more: Partial<View> = {}): View => (
   topic: source,
   kind: name === source ? 'map' : 'projection',
   lag: 0,
-  partitions: [{ partition: 0, offset: 10, commitOffset: 10 }],
+  partitions: [{ partition: 0, offset: 10, commitOffset: 10, lag: 0, logTime: 0 }],
   ...more,
 });
 
@@ -29,7 +29,10 @@ const source = (kind: 'table' | 'events', name: string, of: string, lag = 0, pro
   topic: of,
   lag,
   problem,
+  lateEvents: 0,
 });
+/** The members of a derived view that these tests do not vary. */
+const DERIVED = { isPartitioned: false, isWhole: true, waitsFor: '', publishTo: null };
 const stream = (to: string, more: object = {}) => ({ to, lookups: [], lag: 0, lateEvents: 0, problem: '', ...more });
 const place = (name: string, partition: number, lag: number | null): PartitionProgress => ({
   topic: name,
@@ -63,9 +66,12 @@ const SHOP = {
     view('customers', 'customers'),
     view('states', 'orders'),
     view('stream.big', 'orders', { stream: stream('big', { lookups: ['customers'] }) }),
-    view('counts', 'orders', { derived: { sources: [source('events', '__tideline.counts.1.0', 'orders')] } }),
+    view('counts', 'orders', {
+      derived: { ...DERIVED, sources: [source('events', '__tideline.counts.1.0', 'orders')] },
+    }),
     view('named', 'orders', {
       derived: {
+        ...DERIVED,
         sources: [source('table', 'states', 'orders', 2), source('table', 'customers', 'customers', 3)],
         publishTo: { topic: 'changes', lag: 4, problem: '' },
       },
@@ -117,7 +123,7 @@ describe('the graph', () => {
       views: [
         view('a-unhosted', 'x', { partitions: [] }),
         view('b-rejected', 'x', { stream: stream('y', { lag: null }) }),
-        view('c-cut-off', 'x', { derived: { sources: [source('table', 'x', 'x', 0, 'no host')] } }),
+        view('c-cut-off', 'x', { derived: { ...DERIVED, sources: [source('table', 'x', 'x', 0, 'no host')] } }),
       ],
       groups: [group('new', [place('x', 0, null)]), group('partly', [place('x', 0, 4), place('x', 1, null)])],
     });
@@ -141,10 +147,10 @@ describe('the graph', () => {
     ['being built', { restoring: [{ partition: 0, problem: null }] }],
     ['paused', { state: 'building', stream: stream('y', { problem: 'no topic y' }) }],
     ['1 skipped event', { deadLetters: 1 }],
-    ['2 skipped events', { deadLetters: 2, derived: { sources: [source('events', 'hidden', 'x')] } }],
-    ['2 left-out rows', { deadLetters: 2, derived: { sources: [source('table', 'x', 'x')] } }],
-    ['source interrupted', { derived: { sources: [source('table', 'x', 'x', 0, 'no host')] } }],
-    ['cannot publish', { derived: { sources: [], publishTo: { topic: 'y', lag: 1, problem: 'full' } } }],
+    ['2 skipped events', { deadLetters: 2, derived: { ...DERIVED, sources: [source('events', 'hidden', 'x')] } }],
+    ['2 left-out rows', { deadLetters: 2, derived: { ...DERIVED, sources: [source('table', 'x', 'x')] } }],
+    ['source interrupted', { derived: { ...DERIVED, sources: [source('table', 'x', 'x', 0, 'no host')] } }],
+    ['cannot publish', { derived: { ...DERIVED, sources: [], publishTo: { topic: 'y', lag: 1, problem: 'full' } } }],
   ])('says first that a view is or has: %s', (title, more) => {
     expect(boxOf(view('v', 'x', more)).troubles[0].title).toBe(title);
   });
@@ -290,9 +296,9 @@ describe('a rate', () => {
       [0, 100, 0],
       [2000, 200, 80],
     ]) {
-      const partitions = [{ partition: 0, offset: end, commitOffset: end }];
+      const partitions = [{ partition: 0, offset: end, commitOffset: end, lag: 0, logTime: 0 }];
       const views = [
-        view('derived', 't', { derived: { sources: [source('table', 't', 't', lag)] } }),
+        view('derived', 't', { derived: { ...DERIVED, sources: [source('table', 't', 't', lag)] } }),
         view('stream.s', 't', { partitions, stream: stream('u', { lag }) }),
       ];
       const groups = [group('g', [{ ...place('t', 0, lag), committedOffset: end - lag }, place('t', 1, null)])];

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { Cluster, Recovery, StopVerdict } from '#api';
+import { Recovery, StopVerdict, integer, object, ref, string, type Cluster } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
 import {
   FIRST_PROGRAM,
@@ -16,7 +16,7 @@ import {
 import { checkPartition } from '#view-reads';
 import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
-import { array, boolean, integer, json, orNull, object, ref, string } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { parameters, text as textParameter, wholeNumber } from '../json/request-schema.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation, type Answer } from './operation.js';
@@ -95,10 +95,7 @@ export const clusterOperations = ({
       summary:
         'Tells whether every partition would keep a majority and every view a host if this node (or `self`) stopped now',
       answers: {
-        200: json(
-          'The verdict, the reasons against a stop, and what only this node has',
-          object({ node: orNull(integer), mayStop: boolean, reasons: array(string), unavailable: array(string) }),
-        ),
+        200: json('The verdict, the reasons against a stop, and what only this node has', StopVerdict),
       },
       run: async ({ node: text }, { user }) => ({
         json: await verdictOf(administration.cluster(user, 'monitor'), text === 'self' ? ownNode : nodeOf(text)),
@@ -144,7 +141,7 @@ export const clusterOperations = ({
       answers: {
         200: json(
           'The new home region, the remaining nodes, the nodes given up, and the partitions with no replica left',
-          object({ home: string, nodes: array(integer), givenUp: array(integer), lost: array(string) }),
+          Recovery,
         ),
       },
       run: async ({ lost, id = null, without = [] }, { user }) => ({
@@ -280,6 +277,8 @@ const statusToJson = (
   level,
   nodes: nodes.map(({ since, ...node }) => ({
     ...node,
+    // The status leaves out the nodes that are gone.
+    state: node.state as Exclude<typeof node.state, 'gone'>,
     version: (described.find(({ id }) => id === node.id)?.program ?? FIRST_PROGRAM).version,
     since: since === null ? null : new Date(since).toISOString(),
   })),

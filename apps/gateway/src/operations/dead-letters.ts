@@ -1,17 +1,7 @@
+import { DeadLetterPage, array, boolean, integer, integers, object, pageOf, ref, string } from '#api';
 import { NO_OFFSET, type Offset } from '#kernel';
 import type { User } from '../access/user.js';
-import {
-  array,
-  boolean,
-  dataHeaders,
-  integer,
-  integers,
-  json,
-  object,
-  pageOf,
-  ref,
-  string,
-} from '../json/answer-schemas.js';
+import { dataHeaders, json } from '../json/answer-schemas.js';
 import { deadLettersToJson } from '../json/answers.js';
 import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
 import { consistencyParameters, cursor } from '../json/requests.js';
@@ -61,7 +51,7 @@ export const deadLetterOperations = (services: ProtocolServices) => {
         'Lists the events that a view has skipped, oldest first, and then the rows that a derived view leaves out, paginated',
       description: 'A row that a derived view has left out has `isRow`. It can be neither replayed nor discarded.',
       query: PAGE_QUERY,
-      answers: { 200: json('A page', pageOf({ events: array(ref('DeadLetter')) })) },
+      answers: { 200: json('A page', DeadLetterPage) },
       run: async ({ view, limit, cursor: given, timeoutMs }, { user, reserve }) => {
         const after = given ? positionOf(given, 'cursor') : FROM_START;
         await reserve(limits.scanBytesMax);

@@ -1,20 +1,11 @@
 import { Type } from 'typebox';
-import type { DeletedMany, DeletionPreview } from '#api';
+import { DeletedMany, DeletionPreview } from '#api';
 import { deletionQueryOf } from '#views';
-import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { parameters, text } from '../json/request-schema.js';
 import { PREVIEW_ROWS_MAX } from '../constraints/deletions.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
-
-const dependents = array(
-  object({
-    topic: orNull(string),
-    field: orNull(string),
-    onDelete: Type.Enum(['delete', 'null', 'refuse']),
-    rows: orNull(integer),
-  }),
-);
 
 const WITHHELD =
   'An item of `dependents` counts the rows that the user may read. All other rows share one item for each `onDelete`, whose `topic`, `field` and `rows` are null.';
@@ -29,7 +20,7 @@ export const deletionOperations = ({ deletions }: ProtocolServices) => [
     description:
       `It changes nothing, and needs the right to write the key, as the deletion does. ${WITHHELD}\n\n` +
       `The node stops counting after ${PREVIEW_ROWS_MAX.toLocaleString('en')} rows or the time limit of a read, and \`complete\` is then false. Other writers may change the numbers at any time.`,
-    answers: { 200: json('The numbers of rows', object({ dependents, complete: boolean })) },
+    answers: { 200: json('The numbers of rows', DeletionPreview) },
     run: async ({ view, key }, { user }) => ({
       json: (await deletions.preview(user, view, key)) satisfies DeletionPreview,
     }),
@@ -53,7 +44,7 @@ export const deletionOperations = ({ deletions }: ProtocolServices) => [
         Type.Boolean({ description: 'Delete every entry, or every one with the prefix. It takes the place of where' }),
       ),
     }),
-    answers: { 200: json('The numbers of rows', object({ deleted: integer, dependents })) },
+    answers: { 200: json('The numbers of rows', DeletedMany) },
     run: async ({ view, ...options }, { user }) => ({
       json: (await deletions.deleteMany(user, { topic: view, query: deletionQueryOf(options) })) satisfies DeletedMany,
     }),

@@ -1,26 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import { Type } from 'typebox';
-import type { ItemElement, ItemPage } from '#api';
+import { HistoryPage, ItemPage, integer, object, ref, type ItemElement } from '#api';
 import { TidelineError, asOffset, type Offset } from '#kernel';
 import { collectionPage } from '#maps';
 import type { JsonCheck } from '#wire';
 import type { User } from '../access/user.js';
-import {
-  array,
-  dataHeaders,
-  entityTagHeader,
-  integers,
-  integer,
-  json,
-  object,
-  orNull,
-  pageOf,
-  progress,
-  ref,
-  sent,
-  string,
-  valueAnswers,
-} from '../json/answer-schemas.js';
+import { dataHeaders, entityTagHeader, json, sent, valueAnswers } from '../json/answer-schemas.js';
 import { commandToJson, historyToJson, readToJson, writtenToJson } from '../json/answers.js';
 import { flag, parameters, reject, text, wholeNumberOr } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, momentOf, ttlMsOf } from '../json/requests.js';
@@ -142,12 +127,7 @@ export const entryOperations = (services: ProtocolServices) => {
       answers: {
         200: json(
           "A page; next is the from of the following one. An item's elements are field and value; a member; member and score; or a stream entry's id, fields and values",
-          object({
-            type: string,
-            ...integers('offset', 'length'),
-            items: array(object({ index: integer, elements: array(Type.Union([string, object({ base64: string })])) })),
-            next: orNull(integer),
-          }),
+          ItemPage,
         ),
       },
       run: async ({ from, limit, contains = '', ...asked }, { user, reserve }) => {
@@ -204,10 +184,7 @@ export const entryOperations = (services: ProtocolServices) => {
         cursor: text('The cursor from the previous page, or an offset to list only earlier versions'),
       }),
       answers: {
-        200: json(
-          'The versions found within one second, possibly none; continue until cursor is null',
-          pageOf({ versions: array(ref('EntryVersion')), ...progress, ...integers('partition', 'logStartOffset') }),
-        ),
+        200: json('The versions found within one second, possibly none; continue until cursor is null', HistoryPage),
       },
       run: async ({ view, key, cursor, limit }, { user, reserve }) => {
         if (cursor && !/^\d{1,15}$/.test(cursor)) reject('cursor', 'is an offset');

@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
-import type { GroupList } from '#api';
+import { GroupList, Replayed, ref } from '#api';
 import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
 import { withFailedRecords } from '../groups/failed-records.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
-import { array, done, integer, json, object, pageOf, ref } from '../json/answer-schemas.js';
+import { done, json } from '../json/answer-schemas.js';
 import { flag, parameters, text, wholeNumber } from '../json/request-schema.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
@@ -24,7 +24,7 @@ export const groupOperations = (services: ProtocolServices) => {
       pattern: 'groups',
       summary: 'Lists all consumer groups',
       query: parameters({ partitions: flag("Add each group's committed offset and lag in each partition") }),
-      answers: { 200: json('Groups', object({ groups: array(ref('Group')) })) },
+      answers: { 200: json('Groups', GroupList) },
       run: async ({ partitions }, { user }) => ({
         json: { groups: await (partitions ? groups.listWithPartitions(user) : groups.list(user)) } satisfies GroupList,
       }),
@@ -58,7 +58,7 @@ export const groupOperations = (services: ProtocolServices) => {
         cursor: text('The cursor of the previous answer'),
       }),
       answers: {
-        200: json('The letters queued within one second; continue until cursor is null', pageOf({ replayed: integer })),
+        200: json('The letters queued within one second; continue until cursor is null', Replayed),
       },
       run: async ({ group, ...asked }, { user }) => ({ json: await replays.replay(user, group, asked) }),
     }),

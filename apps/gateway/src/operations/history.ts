@@ -1,8 +1,7 @@
-import { Type } from 'typebox';
-import type { NodeHistory } from '#api';
+import { NodeHistory } from '#api';
 import { asNodeId } from '#kernel';
 import { seriesOf } from '#platform';
-import { array, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { parameters, text, wholeNumber } from '../json/request-schema.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
@@ -22,21 +21,7 @@ export const historyOperations = ({ administration }: ProtocolServices) => [
       name: text('Only the series with this name, such as recordsIn'),
     }),
     answers: {
-      200: json(
-        "The node's time series",
-        object({
-          node: orNull(integer),
-          stepMs: integer,
-          at: { ...string, format: 'date-time', description: 'Time of the latest sample' },
-          series: array(
-            object({
-              name: string,
-              of: { ...orNull(string), description: 'The topic, view or group; null: the whole node' },
-              values: { ...array(orNull(Type.Number())), description: 'Samples, oldest first; null: no sample' },
-            }),
-          ),
-        }),
-      ),
+      200: json("The node's time series", NodeHistory),
     },
     run: async ({ node, of, name }, { user }) => {
       const history = await administration.history(user, node === undefined ? null : asNodeId(node));

@@ -1,9 +1,9 @@
-import type { AcceptedGaps, IntakeChange } from '#api';
-import { array, integer, json, object, string } from '../json/answer-schemas.js';
+import { AcceptedGaps, IntakeChange, SkippedRecords } from '#api';
+import { json } from '../json/answer-schemas.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
 
-const changed = (description: string) => ({ 200: json(description, object({ topics: array(string) })) });
+const changed = (description: string) => ({ 200: json(description, IntakeChange) });
 
 const REMOVAL =
   'It needs the right `admin` on the whole cluster. A topic keeps its entries, takes writes, and is not bound again. ' +
@@ -28,7 +28,7 @@ export const intakeOperations = ({ intakes, outletStates }: ProtocolServices) =>
     description:
       'If Kafka refuses a record, the outlet skips all refused records that the topic has by now. ' +
       'The call also ends `outlet-skipped`, `outlet-retention` and `outlet-other-writer`. It needs the right `admin` on the topic.',
-    answers: { 200: json('The reasons of the accepted gaps', object({ gaps: array(string) })) },
+    answers: { 200: json('The reasons of the accepted gaps', AcceptedGaps) },
     run: async ({ topic }, { user }) => ({
       json: { gaps: await outletStates.acceptGaps(user, topic) } satisfies AcceptedGaps,
     }),
@@ -39,10 +39,7 @@ export const intakeOperations = ({ intakes, outletStates }: ProtocolServices) =>
     summary: 'Lists the records of a published topic that Kafka has refused and the outlet has skipped',
     description: 'A record is listed some seconds after it was skipped. It needs the right `read` on the topic.',
     answers: {
-      200: json(
-        'The number of all skipped records, and the latest 100',
-        object({ count: integer, records: array(object({ partition: integer, offset: integer, reason: string })) }),
-      ),
+      200: json('The number of all skipped records, and the latest 100', SkippedRecords),
     },
     run: async ({ topic }, { user }) => ({ json: await outletStates.skipped(user, topic) }),
   }),

@@ -1,8 +1,9 @@
 import { Type } from 'typebox';
+import { FoundPage, ScannedPage } from '#api';
 import { asLogTime } from '#kernel';
 import { findSelectionOf } from '#view-reads';
 import { QUERY_LIMITS, cursorAfter, findRequestOf } from '#views';
-import { array, dataHeaders, integer, json, pageOf, readHeaders, ref } from '../json/answer-schemas.js';
+import { dataHeaders, json, readHeaders } from '../json/answer-schemas.js';
 import { foundEntriesToJson, matchesToJson, scanToJson } from '../json/answers.js';
 import { flag, parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { consistencyAsked, consistencyParameters, cursor, scanOf, scanParameters } from '../json/requests.js';
@@ -73,7 +74,7 @@ export const listOperations = (services: ProtocolServices) => {
         total: Type.Boolean({ default: true, description: 'Count all matches' }),
       }),
       answers: {
-        200: json('A page', pageOf({ entries: array(ref('Entry')), total: Type.Optional(integer) }), {
+        200: json('A page', FoundPage, {
           ...dataHeaders,
           ...readHeaders,
         }),
@@ -111,7 +112,7 @@ export const listOperations = (services: ProtocolServices) => {
         'So a page may be empty although its `cursor` is not null; `searched` counts the entries that it has examined.',
       query: parameters({ ...scanParameters(limits), ...entryFilterParameters }),
       answers: {
-        200: json('A page', pageOf({ entries: array(ref('Entry')), searched: Type.Optional(integer) }), {
+        200: json('A page', ScannedPage, {
           ...dataHeaders,
           ...readHeaders,
         }),

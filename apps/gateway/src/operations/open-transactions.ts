@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
-import type { ListedTransaction, TransactionAbort, TransactionList } from '#api';
+import { TransactionAbort, TransactionList, type ListedTransaction } from '#api';
 import type { PlacedTransaction } from '#command-log';
-import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { parameters } from '../json/request-schema.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
@@ -23,13 +23,6 @@ const listOf = (open: readonly PlacedTransaction[]): ListedTransaction[] => {
   }));
 };
 
-const listedTransaction = object({
-  transactionalId: string,
-  since: string,
-  bytes: integer,
-  partitions: array(object({ topic: string, partition: integer, firstOffset: orNull(integer) })),
-});
-
 /** Operations that list and abort Kafka's transactions. */
 export const openTransactionOperations = ({ transactions }: ProtocolServices) => [
   operation({
@@ -37,7 +30,7 @@ export const openTransactionOperations = ({ transactions }: ProtocolServices) =>
     route: 'GET /v1/transactions',
     summary: "Lists Kafka's transactions that are open in partitions whose leaders answer, oldest first",
     description: 'Needs the right `monitor`.',
-    answers: { 200: json('The transactions', object({ transactions: array(listedTransaction) })) },
+    answers: { 200: json('The transactions', TransactionList) },
     run: async (_asked, { user }) => {
       user.allowEverywhere('monitor');
       return { json: { transactions: listOf(await transactions.partitions.open()) } satisfies TransactionList };
@@ -50,7 +43,7 @@ export const openTransactionOperations = ({ transactions }: ProtocolServices) =>
     summary: 'Aborts the open transaction of a transactional id and fences its producer, as its timeout would',
     description: 'Needs the right `write` on a topic named like the id.',
     body: parameters({ transactionalId: Type.String({ minLength: 1 }) }),
-    answers: { 200: json('Whether a transaction was open', object({ aborted: boolean })) },
+    answers: { 200: json('Whether a transaction was open', TransactionAbort) },
     run: async ({ transactionalId }, { user }) => {
       user.allowAll('write', transactionalId);
       return { json: { aborted: await transactions.abort(transactionalId) } satisfies TransactionAbort };

@@ -1,5 +1,6 @@
+import { SearchPage, array, integers, object, ref } from '#api';
 import { asOffset } from '#kernel';
-import { array, dataHeaders, integers, json, object, pageOf, progress, ref, sent } from '../json/answer-schemas.js';
+import { dataHeaders, json, sent } from '../json/answer-schemas.js';
 import { appendedOf, isUnacknowledged, pageToJson, searchToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { acks, fetchParameters, searchOf, searchParameters } from '../json/requests.js';
@@ -69,7 +70,7 @@ export const recordOperations = (services: ProtocolServices) => {
       answers: {
         200: json(
           'The matches found within one second, possibly none, and how many of the total offsets have been searched; continue until cursor is null',
-          pageOf({ records: array(ref('Record')), ...progress }),
+          SearchPage,
         ),
       },
       run: async ({ topic, ...query }, { user, reserve }) => {

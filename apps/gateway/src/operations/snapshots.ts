@@ -1,13 +1,11 @@
-import type { SnapshotList } from '#api';
+import { SnapshotList, array, integer, object, string } from '#api';
 import { asOffset } from '#kernel';
 import type { SnapshotInfo } from '#views';
-import { array, integer, json, object, ref, string } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { parameters, reject, text, wholeNumber } from '../json/request-schema.js';
 import { partition } from '../json/requests.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
 import { operation } from './operation.js';
-
-const snapshots = object({ snapshots: array(ref('Snapshot')) });
 
 const toJson = (infos: readonly SnapshotInfo[]): SnapshotList => ({
   snapshots: infos.map((info) => ({ ...info, createdAt: new Date(info.createdAt).toISOString() })),
@@ -20,7 +18,7 @@ export const snapshotOperations = ({ administration }: ProtocolServices) => [
     route: 'GET /v1/views/:view/snapshots',
     summary: "Lists a view's snapshots on all nodes, newest first within each partition",
     query: parameters({ host: text('Only snapshots whose host field has this value') }),
-    answers: { 200: json('Snapshots', snapshots) },
+    answers: { 200: json('Snapshots', SnapshotList) },
     run: async ({ view, host }, { user }) => {
       const upkeep = await administration.upkeep(user, view);
       const all = await upkeep.snapshots({ view, partition: null, everywhere: true });
@@ -33,7 +31,7 @@ export const snapshotOperations = ({ administration }: ProtocolServices) => [
     summary:
       'Snapshots each partition on the node that handles the request; an unchanged partition keeps its latest snapshot',
     query: parameters({ partition }),
-    answers: { 201: json('The latest snapshot of each partition', snapshots) },
+    answers: { 201: json('The latest snapshot of each partition', SnapshotList) },
     run: async ({ view, partition: one = null }, { user }) => {
       const upkeep = await administration.upkeep(user, view);
       return { json: toJson(await upkeep.createSnapshots({ view, partition: one })) };

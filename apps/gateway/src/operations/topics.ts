@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
-import type { TopicList } from '#api';
+import { ErasedKey, TopicList, array, integers, object, ref } from '#api';
 import {
   CONSISTENCIES,
   PARTITIONS_MAX,
@@ -12,7 +12,7 @@ import {
 } from '#kernel';
 import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
-import { array, done, integers, json, object, ref, integer, orNull, string } from '../json/answer-schemas.js';
+import { done, json } from '../json/answer-schemas.js';
 import { parameters, reject, wholeNumber } from '../json/request-schema.js';
 import { keyEncoding, keyOf } from '../json/requests.js';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
@@ -168,7 +168,7 @@ export const topicOperations = (services: ProtocolServices) => {
       id: 'listTopics',
       route: 'GET /v1/topics',
       summary: 'Lists all topics',
-      answers: { 200: json('Topics', object({ topics: array(ref('Topic')) })) },
+      answers: { 200: json('Topics', TopicList) },
       run: async (_asked, { user }) => ({ json: { topics: await topics.describeTopics(user) } satisfies TopicList }),
     }),
     operation({
@@ -259,20 +259,7 @@ export const topicOperations = (services: ProtocolServices) => {
         200: json(
           "The deletion's place, and the time for which the log keeps records, which is null if it has no limit. " +
             '`dependents` counts what was erased in each further topic that the user may read, and `remains` says what was not',
-          object({
-            topic: string,
-            ...integers('partition', 'offset'),
-            retentionMs: orNull(integer),
-            dependents: array(
-              object({
-                topic: string,
-                ...integers('rows', 'archived', 'deadLetters', 'nulled'),
-                retentionMs: orNull(integer),
-              }),
-            ),
-            remains: array(string),
-            hadEntry: Type.Optional(Type.Boolean({ description: 'False if the key had no entry' })),
-          }),
+          ErasedKey,
         ),
       },
       run: async ({ topic, key, keyEncoding: encoding }, { user }) => ({

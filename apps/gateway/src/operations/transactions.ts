@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
-import { array, boolean, dataHeaders, integer, json, object, string } from '../json/answer-schemas.js';
+import { Transacted, array, boolean, integer, object } from '#api';
+import { dataHeaders, json } from '../json/answer-schemas.js';
 import { transactionToJson, outcomeToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { conditionsSchema, transactionOf } from '../json/requests.js';
@@ -20,18 +21,7 @@ export const transactionOperations = ({ writes, transactor, limits }: ProtocolSe
     body: parameters(transactionMembers),
     takes: ['idempotencyKey'],
     answers: {
-      200: json(
-        'The place and result of each command; none if the transaction was skipped',
-        object({
-          skipped: boolean,
-          results: array(
-            object(
-              { topic: string, partition: integer, offset: integer, ok: boolean },
-              { result: Type.Unknown(), code: string, message: string },
-            ),
-          ),
-        }),
-      ),
+      200: json('The place and result of each command; none if the transaction was skipped', Transacted),
     },
     run: async ({ idempotencyKey, ...body }, { user }) => ({
       json: outcomeToJson(await transactor.run(user, await transactionRequestOf(body, idempotencyKey, limits))),

@@ -1,8 +1,8 @@
 import { Type } from 'typebox';
-import type { Token, User, UserList } from '#api';
+import { Token, UserList, object, string, type User } from '#api';
 import type { UserRecord } from '#access';
 import type { UserAdministration } from '../access/user-administration.js';
-import { array, done, json, object, ref, string } from '../json/answer-schemas.js';
+import { done, json } from '../json/answer-schemas.js';
 import { flag, parameters } from '../json/request-schema.js';
 import { operation } from './operation.js';
 
@@ -37,7 +37,7 @@ export const userOperations = (users: UserAdministration) => [
     id: 'listUsers',
     route: 'GET /v1/users',
     summary: 'Lists all users, without their secrets',
-    answers: { 200: json('Users', object({ users: array(ref('User')) })) },
+    answers: { 200: json('Users', UserList) },
     run: async (_asked, { user }) => ({ json: { users: (await users.list(user)).map(toJson) } satisfies UserList }),
   }),
   operation({
@@ -77,7 +77,7 @@ export const userOperations = (users: UserAdministration) => [
     id: 'createToken',
     route: 'POST /v1/users/:user/tokens',
     summary: 'Creates a token for use as a bearer token or password; it is shown only in this response',
-    answers: { 201: json('The token', object({ id: string, token: string })) },
+    answers: { 201: json('The token', Token) },
     run: async ({ user: name }, { user }) => ({ json: (await users.addToken(user, name)) satisfies Token }),
   }),
   operation({

@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
-import type { ViewList } from '#api';
+import { ArchivePage, View, ViewList } from '#api';
 import type { LogTopic } from '#command-log';
 import { TidelineError, type ViewSettings } from '#kernel';
 import type { PartitionHealth, ProjectionDescription, ViewStats } from '#views';
 import type { User } from '../access/user.js';
-import { array, json, object, pageOf, ref } from '../json/answer-schemas.js';
+import { json } from '../json/answer-schemas.js';
 import { archiveToJson } from '../json/answers.js';
 import { flag, parameters, text, wholeNumberOr } from '../json/request-schema.js';
 import { keyEncoding, keyOf, timeOf } from '../json/requests.js';
@@ -13,7 +13,6 @@ import { constraintsOfViews } from '../service/described-constraints.js';
 import { operation } from './operation.js';
 
 const ARCHIVE_LIMIT_MAX = 1000;
-const described = Type.Union([ref('View'), ref('Projection')]);
 
 /** JSON leaves out these members. */
 const WITHHELD = { slots: undefined, entries: undefined, bytes: undefined, digest: undefined };
@@ -76,7 +75,7 @@ export const viewOperations = (services: ProtocolServices) => {
       id: 'listViews',
       route: 'GET /v1/views',
       summary: 'Lists all views',
-      answers: { 200: json('Views', object({ views: array(described) })) },
+      answers: { 200: json('Views', ViewList) },
       run: async (_asked, { user }) => ({ json: { views: await list(user) } satisfies ViewList }),
     }),
     operation({
@@ -87,7 +86,7 @@ export const viewOperations = (services: ProtocolServices) => {
         "A topic's own view has the `kind` `map`, and every other view the `kind` `projection`. " +
         'A derived view also has `derived`, which lists its sources, each with its `lag` in records and any `problem`. ' +
         'A stream has `stream`. A user with rights to only some keys gets `isWithheld`, and no counts, sizes or digests.',
-      answers: { 200: json('The view', described) },
+      answers: { 200: json('The view', View) },
       run: async ({ view: name }, { user }) => {
         user.know(name);
         const named = (await list(user)).filter((each) => each.view === name);
@@ -117,7 +116,7 @@ export const viewOperations = (services: ProtocolServices) => {
         cursor: Type.Optional(Type.String({ maxLength: 256, description: 'The cursor from the previous page' })),
       }),
       answers: {
-        200: json('A page; empty for a view without an archive', pageOf({ entries: array(ref('ArchivedEntry')) })),
+        200: json('A page; empty for a view without an archive', ArchivePage),
       },
       run: async ({ view, key, keyEncoding: encoding, from, to, newestFirst, limit, cursor }, { user, reserve }) => {
         await reserve(limits.scanBytesMax);

@@ -1,7 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { ref } from '#api';
 import { probeSchema } from '#platform';
 import type { DeclaredTopic, DeclaredTopics } from '#views';
-import { components, ref } from '../json/answer-schemas.js';
+import { components } from '../json/answer-schemas.js';
 import { registerConsole } from './console-files.js';
 import { swagger } from './fastify-plugins.js';
 import { useRouteSchemas } from './route-schema.js';

@@ -1,9 +1,10 @@
 import { Type } from 'typebox';
 import type { FastifyReply } from 'fastify';
+import { object, string } from '#api';
 import { TidelineError } from '#kernel';
 import type { TidelineOptions } from '#platform';
 import type { Access } from '../access/access.js';
-import { done, json, object, string } from '../json/answer-schemas.js';
+import { done, json } from '../json/answer-schemas.js';
 import { parameters } from '../json/request-schema.js';
 import { LOGIN_COOKIE } from './identity.js';
 import type { RestServer } from './route-schema.js';

@@ -1,10 +1,11 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
+import { array, object, ref } from '#api';
 import { TidelineError, IDEMPOTENCY_KEY_MS } from '#kernel';
 import { parseJson } from '#platform';
 import type { RecordInput } from '#wire';
-import { array, object, ref, type Json } from '../json/answer-schemas.js';
+import type { Json } from '../json/answer-schemas.js';
 import { recordsOfJson, recordsOfLines } from '../json/records-body.js';
 import { parameters } from '../json/request-schema.js';
 import { keyEncoding, keyOf } from '../json/requests.js';
