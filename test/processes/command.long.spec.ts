@@ -54,9 +54,10 @@ describe.each(EVERY_NODE.map(({ tag, folder }) => [tag, join(folder, 'node')]))(
 
     test.each([
       ['--help', 0, '--data-dir'],
+      ['--all --help', 0, 'minimum severity to log'],
       ['--no-such-option=1', 2, 'no such option'],
-    ])('answers %s and ends with %i', async (option, code, text) => {
-      const started = new TestProcess([node, TIDELINE, 'start', option]);
+    ])('answers %s and ends with %i', async (options, code, text) => {
+      const started = new TestProcess([node, TIDELINE, 'start', ...options.split(' ')]);
       expect(await started.ended).toBe(code);
       expect(started.output).toContain(text);
     });

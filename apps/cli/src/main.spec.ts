@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
@@ -161,4 +162,10 @@ test('the program registers all expected commands', () => {
     'verify',
   ])
     expect(names).toContain(name);
+});
+
+test("the help and the package describe Tideline with the README's first sentence", () => {
+  const [sentence] = /^Tideline is [^.]*\./m.exec(readFileSync('README.md', 'utf8'))!;
+  expect(buildProgram().description()).toBe(sentence.replace(/\s+/g, ' '));
+  expect(JSON.parse(readFileSync('package.json', 'utf8'))).toMatchObject({ description: buildProgram().description() });
 });

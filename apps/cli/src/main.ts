@@ -42,7 +42,9 @@ Exit codes:
 /** The `tideline` command. */
 export const buildProgram = (): Command => {
   const program = new Command('tideline')
-    .description('A replicated append log with materialized, expiring map views')
+    .description(
+      'Tideline is a server that keeps totals, joins and lists up to date for your Nest application, so you write no code to refresh or invalidate them.',
+    )
     .version(VERSION, '-V, --version', 'print the version')
     .addOption(
       new Option('-a, --address <host:port,…>', 'addresses of one or more nodes (native protocol port)')

@@ -57,7 +57,7 @@ export const runServer = (server: ServerApp): Promise<void> =>
     hideDatabaseUrlsInTitle();
     const { app: name, argv } = server;
     if (wantsHelp(argv)) {
-      process.stdout.write(optionsHelp(name, server.usage));
+      process.stdout.write(optionsHelp(name, server.usage, { all: argv.includes('--all') }));
       return;
     }
     const options = loadOptions({ app: name, argv, env: process.env });

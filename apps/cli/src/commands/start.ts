@@ -13,7 +13,9 @@ export const runStart = async (args: readonly string[]): Promise<void> => {
 export const registerStartCommand = (program: Command): void => {
   program
     .command('start')
-    .description('run a standalone node: log, views and gateway. `tideline start --help` lists its options')
+    .description(
+      'run a standalone node: log, views and gateway. `tideline start --help` explains its common options, and `--help --all` all of them',
+    )
     .allowUnknownOption()
     .allowExcessArguments()
     .action(() => {

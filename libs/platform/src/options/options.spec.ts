@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { VIEW_DEFAULTS, isTidelineError } from '#kernel';
-import { OPTION_NAMES, OPTION_TABLE } from './option-table.js';
+import { APPS, OPTION_NAMES, OPTION_TABLE } from './option-table.js';
 import { fallbackText, optionsHelp } from './options-help.js';
 import {
   envOf,
@@ -255,7 +255,7 @@ describe('option errors', () => {
     expect(problems.map((problem) => problem.option).sort()).toEqual(
       ['--heartbeat-ms', '--snapshots-kept', '--nope-nope', '--topics', 'TIDELINE_DURABILITY'].sort(),
     );
-    expect(() => load({ argv })).toThrow(/^4 options cannot be used:\n(  .+\n){4}All options: --help$/);
+    expect(() => load({ argv })).toThrow(/^4 options cannot be used:\n(  .+\n){4}All options: --help --all$/);
   });
 
   test.each([
@@ -379,7 +379,7 @@ describe('option errors', () => {
 
 describe('--help', () => {
   test('shows the options of the app with defaults and what is allowed', () => {
-    const help = optionsHelp('raft-log', 'node dist/apps/raft-log/src/main.js [options]');
+    const help = optionsHelp('raft-log', 'node dist/apps/raft-log/src/main.js [options]', { all: true });
     expect(help).toContain('--config FILE');
     expect(help).toContain('--base-port PORT');
     expect(help).toContain('default: base-port + 10');
@@ -387,6 +387,29 @@ describe('--help', () => {
     expect(help).not.toContain('--nest-port');
     expect(wantsHelp(['--snapshots-kept', '1', '--help'])).toBe(true);
     expect(wantsHelp(['--snapshots-kept', '1'])).toBe(false);
+  });
+
+  /** An explained option has a line with its default below it. */
+  const explainedIn = (help: string): string[] => help.match(/(?<=^  --)[\w-]+(?=.*\n( {32}.*\n)? {32}\(default: )/gm)!;
+
+  test.each([
+    ['standalone', 'views watch postgres data-dir base-port bind insecure join zone config'],
+    ['raft-log', 'data-dir base-port bind insecure join zone config'],
+  ] as const)('explains only the common options of %s, and says how to see the rest', (app, common) => {
+    const help = optionsHelp(app, 'start', { all: false });
+    expect(explainedIn(help)).toEqual(common.split(' '));
+    expect(help).toContain('--help --all');
+  });
+
+  test.each(APPS)('names every option of %s, and explains them all with --all', (app) => {
+    const names = ['config', ...OPTION_NAMES.filter((name) => OPTION_TABLE[name].apps.includes(app))];
+    expect(explainedIn(optionsHelp(app, 'start', { all: true }))).toEqual(names);
+    const named = optionsHelp(app, 'start', { all: false }).match(/(?<=  --)[\w-]+/g)!;
+    expect(named.toSorted()).toEqual(names.toSorted());
+  });
+
+  test('has --all to itself, so a node refuses that flag', () => {
+    expect(() => load({ argv: ['--all'] })).toThrow('--all: no such option');
   });
 });
 

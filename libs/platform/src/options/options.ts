@@ -329,5 +329,7 @@ function badOptions(found: readonly OptionProblem[]): TidelineError {
     value === undefined ? `  ${option}: ${message}` : `  ${option} = ${JSON.stringify(value)}: ${message}`,
   );
   const head = problems.length === 1 ? 'an option cannot be used:' : `${problems.length} options cannot be used:`;
-  return new TidelineError('bad-option', [head, ...lines, 'All options: --help'].join('\n'), { details: { problems } });
+  return new TidelineError('bad-option', [head, ...lines, 'All options: --help --all'].join('\n'), {
+    details: { problems },
+  });
 }
