@@ -197,7 +197,7 @@ class GroupRun {
 
 /** Resolves with the number of failed checks. */
 export const runGroups = async (options: GroupRun['options']): Promise<number> => {
-  const cluster = await startRealCluster({ topics: `default,${TOPIC}:${PARTITIONS}` });
+  const cluster = await startRealCluster({ killable: 'all', topics: `default,${TOPIC}:${PARTITIONS}` });
   const client = await TidelineClient.connect({ addresses: cluster.addresses, timeoutMs: 20_000 });
   try {
     return await new GroupRun(cluster, client, options).run();

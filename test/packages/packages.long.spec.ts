@@ -313,7 +313,7 @@ await node.stop();`;
   test('let a Nest application with only the client package survive a killed node', async () => {
     const project = await installations.projectWith('shop', '@tideline/client');
     installFromHere(project, ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'reflect-metadata', 'rxjs']);
-    cluster = await startRealCluster();
+    cluster = await startRealCluster({ killable: 'all' });
     writeFileSync(
       join(project, 'shop.js'),
       `import 'reflect-metadata';

@@ -11,7 +11,7 @@ const onLinux = existsSync('/proc/self/maps') ? test : test.skip;
 
 // Two copies in one process do not see each other's locks, and what one of them writes can be lost.
 onLinux('the archive’s writer thread uses the same copy of SQLite as the rest of its process', async () => {
-  const cluster = await startRealCluster({ nodes: 1, topics: 'sessions+archive' });
+  const cluster = await startRealCluster({ killable: 'all', nodes: 1, topics: 'sessions+archive' });
   try {
     const [node] = cluster.launcher.logNodes;
     const view = `http://${node.httpAddress}/v1/views/sessions`;

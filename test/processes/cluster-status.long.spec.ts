@@ -21,7 +21,7 @@ afterEach(async () => {
 });
 
 test('the cluster status lists log nodes and view hosts, a killed node, and a lost majority', async () => {
-  cluster = await startRealCluster({ split: true });
+  cluster = await startRealCluster({ killable: 'all', split: true });
   const { gateways, logNodes } = cluster.launcher;
   let status: Status;
   const until = (what: string, condition: () => boolean): Promise<void> =>

@@ -10,7 +10,8 @@ import { GrpcClient } from '../e2e/grpc/grpc-client.js';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../e2e/kafka/requests.js';
 import { PORT_OF } from '../e2e/outcomes/mixed-writes.js';
-import { runTideline, type Ended } from '../support/command-line.js';
+import { callTideline } from '../support/command-call.js';
+import type { Ended } from '../support/command-line.js';
 import { RespClient } from '../support/resp-client.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
@@ -64,7 +65,7 @@ describe.each([
 
   const portOf = (door: keyof typeof PORT_OF): number => cluster.launcher.gateways[0].basePort + PORT_OF[door];
   const tideline = (...args: string[]): Promise<Ended> =>
-    runTideline([...args, '--timeout', '60s'], {
+    callTideline([...args, '--timeout', '60s'], {
       TIDELINE_ADDRESS: cluster.addresses[0],
       TIDELINE_HTTP: cluster.launcher.gateways[0].httpAddress,
     });

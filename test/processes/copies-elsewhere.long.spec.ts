@@ -31,7 +31,7 @@ describe('five nodes, none of which has all partitions', () => {
   let others: readonly LaunchedProcess[];
 
   beforeAll(async () => {
-    cluster = await startRealCluster({ nodes: 5 });
+    cluster = await startRealCluster({ killable: 'all', nodes: 5 });
     const nodes = cluster.launcher.logNodes;
     const view = { archive: true };
     expect((await post(nodes[0], '/v1/topics', { name: 'alone', copies: 1, view })).status).toBe(200);

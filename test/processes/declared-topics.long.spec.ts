@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { call } from '../sim/nodes/rest-calls.js';
-import { askTideline, runTideline } from '../support/command-line.js';
+import { callForJson, callTideline } from '../support/command-call.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
@@ -33,7 +33,7 @@ const put = async (url: string, body: string): Promise<number> =>
   (await fetch(`${url}/v1/views/usage/entries/k`, { method: 'PUT', body })).status;
 const at = (...args: string[]): string[] => ['--address', cluster.addresses.join(), ...args];
 const problems = async (): Promise<string> =>
-  (await askTideline<{ problems: { detail: string }[] }>(at('cluster', 'status'))).problems
+  (await callForJson<{ problems: { detail: string }[] }>(at('cluster', 'status'))).problems
     .map(({ detail }) => detail)
     .join('\n');
 
@@ -41,14 +41,14 @@ test('a split cluster creates and checks its declared topics, and follows a chan
   declare(FIRST);
   cluster = await startRealCluster({ nodes: 1, split: true, given: { views: file, watch: 'true' } });
   const [gateway] = cluster.launcher.gateways;
-  expect(await askTideline(at('topic', 'describe', 'usage'))).toMatchObject({
+  expect(await callForJson(at('topic', 'describe', 'usage'))).toMatchObject({
     partitions: [{}, {}],
     expiredTo: 'ended',
   });
   expect([await put(gateway.url, '{"n":1}'), await put(gateway.url, '{"m":1}')]).toEqual([200, 422]);
 
   writeFileSync(join(folder, 'rows.jsonl'), '{"id":"a","n":"one"}\n');
-  const imported = await runTideline(at('import', join(folder, 'rows.jsonl'), '--topic', 'usage', '--key', 'id'));
+  const imported = await callTideline(at('import', join(folder, 'rows.jsonl'), '--topic', 'usage', '--key', 'id'));
   expect(imported).toMatchObject({
     code: 2,
     stderr: expect.stringContaining('line 1: topic usage, key "a", field n: '),
@@ -76,14 +76,14 @@ test('a split cluster creates and checks its declared topics, and follows a chan
 test('nodes with two releases leave the settings as they are, until tideline apply changes them', async () => {
   declare(FIRST);
   cluster = await startRealCluster({ given: { views: file } });
-  const described = (): Promise<unknown> => askTideline(at('topic', 'describe', 'usage'));
+  const described = (): Promise<unknown> => callForJson(at('topic', 'describe', 'usage'));
   const unchanged = { partitions: [{}, {}], retention: { ms: 7_200_000 }, expiredTo: 'ended' };
-  expect(await runTideline(at('apply', file))).toMatchObject({ code: 0, stdout: 'all topics are as declared\n' });
+  expect(await callTideline(at('apply', file))).toMatchObject({ code: 0, stdout: 'all topics are as declared\n' });
 
-  expect(await runTideline(['--address', cluster.addresses[1], 'view', 'describe', 'usage'])).toMatchObject({
+  expect(await callTideline(['--address', cluster.addresses[1], 'view', 'describe', 'usage'])).toMatchObject({
     stderr: expect.stringMatching(/^as node 2 sees it; tideline cluster status/),
   });
-  expect((await runTideline(at('view', 'list', '--json'))).stderr).toMatch(/^as node [123] sees it/);
+  expect((await callTideline(at('view', 'list', '--json'))).stderr).toMatch(/^as node [123] sees it/);
 
   declare('partitions: 4, retention: { ms: 3_600_000 }, expiredTo: null, view: { maxEntries: 10 }');
   const node = cluster.launcher.processes[2];
@@ -95,8 +95,8 @@ test('nodes with two releases leave the settings as they are, until tideline app
   );
   expect(readFileSync(node.logFile, 'utf8')).toContain('topic usage differs from its declaration');
 
-  await askTideline(at('topic', 'delete', 'other', '--yes'));
-  const shown = await runTideline(at('apply', file, '--dry-run', '--json'));
+  await callForJson(at('topic', 'delete', 'other', '--yes'));
+  const shown = await callTideline(at('apply', file, '--dry-run', '--json'));
   expect(JSON.parse(shown.stdout)).toMatchObject([
     { topic: 'usage', action: 'change', setting: 'partitions', from: 2, to: 4 },
     { setting: 'retention', note: 'deletes records' },
@@ -104,13 +104,16 @@ test('nodes with two releases leave the settings as they are, until tideline app
     { action: 'cannot change', setting: 'view.maxEntries' },
     { topic: 'other', action: 'create' },
   ]);
-  expect(await runTideline(at('apply', file))).toMatchObject({ code: 2, stderr: expect.stringContaining('say --yes') });
+  expect(await callTideline(at('apply', file))).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('say --yes'),
+  });
   expect(await described()).toMatchObject(unchanged);
   await untilTrue('the missing topic', async () =>
     (await problems()).includes('topic other is declared and is not created'),
   );
 
-  expect(await runTideline(at('apply', file, '--yes'))).toMatchObject({
+  expect(await callTideline(at('apply', file, '--yes'))).toMatchObject({
     code: 1,
     stdout: expect.stringMatching(/retention +2h +1h [^]*topic usage is changed\ntopic other is created\n/),
     stderr: expect.stringContaining('cannot be changed: view.maxEntries of usage'),

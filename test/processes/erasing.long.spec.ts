@@ -2,7 +2,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
-import { runTideline } from '../support/command-line.js';
+import { callTideline } from '../support/command-call.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
@@ -23,7 +23,7 @@ test('no real file of separate programs has an erased value, SQLite and its writ
       has(join(cluster.directory, name), text),
     );
   const run = async (...args: string[]): Promise<void> =>
-    expect(await runTideline(['--address', cluster.addresses[0], ...args])).toMatchObject({ code: 0 });
+    expect(await callTideline(['--address', cluster.addresses[0], ...args])).toMatchObject({ code: 0 });
   try {
     await client.createTopic('users', { partitions: 2, view: { archive: true } });
     for (const [key, value] of [

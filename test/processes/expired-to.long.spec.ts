@@ -61,7 +61,7 @@ describe('expiredTo on three nodes', () => {
   const { ask, create, append, arrived } = restOf(() => cluster, `admin:${PASSWORD}`);
   beforeAll(async () => {
     writeFileSync(join(folder, 'password'), PASSWORD);
-    cluster = await startRealCluster({ given: { 'admin-password-file': join(folder, 'password') } });
+    cluster = await startRealCluster({ killable: 'all', given: { 'admin-password-file': join(folder, 'password') } });
     await create('left', { partitions: 2 });
     await create('carts', { partitions: 3, expiredTo: 'left', view: { archive: true } });
   });

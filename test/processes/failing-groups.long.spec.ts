@@ -83,7 +83,7 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
 (RELEASE === undefined ? test.skip : test)(
   '[versions] a consumer works beside a node of 0.4.0 (built in TIDELINE_TEST_RELEASE_040), and gets the dead letters of that time once the node is upgraded',
   async () => {
-    const [{ launcher }, client] = await start({ inWorker: [1, 2], releaseOfLast: join(RELEASE!, 'dist/image') });
+    const [{ launcher }, client] = await start({ releaseOfLast: join(RELEASE!, 'dist/image') });
     const rest = groupCallsAt(launcher.gateways[0].url);
     const lines: string[] = [];
     let calls = 0;

@@ -13,7 +13,7 @@ const REDIS_PORT_OFFSET = 3;
 
 const useCluster = (options: { readonly split: boolean }): void => {
   beforeAll(async () => {
-    cluster = await startRealCluster(options);
+    cluster = await startRealCluster({ killable: 'all', ...options });
     client = await TidelineClient.connect({ addresses: cluster.addresses });
   });
   afterAll(async () => {

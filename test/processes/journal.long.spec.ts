@@ -55,7 +55,7 @@ const restart = async (node: LaunchedProcess, dist: string) => {
   '[versions] nodes begin their journals only when none can go back to 0.5.0 (built in TIDELINE_TEST_RELEASE_050)',
   async () => {
     const released = join(RELEASE!, 'dist/image');
-    cluster = await startRealCluster({ topics: TOPICS.join(), releaseOfLast: released });
+    cluster = await startRealCluster({ killable: 'all', topics: TOPICS.join(), releaseOfLast: released });
     const nodes = cluster.launcher.processes;
     await write();
     expect(nodes.map(journalOf).filter(existsSync)).toEqual([]);
@@ -73,7 +73,7 @@ const restart = async (node: LaunchedProcess, dist: string) => {
 );
 
 test("verify and salvage read a killed node's journal, and say so if it is missing", async () => {
-  cluster = await startRealCluster({ nodes: 1, topics: TOPICS.join() });
+  cluster = await startRealCluster({ killable: 'all', nodes: 1, topics: TOPICS.join() });
   const [node] = cluster.launcher.processes;
   await write();
   await node.stop('SIGKILL');

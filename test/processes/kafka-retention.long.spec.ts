@@ -1,9 +1,9 @@
-import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
 import { EARLIEST, LATEST, deleteRecords, describeProducers, findCoordinator, offsetCommit } from '#kafka';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../e2e/kafka/requests.js';
+import { callTideline } from '../support/command-call.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
@@ -115,18 +115,8 @@ test('deleted records are gone for every reader at once and after a restart, and
   await restart();
   await expectOnlyLast();
   const [address] = cluster.addresses;
-  const trim = [
-    'apps/cli/bin/tideline.cjs',
-    'topic',
-    'trim',
-    'purged',
-    '--before',
-    'latest',
-    '--yes',
-    '--address',
-    address,
-  ];
-  expect(execFileSync(process.execPath, trim, { encoding: 'utf8' })).toContain(String(start + 1));
+  const trim = ['topic', 'trim', 'purged', '--before', 'latest', '--yes', '--address', address];
+  expect(await callTideline(trim)).toMatchObject({ code: 0, stdout: expect.stringContaining(String(start + 1)) });
   // Only the removal of a segment moves the first offset beyond the deletion.
   await untilTrue(
     'the segments to be removed',

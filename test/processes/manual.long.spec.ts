@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Cluster } from '#api';
 import { succeeds, testIf } from '../e2e/kafka/programs.js';
 import { blocksOf, type Block } from '../packages/page-steps.js';
-import { askTideline } from '../support/command-line.js';
+import { callForJson } from '../support/command-call.js';
 import { untilTrue } from '../support/until-true.js';
 import { OperatorShell, type StartedNode } from './operator-shell.js';
 
@@ -17,7 +17,7 @@ const blocks = (page: string, language: string): Block[] =>
 const example = (page: string): Block => blocks(page, 'console')[0];
 const startLines = (page: string): string[] => blocks(page, 'sh')[0].code.trim().split('\n');
 const ask = <T>(words: string, { basePort }: StartedNode = shell.first!): Promise<T> =>
-  askTideline<T>(words.split(' '), { TIDELINE_ADDRESS: `127.0.0.1:${basePort + 1}` });
+  callForJson<T>(words.split(' '), { TIDELINE_ADDRESS: `127.0.0.1:${basePort + 1}` });
 
 const untilReplicated = (): Promise<void> =>
   untilTrue('three replicas of each partition', async () => {

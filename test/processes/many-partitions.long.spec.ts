@@ -10,7 +10,7 @@ const TTL_MS = 5_000;
 const WAIT_MS = 120_000;
 
 test('a node with many partitions serves them after a restart, and expires an entry of one that has been idle', async () => {
-  const cluster = await startRealCluster({ nodes: 1, topics: `many:${PARTITIONS}` });
+  const cluster = await startRealCluster({ killable: 'all', nodes: 1, topics: `many:${PARTITIONS}` });
   const [node] = cluster.launcher.processes;
   const client = await TidelineClient.connect({ addresses: cluster.addresses, timeoutMs: WAIT_MS });
   const valueOf = async (key: string): Promise<string | undefined> => (await client.get('many', key))?.value.toString();

@@ -357,7 +357,10 @@ test('three nodes agree on the clock and on random numbers, say where they diffe
     "table('pins').map(() => randomUUID()).view({ name: 'rows', version: 1 })",
     "counting('loop', () => { for (;;); })",
   ]);
-  const cluster = await startRealCluster({ given: { views, 'view-time-max': '1s', 'digest-interval-ms': '200' } });
+  const cluster = await startRealCluster({
+    killable: 'all',
+    given: { views, 'view-time-max': '1s', 'digest-interval-ms': '200' },
+  });
   stops.push(() => cluster.stop());
   const nodes = cluster.launcher.processes.map(({ url }) => restOf(url));
   const onAll = (path: string) => Promise.all(nodes.map(({ ask }) => ask('GET', `views/${path}`)));
@@ -428,7 +431,7 @@ const RELEASE = process.env['TIDELINE_TEST_RELEASE_040'];
       "fold(topic('debts-log', { events: { e: schema() } }), { name: 'debts', version: 1, initial: {}, on: ({ cents }, price) => ({ cents: (cents ?? 0) + Number(price) }) })",
     ]);
     const given = { views, 'digest-interval-ms': '200' };
-    const cluster = await startRealCluster({ given, releaseOfLast: join(RELEASE!, 'dist/image') });
+    const cluster = await startRealCluster({ killable: 'all', given, releaseOfLast: join(RELEASE!, 'dist/image') });
     stops.push(() => cluster.stop());
     const { processes } = cluster.launcher;
     const nodes = processes.map(({ url }) => restOf(url));

@@ -32,7 +32,7 @@ const tempDirectory = (): string => {
 /** All tests share this node, which must survive whatever they send to it. */
 let running: RealCluster;
 beforeAll(async () => {
-  running = await startRealCluster({ nodes: 1 });
+  running = await startRealCluster({ killable: 'all', nodes: 1 });
 });
 afterAll(() => running.stop());
 

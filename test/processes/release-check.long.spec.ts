@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
-import { runTideline, type Ended } from '../support/command-line.js';
+import { callTideline } from '../support/command-call.js';
+import type { Ended } from '../support/command-line.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
@@ -55,7 +56,7 @@ const SECOND = [
 
 let cluster: RealCluster;
 const at = (args: string[]): string[] => ['--address', cluster.addresses.join(), ...args];
-const run = (...args: string[]): Promise<Ended> => runTideline(at(args), ADMIN);
+const run = (...args: string[]): Promise<Ended> => callTideline(at(args), ADMIN);
 const rest = async <Answer>(path: string, body?: object): Promise<Answer> => {
   const response = await fetch(`${cluster.launcher.processes[0].url}/v1/${path}`, {
     headers: { authorization: `Basic ${btoa(`admin:${ADMIN.TIDELINE_PASSWORD}`)}`, 'content-type': 'application/json' },
@@ -105,7 +106,7 @@ test('apply says nothing of unchanged views, and accepts a file without topics',
 test('apply claims nothing about what its user may not see', async () => {
   declare(SECOND[1], SECOND[4], SECOND[6]);
   const { token } = await rest<{ token: string }>('users', { name: 'ann', allow: ['read back'], token: true });
-  const { code, stdout } = await runTideline(at(['apply', file, '--dry-run', '--json']), { TIDELINE_TOKEN: token });
+  const { code, stdout } = await callTideline(at(['apply', file, '--dry-run', '--json']), { TIDELINE_TOKEN: token });
   expect(JSON.parse(stdout)).toMatchObject(
     ['forgets', 'back', 'fresh'].map((view) => ({
       view,
@@ -134,7 +135,7 @@ export const visits = topic('visits', { value: { '~standard': { version: 1, vend
   });
   expect(await run('apply', file, '--dry-run', '--data', 'none')).toMatchObject({ code: 0 });
   const { token } = await rest<{ token: string }>('users', { name: 'bob', allow: ['write visits'], token: true });
-  const { code, stdout } = await runTideline(at(['apply', file, '--dry-run', '--json']), { TIDELINE_TOKEN: token });
+  const { code, stdout } = await callTideline(at(['apply', file, '--dry-run', '--json']), { TIDELINE_TOKEN: token });
   const unread = { topic: 'visits', action: 'not read', of: 0, note: expect.stringContaining('may not') };
   expect([code, JSON.parse(stdout)]).toMatchObject([0, [unread, unread]]);
   declareVisits('upgrade: (stored) => String(stored)');

@@ -21,7 +21,7 @@ const clientOf = async ({ basePort }: LaunchedProcess): Promise<RawRedis> => {
 
 beforeAll(async () => {
   // The timeout is long enough for a busy machine, and shorter than the 5 s that a script may run.
-  cluster = await startRealCluster({ given: { 'election-timeout-ms': '2000' } });
+  cluster = await startRealCluster({ killable: 'all', given: { 'election-timeout-ms': '2000' } });
   for (const node of cluster.launcher.gateways) {
     const client = await clientOf(node);
     await untilTrue('scripts', async () => (await client.command('EVAL', 'return 1', 0)) === ':1\r\n');

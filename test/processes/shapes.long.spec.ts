@@ -49,7 +49,7 @@ describe.each(SHAPES)('$shape', ({ split }) => {
     views = mkdtempSync(join(tmpdir(), 'tideline-views-'));
     writeFileSync(join(views, 'writes.ts'), VIEW);
     const topics = ['default', ...['spread', 'nest', 'lasting'].map((name) => `${name}:${PARTITIONS}`)].join();
-    cluster = await startRealCluster({ split, gateways: 2, topics, given: { views } });
+    cluster = await startRealCluster({ killable: 'all', split, gateways: 2, topics, given: { views } });
     gateways = cluster.launcher.gateways;
     client = await TidelineClient.connect({ addresses: cluster.addresses, timeoutMs: WAIT_MS });
     const brokers = gateways.map(({ basePort }) => `127.0.0.1:${basePort + PORT.kafka}`);

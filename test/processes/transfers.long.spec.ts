@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 const start = async (options: Parameters<typeof startRealCluster>[0]): Promise<void> => {
-  cluster = await startRealCluster({ topics: 'default,accounts:4,receipts:2', ...options });
+  cluster = await startRealCluster({ killable: 'all', topics: 'default,accounts:4,receipts:2', ...options });
   client = await TidelineClient.connect({ addresses: cluster.addresses, timeoutMs: 60_000 });
 };
 const openBank = (): Promise<Bank> => new Bank(client, { accounts: 'accounts', receipts: 'receipts' }).open();
@@ -92,6 +92,7 @@ test.each([
   '[versions] transactions join rounds only when %s no longer runs release 0.4.0 (built in TIDELINE_TEST_RELEASE_040), and count once through its upgrade',
   async (_what, shape) => {
     cluster = await startRealCluster({
+      killable: 'all',
       ...shape,
       topics: 'counters:4',
       releaseOfLast: join(RELEASE_040!, 'dist/image'),

@@ -24,7 +24,7 @@ beforeAll(async () => {
   const file = join(folder, 'password');
   writeFileSync(file, `${PASSWORD}\n`);
   const given = { 'admin-password-file': file, 'log-level': 'trace' };
-  cluster = await startRealCluster({ given });
+  cluster = await startRealCluster({ killable: 'all', given });
   nodes = cluster.launcher.processes;
 });
 afterAll(async () => {

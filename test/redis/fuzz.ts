@@ -63,7 +63,7 @@ const attack = (port: number): Promise<void> =>
   });
 
 const minutes = Number(process.argv[2] ?? 10);
-const cluster = await startRealCluster({ nodes: 1 });
+const cluster = await startRealCluster({ killable: 'all', nodes: 1 });
 try {
   const [{ httpAddress, basePort }] = cluster.launcher.gateways;
   const body = JSON.stringify({ password: 'secret', allow: ['admin'] });

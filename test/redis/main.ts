@@ -77,7 +77,7 @@ const run = (unit: string, source: string, port: number, skipFile: string): Prom
   });
 
 const directory = mkdtempSync(join(tmpdir(), 'tideline-redis-tests-'));
-const cluster = await startRealCluster({ nodes: 1 });
+const cluster = await startRealCluster({ killable: 'all', nodes: 1 });
 let passed = 0;
 let failed = 0;
 try {

@@ -20,12 +20,17 @@ export const runTideline = (
     ).stderr!.on('data', onStderr);
   });
 
+/** Turns a way to run commands into a function that adds --json, and parses the output. */
+export const askingBy =
+  (run: typeof runTideline) =>
+  async <T = Record<string, unknown>>(
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<T> => {
+    const { code, stdout, stderr } = await run([...args, '--json'], env);
+    if (code !== 0) throw new Error(`tideline ${args.join(' ')} ended with ${code}: ${stderr}`);
+    return JSON.parse(stdout) as T;
+  };
+
 /** Runs a command with --json, and returns what it printed. @throws (rejects) if the command fails */
-export const askTideline = async <T = Record<string, unknown>>(
-  args: readonly string[],
-  env: Readonly<Record<string, string>> = {},
-): Promise<T> => {
-  const { code, stdout, stderr } = await runTideline([...args, '--json'], env);
-  if (code !== 0) throw new Error(`tideline ${args.join(' ')} ended with ${code}: ${stderr}`);
-  return JSON.parse(stdout) as T;
-};
+export const askTideline = askingBy(runTideline);

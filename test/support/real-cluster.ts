@@ -24,8 +24,11 @@ export const startRealCluster = async (
     readonly topics?: string;
     /** The servers of a release, which the last process runs. */
     readonly releaseOfLast?: string;
-    /** The ids of the log nodes that run inside the test's process. Each saves seconds of CPU time, and cannot be killed. */
-    readonly inWorker?: readonly number[];
+    /**
+     * The ids of the log nodes that get a process of their own, so that the test can kill them. The others run inside the test's process,
+     * where each saves seconds of CPU time. Materializers, gateways and a node of a release are always processes.
+     */
+    readonly killable?: 'all' | readonly number[];
     /** Further options of every process. */
     readonly given?: Readonly<Record<string, string>>;
   } = {},
@@ -43,10 +46,13 @@ export const startRealCluster = async (
     gateways,
     options: { 'log-level': 'warn', ...(options.topics ? { topics: options.topics } : {}), ...options.given },
   };
+  const { killable = [] } = options;
+  const ofRelease = options.releaseOfLast !== undefined && !split ? [nodes] : [];
   // A program that starts only processes does not load the server's modules.
-  const launcher = options.inWorker
-    ? new (await import('./worker-node.js')).WorkerLauncher(shape, options.inWorker)
-    : new ClusterLauncher(shape);
+  const launcher =
+    killable === 'all'
+      ? new ClusterLauncher(shape)
+      : new (await import('./worker-node.js')).WorkerLauncher(shape, [...killable, ...ofRelease]);
   if (options.releaseOfLast !== undefined) launcher.processes.at(-1)!.dist = options.releaseOfLast;
   const stop = async (): Promise<void> => {
     await launcher.stop();

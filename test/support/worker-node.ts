@@ -48,7 +48,9 @@ class WorkerNode extends LaunchedProcess {
   }
 
   override kill(signal: NodeJS.Signals): never {
-    throw new Error(`${this.name} runs inside the test's process, and cannot get ${signal}`);
+    throw new Error(
+      `${this.name} runs inside the test's process, and cannot get ${signal}: give startRealCluster the option killable`,
+    );
   }
 
   override async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -59,13 +61,13 @@ class WorkerNode extends LaunchedProcess {
   }
 }
 
-/** Runs the log nodes with the given ids inside the test's process, whose code is loaded and optimized already. */
+/** Runs log nodes inside the test's process, whose code is loaded and optimized already. Only those with the given ids get a process. */
 export class WorkerLauncher extends ClusterLauncher {
   declare processes: readonly LaunchedProcess[];
 
-  constructor(options: ClusterLauncherOptions, ids: readonly number[]) {
+  constructor(options: ClusterLauncherOptions, processIds: readonly number[]) {
     super(options);
-    const inside = ids.map((id) => this.logNodes[id - 1]);
+    const inside = this.logNodes.filter((_node, i) => !processIds.includes(i + 1));
     this.processes = this.processes.map((node) =>
       inside.includes(node) ? new WorkerNode(node.name, node.app, node.basePort, node.args, options) : node,
     );

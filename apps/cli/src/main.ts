@@ -91,9 +91,7 @@ export const buildProgram = (): Command => {
 };
 
 /** Runs one command; the exit code is set, nothing is thrown. */
-export const main = async (argv: readonly string[]): Promise<void> => {
-  hideDatabaseUrlsInTitle();
-  const program = buildProgram();
+export const runCommand = async (program: Command, argv: readonly string[]): Promise<void> => {
   try {
     // The server parses its own options, --help included.
     if (argv[2] === 'start') await runStart(argv.slice(3));
@@ -112,6 +110,13 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     if (error instanceof UsageError) process.stderr.write('(tideline --help lists the commands)\n');
     process.exitCode = code;
   }
+};
+
+/** Runs the command for which this process was started. */
+export const main = async (argv: readonly string[]): Promise<void> => {
+  hideDatabaseUrlsInTitle();
+  const program = buildProgram();
+  await runCommand(program, argv);
   // These commands have run the application's code, whose timers and connections would keep the process alive.
   if (['apply', 'bundle'].includes(program.args[0]))
     process.stdout.write('', () => process.stderr.write('', () => process.exit()));

@@ -10,7 +10,7 @@ import { releaseInFiles } from '#view-files';
 import { topic, type ValueTopic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { snippetsOf } from '../../packages/page-steps.js';
-import { runTideline } from '../../support/command-line.js';
+import { callTideline } from '../../support/command-call.js';
 
 type Issues = ValueTopic<z.ZodType<Record<string, string>, Record<string, string>>>;
 
@@ -43,7 +43,14 @@ const fileOf = (code: string): string => {
   return file;
 };
 const dryRun = async (text: string, ...args: string[]): Promise<string> => {
-  const { stdout, stderr, code } = await runTideline(['-a', node.address, 'apply', fileOf(text), '--dry-run', ...args]);
+  const { stdout, stderr, code } = await callTideline([
+    '-a',
+    node.address,
+    'apply',
+    fileOf(text),
+    '--dry-run',
+    ...args,
+  ]);
   return `${stdout}${stderr}exit ${code}`;
 };
 /** Runs the same in this process, which saves seconds. */

@@ -78,7 +78,7 @@ const kill = async (application: ChildProcess): Promise<void> => {
 testIf(hasKafkaStreams)(
   'Kafka Streams with exactly_once_v2 counts every word once while applications and nodes are killed',
   async () => {
-    const cluster = await startRealCluster({ topics: 'words-lines:2,words-counts:2' });
+    const cluster = await startRealCluster({ killable: 'all', topics: 'words-lines:2,words-counts:2' });
     const { launcher, directory } = cluster;
     const ports = launcher.gateways.map(({ basePort }) => basePort + KAFKA_PORT_OFFSET);
     const brokers = ports.map((port) => `127.0.0.1:${port}`).join();

@@ -17,7 +17,7 @@ const FROZEN_MS = 4_000;
 (hasJava ? test : test.skip)(
   'records acknowledged to a Java producer are stored once and in order while leaders are killed and frozen',
   async () => {
-    const cluster = await startRealCluster({ topics: TOPIC });
+    const cluster = await startRealCluster({ killable: 'all', topics: TOPIC });
     const { launcher } = cluster;
     try {
       const brokers = launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT_OFFSET}`);

@@ -15,7 +15,7 @@ let cluster: RealCluster;
 let address: string;
 
 beforeAll(async () => {
-  cluster = await startRealCluster({ nodes: 1, inWorker: [1] });
+  cluster = await startRealCluster({ nodes: 1 });
   address = `127.0.0.1:${cluster.launcher.gateways[0].basePort + KAFKA_PORT_OFFSET}`;
 });
 afterAll(() => cluster.stop());

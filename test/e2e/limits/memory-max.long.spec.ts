@@ -41,7 +41,6 @@ describe.each([
     writeFileSync(join(views, 'counts.ts'), countsText('default', 1));
     cluster = await startRealCluster({
       nodes: 1,
-      inWorker: [1],
       split,
       given: { memory: '12MiB', 'memory-max': '24MiB', views },
     });

@@ -8,7 +8,7 @@ import { openCatalog } from '#catalog';
 import { EARLIEST } from '#kafka';
 import { count, events, sum, table, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
-import { runTideline } from '../../support/command-line.js';
+import { callTideline } from '../../support/command-call.js';
 import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
 import { backUpNode, offlineSite, trim } from '../backup/test-backups.js';
@@ -69,7 +69,7 @@ const counted = (n: number, user = `user-${n % 7}`): string => {
 const write = (n: number) => node.client.append('clicks', [{ key: `k${n}`, value: counted(n) }]);
 const expectAll = async (): Promise<void> => expect(await node.client.view('totals').get('all')).toEqual(written);
 const tideline = async (...args: string[]): Promise<string> =>
-  (await runTideline(['-a', node.address, '--http', new URL(node.url).host, 'view', ...args])).stdout;
+  (await callTideline(['-a', node.address, '--http', new URL(node.url).host, 'view', ...args])).stdout;
 
 test('the next read has the accepted writes of every protocol, behind a rekeying and a lookup', async () => {
   await node.client.view('users').set('ann', 'Ann');
@@ -179,7 +179,7 @@ test('a deleted target pauses its stream, which goes on when the topic is there 
 test('deleting the source of a stream says that its open states go with it', async () => {
   await write(0);
   await node.drained();
-  const { stderr } = await runTideline(['-a', node.address, 'topic', 'delete', 'by-user']);
+  const { stderr } = await callTideline(['-a', node.address, 'topic', 'delete', 'by-user']);
   expect(stderr).toMatch(/stream\.visits reads this topic, and loses its \d+ open states/);
 });
 

@@ -17,7 +17,7 @@ const portOf = (at: number): number => cluster.launcher.gateways[at].basePort + 
 let coordinatorAt: number;
 
 beforeAll(async () => {
-  cluster = await startRealCluster({ nodes: 1, inWorker: [1], split: true, gateways: 2, topics: 'orders,mails,held' });
+  cluster = await startRealCluster({ nodes: 1, split: true, gateways: 2, topics: 'orders,mails,held' });
   coordinator = await connectToCoordinator(portOf(0));
   coordinatorAt = [0, 1].findIndex((at) => portOf(at) === coordinator.socket.remotePort);
   other = await RawKafka.connect(portOf(1 - coordinatorAt));

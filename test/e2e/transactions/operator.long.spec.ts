@@ -8,7 +8,8 @@ import { startTestNode, type TestNode } from '../../../apps/package/src/testing.
 import type { Cluster, TransactionList } from '#api';
 import { TidelineClient } from '#client';
 import { nodeFileSystem } from '#storage';
-import { TIDELINE, runTideline } from '../../support/command-line.js';
+import { callTideline } from '../../support/command-call.js';
+import { TIDELINE } from '../../support/command-line.js';
 import { reservePorts } from '../../support/free-ports.js';
 import { startRealCluster } from '../../support/real-cluster.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -26,7 +27,7 @@ const abort = (transactionalId: string, headers = {}) =>
 const problems = async (): Promise<Cluster['problems']> => (await callRest(node, 'GET', '/cluster')).body.problems;
 const untilProblem = (code: string): Promise<void> =>
   untilTrue(code, async () => (await problems()).some((problem) => problem.code === code));
-const tideline = (...args: string[]) => runTideline(['--http', new URL(node.url).host, ...args]);
+const tideline = (...args: string[]) => callTideline(['--http', new URL(node.url).host, ...args]);
 
 describe('one node', () => {
   const { roomSync } = nodeFileSystem;
@@ -160,7 +161,6 @@ test.each([
 ])('open records count toward the --memory-max of %s until they are aborted', async (_shape, split) => {
   const cluster = await startRealCluster({
     nodes: 1,
-    inWorker: [1],
     split,
     given: { memory: '4MiB', 'memory-max': '8MiB' },
   });
@@ -182,7 +182,7 @@ test.each([
     expect(await refusal()).toMatch(
       /with \d+(\.\d)? ?MiB of open and aborted transactions \(tideline transaction list\)/,
     );
-    const aborted = await runTideline(['-a', cluster.addresses[0], 'transaction', 'abort', 'large']);
+    const aborted = await callTideline(['-a', cluster.addresses[0], 'transaction', 'abort', 'large']);
     expect(aborted).toEqual({ code: 0, stderr: '', stdout: 'the transaction of large is aborted\n' });
     await untilTrue('room', async () => (await refusal()) === null);
   } finally {

@@ -56,7 +56,7 @@ const entriesOf = (port: number, view: string, prefix: string): Promise<Map<stri
   });
 
 beforeAll(async () => {
-  cluster = await startRealCluster({ given: options });
+  cluster = await startRealCluster({ killable: 'all', given: options });
   const [first, second] = cluster.launcher.processes;
   const port = first.basePort;
   await fillShop(port);

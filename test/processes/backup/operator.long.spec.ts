@@ -31,7 +31,7 @@ afterEach(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 test('a backup without a partition exits with 4 and is no success, and the last success outlives its leader and a restart', async () => {
-  const cluster = await startRealCluster();
+  const cluster = await startRealCluster({ killable: 'all' });
   cleanUps.push(() => cluster.stop());
   const { processes } = cluster.launcher;
   const root = newPath();

@@ -172,7 +172,7 @@ const expectTrimmed = async (port: number, entries: readonly Json[]): Promise<vo
 };
 
 test('a split cluster is restored into one node that the other programs replace, and salvage names the views that a log node lacks', async () => {
-  const cluster = await startRealCluster({ nodes: 1, split: true, given: SOON });
+  const cluster = await startRealCluster({ killable: 'all', nodes: 1, split: true, given: SOON });
   running.push(cluster);
   const logDir = join(cluster.directory, 'raft-log-1');
   const [root, restored] = range(2).map(newPath);

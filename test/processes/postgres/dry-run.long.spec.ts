@@ -125,7 +125,7 @@ const billsOf = (fields: string): string => {
     expect(await dryRunWithoutNode(...args)).toMatchObject({ code: 0, stdout: ready });
     expect(await server.sql(TRACES)).toEqual([{ publications: '1', slots: '0' }]);
 
-    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], given: { ...given, views } });
+    const cluster = await startRealCluster({ nodes: 1, given: { ...given, views } });
     cleanups.push(() => cluster.stop());
     const { basePort } = cluster.launcher.processes[0];
     await moveIn(server, 1, 10);
@@ -170,7 +170,7 @@ const billsOf = (fields: string): string => {
     await paste((await dryRunAs('tideline')).stdout, url);
     expect(await dryRunAs('tideline')).toMatchObject({ code: 0, stdout: expect.stringMatching(/^.* is ready\n$/) });
     const given = { postgres: urlOf('tideline', url), views };
-    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], given });
+    const cluster = await startRealCluster({ nodes: 1, given });
     cleanups.push(() => cluster.stop());
     const { basePort } = cluster.launcher.processes[0];
     expect(await rest(basePort, 'GET', '/views/t0/entries/2')).toEqual({ cents: 7 });
@@ -276,7 +276,7 @@ const billsOf = (fields: string): string => {
   });
 
   test('passes over stored rows that lack a newly declared column, since a copy replaces them', async () => {
-    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 'bills' });
+    const cluster = await startRealCluster({ nodes: 1, topics: 'bills' });
     cleanups.push(() => cluster.stop());
     await rest(cluster.launcher.processes[0].basePort, 'PUT', '/views/bills/entries/1', { cents: 1 });
     const codeOf = async (fields: string) =>
@@ -297,7 +297,7 @@ const billsOf = (fields: string): string => {
   });
 
   test('fails for a topic that has other records, and for a node that is named and does not answer', async () => {
-    const cluster = await startRealCluster({ nodes: 1, inWorker: [1], topics: 't0,t1' });
+    const cluster = await startRealCluster({ nodes: 1, topics: 't0,t1' });
     cleanups.push(() => cluster.stop());
     await rest(cluster.launcher.processes[0].basePort, 'PUT', '/views/t0/entries/1', { cents: 1 });
     const views = viewsOf("{ table: 'accounts' }", "{ table: 'accounts' }", "{ table: 'accounts' }");

@@ -84,7 +84,10 @@ class Prober {
     const server = await startPostgres();
     cleanups.push(() => server.stop());
     await server.sql(`${BANK_SQL}; CREATE TABLE probes (id int PRIMARY KEY)`);
-    const cluster = await startRealCluster({ given: { views: bankViewsFile(PROBES), postgres: server.url } });
+    const cluster = await startRealCluster({
+      killable: 'all',
+      given: { views: bankViewsFile(PROBES), postgres: server.url },
+    });
     cleanups.push(() => cluster.stop());
     const nodes = cluster.launcher.processes;
     await untilFollowing(nodes[0].basePort);

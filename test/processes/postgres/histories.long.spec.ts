@@ -58,7 +58,7 @@ const startFollowing = async (settings?: PostgresOptions['settings']) => {
   const address = await Forwarder.start(server.port);
   cleanups.push(() => address.close());
   const given = { views: bankViewsFile(), postgres: `postgres://postgres@127.0.0.1:${address.port}/postgres` };
-  const cluster = await startRealCluster({ nodes: 1, inWorker: [1], given });
+  const cluster = await startRealCluster({ nodes: 1, given });
   cleanups.push(() => cluster.stop());
   const port = cluster.launcher.processes[0].basePort;
   await untilFollowing(port);

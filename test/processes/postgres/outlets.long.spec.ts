@@ -57,7 +57,7 @@ const writeViews = (path: string, fields = ''): string => {
     const url = await server.createDatabase();
     await server.sql(COUNTS, undefined, url);
     const given = { views: writeViews(join(projectFolder(), 'views.ts')), postgres: url };
-    const { cluster, sql, count, untilAll } = await begin(url, { nodes: 3, given });
+    const { cluster, sql, count, untilAll } = await begin(url, { nodes: 3, killable: 'all', given });
     const holder = async () => {
       const [{ node }] = await sql(
         `SELECT position::json -> 'node' AS node FROM tideline.positions WHERE partition = 0`,

@@ -97,7 +97,7 @@ const titleOf = (pid: number): string => execFileSync('ps', ['-ww', '-o', 'args=
 
   test('shows in no title of separate programs, whose materializers follow the database', async () => {
     const given = { views: bankViewsFile(), postgres: url, 'postgres-slot': 'separate' };
-    const cluster = await startRealCluster({ nodes: 1, split: true, given });
+    const cluster = await startRealCluster({ killable: 'all', nodes: 1, split: true, given });
     cleanups.push(() => cluster.stop());
     const port = cluster.launcher.gateways[0].basePort;
     await untilFollowing(port);

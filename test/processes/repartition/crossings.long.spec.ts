@@ -73,7 +73,7 @@ test('outcomes, views, expiries, Redis, a backup and a trim are right across spl
   const views = join(folder, 'views.ts');
   writeFileSync(views, VIEWS);
   const given = { views, 'resp-databases': 'cache', 'memory-max': '256MiB', durability: 'os' };
-  const cluster = await startRealCluster({ topics: 'orders,cache', given });
+  const cluster = await startRealCluster({ killable: 'all', topics: 'orders,cache', given });
   cleanups.push(cluster.stop);
   const { processes } = cluster.launcher;
   const victim = await cluster.leader('orders');

@@ -33,7 +33,11 @@ test('separate services follow a split, and build children from their parent on 
   cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
   const views = join(folder, 'views.ts');
   writeFileSync(views, sumsOf(1));
-  const { launcher, directory, client } = await start({ split: true, given: { views, durability: 'os' } });
+  const { launcher, directory, client } = await start({
+    split: true,
+    killable: 'all',
+    given: { views, durability: 'os' },
+  });
   for (const key of KEYS) {
     await client.set('orders', `early-${key}`, json(5));
     await client.set('orders', `early-${key}`, json(100), { ifAbsent: true }).catch(() => undefined);

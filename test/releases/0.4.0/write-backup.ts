@@ -17,7 +17,7 @@ import { Shop } from './shop.js';
 const folder = mkdtempSync(join(tmpdir(), 'tideline-release-'));
 const backup = join(folder, 'backup');
 const given = { views: writeViews(folder, 1), 'snapshot-interval-ms': '1000' };
-const cluster = await startRealCluster({ nodes: 1, split: true, given });
+const cluster = await startRealCluster({ killable: 'all', nodes: 1, split: true, given });
 try {
   const { launcher, directory, addresses } = cluster;
   const hosts = launcher.processes.filter(({ app }) => app === 'materializer');

@@ -105,7 +105,7 @@ const start = async (): Promise<void> => {
     'kafka-follow': 'clicks,latest',
     'kafka-publish': 'counted,windows',
   };
-  cluster = await startRealCluster({ given });
+  cluster = await startRealCluster({ killable: 'all', given });
   const reading = new AbortController();
   stops.push(
     () => cluster.stop(),

@@ -13,7 +13,7 @@ export const testThroughFailover = (libraries: readonly Library[]): void => {
   const inUse = new Map<string, LibraryInUse>();
 
   beforeAll(async () => {
-    cluster = await startRealCluster();
+    cluster = await startRealCluster({ killable: [1] });
     nodes = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_OFFSET);
     const [a, b, c] = nodes;
     // The first node is going to be killed.
