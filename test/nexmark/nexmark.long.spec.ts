@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nameOfTopic } from '#views';
 import { DerivedView } from '#views/package';
-import { startTestNode, type TestNode } from '../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../support/test-node.js';
 import { recordOf, sentTo, type TimedWrite } from '../support/timed-writes.js';
 import { auctions, bids, labels, persons } from './topics.js';
 import { HAS_TIMED_STATE, expectRowsOfSqlite, story } from './trading-day.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { ClientTCP } from '@nestjs/microservices';
 import { firstValueFrom } from 'rxjs';
-import { TidelineClient } from '#client';
+import type { TidelineClient } from '#client';
 import { EARLIEST, KafkaError, LATEST, compressBatch, recordsOf, type KafkaRecord } from '#kafka';
 import { GrpcClient } from '../e2e/grpc/grpc-client.js';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
@@ -49,7 +49,7 @@ describe.each([
       topics: 'default,clicks',
       given: { views, 'resp-databases': 'default,keyed' },
     });
-    client = await TidelineClient.connect({ addresses: cluster.addresses });
+    client = await cluster.connect();
     kafka = await RawKafka.connect(portOf('kafka'));
   });
   afterAll(async () => {

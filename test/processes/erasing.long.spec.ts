@@ -1,7 +1,6 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { TidelineClient } from '#client';
 import { callTideline } from '../support/command-call.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
@@ -17,7 +16,7 @@ const has = (path: string, text: string): boolean => {
 
 test('no real file of separate programs has an erased value, SQLite and its write-ahead log included', async () => {
   const cluster = await startRealCluster({ nodes: 3, split: true, given: { 'snapshot-interval-ms': '3000' } });
-  const client = await TidelineClient.connect({ addresses: cluster.addresses });
+  const client = await cluster.connect();
   const filesWith = (text: string): string[] =>
     readdirSync(cluster.directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
       has(join(cluster.directory, name), text),

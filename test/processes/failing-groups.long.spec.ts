@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { Kafka, logLevel } from 'kafkajs';
 import type { Cluster } from '#api';
-import { TidelineClient, type TailRecord } from '#client';
+import type { TailRecord, TidelineClient } from '#client';
 import { SERVERS } from '../../apps/cli/src/cluster-launcher.js';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { SILENT, groupCallsAt, refuse, startConsumer } from '../e2e/groups/group-node.js';
@@ -16,7 +16,7 @@ const LETTERS = 1_000;
 const start = async (options: Parameters<typeof startRealCluster>[0]): Promise<[RealCluster, TidelineClient]> => {
   const cluster = await startRealCluster({ topics: 'default,orders:4,dead:2', ...options });
   cleanups.push(() => cluster.stop());
-  const client = await TidelineClient.connect({ addresses: cluster.addresses });
+  const client = await cluster.connect();
   cleanups.push(() => client.close());
   return [cluster, client];
 };

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { TidelineClient } from '#client';
+import type { TidelineClient } from '#client';
 import { EARLIEST, LATEST, deleteRecords, describeProducers, findCoordinator, offsetCommit } from '#kafka';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../e2e/kafka/requests.js';
@@ -13,7 +13,7 @@ let client: TidelineClient;
 
 const connect = async (): Promise<void> => {
   kafka = await RawKafka.connect(cluster.launcher.gateways[0].basePort + 5);
-  client = await TidelineClient.connect({ addresses: cluster.addresses });
+  client = await cluster.connect();
 };
 const disconnect = async (): Promise<void> => {
   kafka.close();

@@ -6,7 +6,6 @@ import { promisify } from 'node:util';
 import { afterEach, expect, test } from '@jest/globals';
 import { EARLIEST, LATEST } from '#kafka';
 import type { LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
-import { startTestNode, type TestNode } from '../../apps/package/src/testing.js';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
 import { TopicRequests } from '../e2e/kafka/requests.js';
 import { callRest } from '../e2e/repartition/split-node.js';
@@ -14,6 +13,7 @@ import { JsonProducer } from '../e2e/transactions/json-producer.js';
 import { TIDELINE } from '../support/command-line.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { separateMachines } from '../support/separate-machines.js';
+import { startTestNode, type TestNode } from '../support/test-node.js';
 import { untilTrue } from '../support/until-true.js';
 import { countsText } from '../support/views-file.js';
 

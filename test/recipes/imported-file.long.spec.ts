@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { startTestNode } from '../../apps/package/src/testing.js';
 import { ImportBench } from '../e2e/import/import-bench.js';
+import { startTestNode } from '../support/test-node.js';
 import { runPage } from './page.js';
 import { expectedOf, sorted } from './reference.js';
 

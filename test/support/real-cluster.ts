@@ -1,7 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { TidelineClient } from '#client';
 import { ClusterLauncher, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
+import { LONG_DEADLINES } from './deadlines.js';
 import { reservePorts } from './free-ports.js';
 
 /** A cluster on real ports and files. Its data directory is removed when it is stopped. */
@@ -10,6 +12,8 @@ export interface RealCluster {
   readonly directory: string;
   /** Native addresses of all gateways. */
   readonly addresses: string[];
+  /** Connects a client with `LONG_DEADLINES`, which the caller closes. */
+  connect(): Promise<TidelineClient>;
   /** The process that leads partition 0 of a topic. */
   leader(topic: string): Promise<LaunchedProcess>;
   stop(): Promise<void>;
@@ -65,10 +69,12 @@ export const startRealCluster = async (
     await stop();
     throw error;
   }
+  const addresses = launcher.gateways.map((process) => process.nativeAddress);
   return {
     launcher,
     directory,
-    addresses: launcher.gateways.map((process) => process.nativeAddress),
+    addresses,
+    connect: () => TidelineClient.connect({ addresses, ...LONG_DEADLINES }),
     leader: async (topic) => {
       for (;;) {
         for (const gateway of launcher.gateways.filter((process) => process.running)) {

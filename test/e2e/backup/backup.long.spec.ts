@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import {
   restoreBackup,
   salvageDirectory,
@@ -15,6 +14,7 @@ import {
 import { TidelineError } from '#kernel';
 import { openDataDirectory, type FileSystem } from '#storage';
 import { addStrayFiles } from '../../../libs/storage/src/testing/index.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { backUpNode, fs, offlineSite, type BackupOptions } from './test-backups.js';
 import { copyFolder } from '../../support/copy-folder.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { restoreBackup } from '#backup';
 import { RECORD_BYTES_MAX } from '#kernel';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { callRest } from '../repartition/split-node.js';
 import { backUpNode, offlineSite } from './test-backups.js';
 

@@ -2,7 +2,8 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ViewHost } from '#apps/materializer';
 import { TidelineClient } from '#client';
 import { systemClock, systemScheduler } from '#kernel';
-import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 let host: ViewHost;

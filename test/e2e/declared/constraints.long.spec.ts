@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { json, type TidelineClient } from '#client';
 import { tryOnStoredData } from '#view-files';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const member = z.object({
   email: z.string().toLowerCase().optional(),

@@ -4,7 +4,7 @@ import { catchError, firstValueFrom, map, of, type Observable } from 'rxjs';
 import { z } from 'zod';
 import type { TidelineClient } from '#client';
 import { fold, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const request = new AsyncLocalStorage<string>();
 const caller = (): string => request.getStore() ?? 'nobody';

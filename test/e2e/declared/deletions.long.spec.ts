@@ -4,7 +4,7 @@ import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { TidelineClient, json, type TidelineError } from '#client';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const key = z.string().nullable().default(null);
 const tenants = topic('tenants', { value: z.object({ plan: z.string().default('free') }) });

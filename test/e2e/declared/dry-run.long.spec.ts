@@ -8,9 +8,9 @@ import { z } from 'zod';
 import { json } from '#client';
 import { releaseInFiles } from '#view-files';
 import { topic, type ValueTopic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { snippetsOf } from '../../packages/page-steps.js';
 import { callTideline } from '../../support/command-call.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 type Issues = ValueTopic<z.ZodType<Record<string, string>, Record<string, string>>>;
 

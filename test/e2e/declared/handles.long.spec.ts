@@ -3,7 +3,7 @@ import { firstValueFrom, take, toArray } from 'rxjs';
 import { z } from 'zod';
 import { json, type Page, type TidelineError, type TypedEntry } from '#client';
 import { table, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 // The node does not check these topics, so that the tests can write what an earlier release of an application might have.
 const check = 'client';

@@ -4,8 +4,8 @@ import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { TidelineClient } from '#client';
 import { View, fold, table, topic, type DecimalText } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ask, call } from '../../sim/nodes/rest-calls.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const article = z.object({
   author: z.object({ name: z.string() }),

@@ -3,8 +3,8 @@ import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import type { FindOptions, TidelineClient } from '#client';
 import { fold, table, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { call } from '../../sim/nodes/rest-calls.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const teams = topic('teams', {
   value: z.object({ name: z.string().optional(), size: z.int().optional() }),

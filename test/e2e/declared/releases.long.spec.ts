@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { json, type TidelineClient } from '#client';
 import { tryOnStoredData } from '#view-files';
 import { fold, table, topic, type DeclaredTopic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 // The node does not check these topics, so that the tests can write what an earlier release of an application might have.
 const check = 'client';

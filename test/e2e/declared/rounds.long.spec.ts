@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { TidelineClient, type RoundOptions } from '#client';
 import { fold, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { callRest, during } from '../repartition/split-node.js';
 
 const events = { used: z.object({ units: z.int().positive() }), stamped: z.object({}), broken: z.object({}) };

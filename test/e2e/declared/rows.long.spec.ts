@@ -3,7 +3,7 @@ import * as v from 'valibot';
 import { z } from 'zod';
 import type { DeadLetterPage, EntryPage } from '#api';
 import { fold, table, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const item = z.object({ n: z.int().refine((n) => n >= 0, 'is negative') });
 const items = topic('items', { partitions: 4, value: item });

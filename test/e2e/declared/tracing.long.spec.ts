@@ -15,7 +15,7 @@ import { z } from 'zod';
 import type { ConsumeOptions, RecordHandler, RecordOf, TailRecord, TidelineClient } from '#client';
 import { OnRecord, TidelineModule } from '#client/nest';
 import { events, fold, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const notes = topic('notes', { value: z.string() });
 const teams = topic('teams', { value: z.object({}) });

@@ -3,7 +3,7 @@ import { ClientProxyFactory, Transport } from '@nestjs/microservices';
 import { Redis } from 'ioredis';
 import { firstValueFrom } from 'rxjs';
 import type { RowOf } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 import { best, named, revenue, written, type Order } from './shop.js';
 

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { TidelineClient } from '#client';
-import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 beforeAll(async () => {

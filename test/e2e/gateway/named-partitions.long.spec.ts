@@ -3,7 +3,7 @@ import kafkajs from 'kafkajs';
 import { z } from 'zod';
 import { partitionOf } from '#kernel';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 let node: TestNode;
 beforeAll(async () => {

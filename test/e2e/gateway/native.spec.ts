@@ -14,7 +14,8 @@ import {
   type RequestCall,
   type WatchEventMessage,
 } from '#wire';
-import { DEADLINE_MS, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 let connection: Connection;

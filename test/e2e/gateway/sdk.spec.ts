@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { TidelineClient, json, type RecordToAppend } from '#client';
-import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 /** The topic has several partitions, so that a retry could go to another one. */
 const TOPIC = 'wide';

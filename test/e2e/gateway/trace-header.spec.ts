@@ -3,7 +3,8 @@ import { context, propagation, trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
 import { TidelineClient } from '#client';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
-import { LONG_DEADLINES, startTestGateway } from '../support/test-gateway.js';
+import { LONG_DEADLINES } from '../../support/deadlines.js';
+import { startTestGateway } from '../support/test-gateway.js';
 
 test("a write has a span in its caller's trace, and its record names that span", async () => {
   const gateway = await startTestGateway();

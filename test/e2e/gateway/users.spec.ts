@@ -1,9 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import request, { type Test } from 'supertest';
 import { TidelineClient } from '#client';
+import { LONG_DEADLINES } from '../../support/deadlines.js';
 import { EventReader } from '../support/event-source.js';
 import { untilTrue } from '../../support/until-true.js';
-import { LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 beforeEach(async () => {

@@ -25,7 +25,7 @@ import { EMPTY, catchError, defer, throwError } from 'rxjs';
 import { z } from 'zod';
 import { topic, type ConsumedRecord, type RecordOf, type TailRecord } from '#client';
 import { OnRecord, TidelineModule } from '#client/nest';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const KEYS = ['good', 'bad', 'refused'];

@@ -5,8 +5,8 @@ import { defer } from 'rxjs';
 import type { ConsumeOptions, RecordHandler, TailRecord } from '#client';
 import { LEVEL_OF } from '#kernel';
 import { gatewayServiceV1 } from '#wire';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { EffectPositions } from '../../../libs/client/src/testing/index.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 

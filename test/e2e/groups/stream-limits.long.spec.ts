@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { TidelineClient, type TidelineError } from '#client';
 import { NET_LIMITS } from '#net';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const start = async (limit: number): Promise<TestNode> => {

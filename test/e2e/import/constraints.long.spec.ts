@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { z } from 'zod';
 import { TidelineClient, TidelineError, json } from '#client';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { ImportBench } from './import-bench.js';
 
 const teams = topic('teams', { value: z.object({}), partitions: 40 });

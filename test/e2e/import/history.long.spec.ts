@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { TidelineClient, TidelineError, type TailRecord } from '#client';
 import { EARLIEST } from '#kafka';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { trim } from '../backup/test-backups.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests } from '../kafka/requests.js';

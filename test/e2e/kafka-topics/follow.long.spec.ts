@@ -5,9 +5,9 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { TidelineClient } from '#client';
 import { count, events, fold, table, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const customers = topic('customers', { value: z.any(), partitions: 2 });
 const rows = topic('rows', { value: z.object({ id: z.number(), text: z.string(), n: z.number() }) });

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partitionOf } from '#kernel';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, type ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const KEYS = [...'abcdefgh'];

@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { events, topic } from '#views/package';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { TokenServer } from '../../../libs/kafka-log/src/testing/index.js';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { KafkaBrokers, hasKafkaBroker } from '../../support/kafka-brokers.js';
 import { SHORT_LIVED_JAVA } from '../../support/short-life-flags.js';
 import { KafkaTopics } from '../../support/kafka-topics.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const LISTENER = 'listener.name.sasl_plaintext.oauthbearer';

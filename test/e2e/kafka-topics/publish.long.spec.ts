@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe } from '@jest/globals';
 import { BrokerSink, type BrokerAddress } from '#kafka-log';
 import { systemScheduler } from '#kernel';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { MemoryKafka } from '../../../libs/kafka-log/src/testing/index.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { publishingAvroTest } from './publishing-avro.js';
 import { publishingTest, topicSinkConformance } from './publishing.js';
 

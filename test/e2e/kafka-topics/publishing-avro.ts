@@ -9,8 +9,8 @@ import type { Cluster } from '#api';
 import { KafkaCommandLog, type BrokerAddress } from '#kafka-log';
 import { asOffset, systemClock, systemScheduler } from '#kernel';
 import { decodeFrom, type LogRecord } from '#wire';
-import { startTestNode } from '../../../apps/package/src/testing.js';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
+import { startTestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 /** Each version of a subject has one more of these fields. Its id is its number. */

@@ -3,7 +3,7 @@ import { writeBatch } from '#kafka';
 import { KafkaCommandLog, type BrokerAddress, type SinkWriter, type TopicSinks } from '#kafka-log';
 import { asOffset, systemClock, systemScheduler } from '#kernel';
 import { decodeFrom, type LogRecord } from '#wire';
-import { startTestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
 

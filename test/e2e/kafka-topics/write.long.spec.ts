@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
 import { KafkaError } from '#kafka';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
 
 let broker: ScriptedBroker;

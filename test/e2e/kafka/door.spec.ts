@@ -20,7 +20,8 @@ import {
   type KafkaRecord,
 } from '#kafka';
 import { CHUNK_OFFSETS } from '../../../apps/gateway/src/kafka/record-times.js';
-import { DEADLINE_MS, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, batchOf, record } from './requests.js';
 

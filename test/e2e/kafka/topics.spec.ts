@@ -11,7 +11,8 @@ import {
   metadata,
 } from '#kafka';
 import { TidelineClient } from '#client';
-import { DEADLINE_MS, LONG_DEADLINES, startTestGateway, type TestGateway } from '../support/test-gateway.js';
+import { DEADLINE_MS, LONG_DEADLINES } from '../../support/deadlines.js';
+import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, record } from './requests.js';
 

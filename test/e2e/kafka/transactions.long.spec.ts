@@ -12,7 +12,7 @@ import {
   recordsOf,
 } from '#kafka';
 import { TRANSACTIONAL_ID_BYTES_MAX, partitionOf } from '#kernel';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, batchOf, record } from './requests.js';

@@ -3,8 +3,8 @@ import { connect as connectHttp2 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { tcpTransport } from '#net';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { RespClient } from '../../support/resp-client.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const CONNECTIONS_MAX = 8;
 const LIMIT = /has 8 connections \(--connections-max\)/;

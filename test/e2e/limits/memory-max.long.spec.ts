@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import { ClientTCP } from '@nestjs/microservices';
 import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
 import { firstValueFrom } from 'rxjs';
-import { TidelineClient } from '#client';
+import type { TidelineClient } from '#client';
 import { KafkaError } from '#kafka';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { RespClient } from '../../support/resp-client.js';
@@ -45,7 +45,7 @@ describe.each([
       given: { memory: '12MiB', 'memory-max': '24MiB', views },
     });
     port = cluster.launcher.gateways[0].basePort;
-    client = await TidelineClient.connect({ addresses: cluster.addresses });
+    client = await cluster.connect();
     redis = await RespClient.connect(port + 3);
     await client.createTopic('plain', { view: { kind: 'none' } });
     await redis.ask(['RPUSH', 'jobs', 'a', 'b', 'c']);

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { hiddenKey, partitionOf } from '#kernel';
 import { Apply, View, count, events, table } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { RespClient } from '../../support/resp-client.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests, record } from '../kafka/requests.js';

@@ -5,8 +5,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { z } from 'zod';
 import { restoreBackup, salvageDirectory } from '#backup';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { backUpNode, offlineSite } from '../backup/test-backups.js';
 
 const orders = topic('orders', { value: z.object({ cents: z.int() }), postgres: { table: 'orders' } });

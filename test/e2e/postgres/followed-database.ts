@@ -3,8 +3,8 @@ import pg from 'pg';
 import { checkDatabase, textOfProblem } from '#postgres';
 import { declaredFieldOf, followedTopicOf, type DeclaredTopic } from '#views';
 import type { ClusterStatus } from '#wire';
-import { startTestNode, type TestNode, type TestNodeOptions } from '../../../apps/package/src/testing.js';
 import { startPostgres, type PostgresOptions, type PostgresServer } from '../../support/postgres-server.js';
+import { startTestNode, type TestNode, type TestNodeOptions } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 /** Gives each test of a suite an empty database on a real server, and a node that follows it. */

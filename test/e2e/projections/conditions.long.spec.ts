@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { json } from '#client';
 import { PUT_IF } from '#wire';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { OrderTotals } from './order-totals.js';
 
 let node: TestNode;

@@ -7,7 +7,7 @@ import type { DeadLetterPage } from '#api';
 import { TidelineClient } from '#client';
 import { viewOfStream } from '#kernel';
 import { Apply, View, count, events, table, type ViewEvent } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 

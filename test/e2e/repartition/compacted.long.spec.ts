@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { EARLIEST, LATEST } from '#kafka';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests } from '../kafka/requests.js';

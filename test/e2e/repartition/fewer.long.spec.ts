@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { json } from '#client';
 import { main } from '../../../apps/cli/src/main.js';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { NumbersByKey, callRest, keysOf } from './split-node.js';
 
 const KEYS = keysOf(12);

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Kafka, Partitioners, logLevel } from 'kafkajs';
 import { TidelineClient } from '#client';
 import { EARLIEST, LATEST, createPartitions, produce } from '#kafka';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../kafka/requests.js';

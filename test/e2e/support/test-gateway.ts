@@ -7,12 +7,8 @@ import type { Program } from '#kernel';
 import { createApp, httpEdgeOf, loadOptions, openPlatform } from '#platform';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog, type MemoryTopic } from '../../../libs/command-log/src/testing/index.js';
+import { DEADLINE_MS } from '../../support/deadlines.js';
 import { FoldingViews } from './folding-views.js';
-
-/** A deadline that even a very busy machine keeps. */
-export const DEADLINE_MS = 120_000;
-/** The options that give a client of a test gateway that deadline. */
-export const LONG_DEADLINES = { timeoutMs: DEADLINE_MS, connectTimeoutMs: DEADLINE_MS };
 
 export interface TestGateway {
   readonly app: NestFastifyApplication;

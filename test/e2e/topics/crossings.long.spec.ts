@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { count, table, topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const customer = z.object({ plan: z.string().default('free') });

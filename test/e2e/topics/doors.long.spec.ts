@@ -10,7 +10,7 @@ import { z } from 'zod';
 import type { Transaction } from '#client';
 import { hiddenKey, type TidelineError } from '#kernel';
 import { topic } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 
 const value = z.object({ n: z.int().positive(), plan: z.string().default('free') });

@@ -7,7 +7,7 @@ import { TidelineClient, json, topic } from '#client';
 import type { ConsumedRecord, PendingCommand, RecordHandler, RecordOf, TransactionScope } from '#client';
 import { OnRecord, TidelineModule } from '#client/nest';
 import { count, table } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest, during } from '../repartition/split-node.js';
 import { Bank } from './bank.js';

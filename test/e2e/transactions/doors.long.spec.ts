@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { TidelineClient, topic, type Where } from '#client';
 import { TRANSACTION_PARTITIONS_MAX } from '#kernel';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { DOORS, basic, keysApart, rest, type Command } from './doors.js';
 
 const plans = topic('plans', { value: z.object({ seats: z.int().positive() }) });

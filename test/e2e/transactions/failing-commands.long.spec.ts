@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { TidelineClient, TidelineError, TransactionScope } from '#client';
 import { DEL_IF, encodeConditionalOp } from '#wire';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { keysApart } from './doors.js';
 
 let node: TestNode;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { TidelineClient, topic, type PendingCommand, type TransactionOptions, type TransactionScope } from '#client';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const accounts = topic('accounts', { partitions: 2, value: z.int() });
 

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import type { Cluster, TransactionList } from '#api';
 import { TidelineClient } from '#client';
 import { nodeFileSystem } from '#storage';
@@ -12,6 +11,7 @@ import { callTideline } from '../../support/command-call.js';
 import { TIDELINE } from '../../support/command-line.js';
 import { reservePorts } from '../../support/free-ports.js';
 import { startRealCluster } from '../../support/real-cluster.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { KafkajsProducers } from './kafkajs-producers.js';
@@ -164,7 +164,7 @@ test.each([
     split,
     given: { memory: '4MiB', 'memory-max': '8MiB' },
   });
-  const client = await TidelineClient.connect({ addresses: cluster.addresses });
+  const client = await cluster.connect();
   const large = new KafkajsProducers(cluster.launcher.gateways[0].basePort + 5);
   const refusal = () => client.append('default', [{ key: 'small', value: '1' }]).then(() => null, String);
   try {

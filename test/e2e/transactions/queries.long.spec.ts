@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { TidelineClient, topic, type QueryOptions, type TransactionScope } from '#client';
 import { SeededRng, randomBelow } from '#kernel';
 import { table } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const member = z.object({ team: z.string(), rank: z.number().default(0) });
 type Member = z.output<typeof member>;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { TidelineClient, type TransactionScope } from '#client';
 import { KafkaError } from '#kafka';
 import { sum, table } from '#views';
-import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
 import type { RawKafka } from '../kafka/raw-kafka.js';
 import { record } from '../kafka/requests.js';
 import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
