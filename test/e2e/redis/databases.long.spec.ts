@@ -14,7 +14,8 @@ let url: string;
 let nodes: RawRedis[];
 beforeAll(async () => {
   // The nodes are processes: in a worker, their copies of the large string would cause full collections of its heap, for seconds.
-  cluster = await startRealCluster();
+  // On one thread, three nodes could take longer over a value of 8 MiB than a command of Redis waits.
+  cluster = await startRealCluster({ killable: 'all' });
   ports = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_OFFSET);
   url = `http://127.0.0.1:${cluster.launcher.gateways[0].basePort}/v1/topics`;
 });
