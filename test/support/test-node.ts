@@ -11,7 +11,12 @@ export type { TestNode, TestNodeOptions } from '../../apps/package/src/testing.j
 export const startTestNode = async (options: testing.TestNodeOptions = {}): Promise<testing.TestNode> => {
   const node = await testing.startTestNode(options);
   await node.client.close();
-  const client = await TidelineClient.connect({ addresses: [node.address], clock: node.clock, ...LONG_DEADLINES });
+  const client = await TidelineClient.connect({
+    addresses: [node.address],
+    clock: node.clock,
+    operators: options.operators ?? 'plain',
+    ...LONG_DEADLINES,
+  });
   const stop = async (): Promise<void> => {
     await client.close();
     await node.stop();
