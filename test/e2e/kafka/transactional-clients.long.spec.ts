@@ -29,7 +29,8 @@ let port: number;
 let address: string;
 
 beforeAll(async () => {
-  cluster = await startRealCluster({ topics: 'java1,java2,python,kafkajs,go,tool' });
+  // A transaction of each program times out after two seconds, so the nodes must not wait for each other on one thread.
+  cluster = await startRealCluster({ killable: 'all', topics: 'java1,java2,python,kafkajs,go,tool' });
   port = cluster.launcher.gateways[0].basePort + KAFKA_PORT_OFFSET;
   address = `127.0.0.1:${port}`;
 });
