@@ -80,13 +80,14 @@ export const writeRequest = <Written>(
   return withLength(to.finish());
 };
 
-/** Returns the frame in parts, so that the records of a Fetch response reach the socket without a copy. */
+/** Returns the frame in parts, so that the records of a Fetch response reach the socket without a copy. @throws TidelineError `request-too-large` */
 export const writeResponse = <Written>(
   { key, flexibleFrom, response }: Pick<Api<unknown, never, unknown, Written>, 'key' | 'flexibleFrom' | 'response'>,
   { version, correlationId }: Pick<RequestHeader, 'version' | 'correlationId'>,
   value: Written,
+  bytesMax = Infinity,
 ): readonly Uint8Array[] => {
-  const to = new KafkaWriter();
+  const to = new KafkaWriter(false, bytesMax);
   to.int32(0);
   to.int32(correlationId);
   to.flexible = version >= flexibleFrom;

@@ -43,6 +43,7 @@ export const uuid: Field<Buffer> = {
 export const nullableString: Field<string | null> = {
   read: (from) => {
     const length = from.length('int16');
+    from.outerTextBytes += Math.max(0, length);
     return length < 0 ? null : from.lend(length).toString();
   },
   write: (to, value) => {
@@ -93,7 +94,12 @@ export const nullableArray = <Read, Written>(
     const count = from.length('int32');
     if (count < 0) return null;
     const elements: Read[] = [];
-    while (elements.length < count) elements.push(element.read(from, version));
+    const { outerTextBytes } = from;
+    while (elements.length < count) {
+      from.countElement();
+      elements.push(element.read(from, version));
+      from.outerTextBytes = outerTextBytes;
+    }
     return elements;
   },
   write: (to, elements, version) => {

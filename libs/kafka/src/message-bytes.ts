@@ -9,8 +9,16 @@ export const byteLengthOf = (parts: readonly Uint8Array[]): number =>
 /** Most bytes of an unsigned varint with 32 bits. */
 const VARINT_BYTES_MAX = 5;
 
+/** About the memory that answering one topic, partition or group of a request takes. */
+const ELEMENT_BYTES = 1024;
+
 /** Reads a message of Kafka's protocol. Every length is checked against the remaining bytes before anything is allocated. */
 export class KafkaReader {
+  /** The memory that the elements of all arrays may take together; see `countElement`. */
+  elementBytesMax = Infinity;
+  /** The bytes of the texts that have been read in the structs around the present position. */
+  outerTextBytes = 0;
+  private elementBytes = 0;
   private position = 0;
 
   /** `flexible`: lengths are varints, and structs end in tagged fields. */
@@ -57,6 +65,17 @@ export class KafkaReader {
     return length;
   }
 
+  /**
+   * Counts an element of an array. It also counts with the texts around it, since a topic's name goes into the look-up and the error of each
+   * of its partitions. @throws TidelineError `request-too-large`
+   */
+  countElement(): void {
+    if ((this.elementBytes += ELEMENT_BYTES + this.outerTextBytes) <= this.elementBytesMax) return;
+    const most = Math.floor(this.elementBytesMax / (ELEMENT_BYTES + this.outerTextBytes));
+    const message = `a request with these names has at most ${most} topics, partitions or other items (--request-memory)`;
+    throw new TidelineError('request-too-large', message);
+  }
+
   /** Returns the next bytes, which share the message's memory. */
   lend(length: number): Buffer {
     const start = this.take(length);
@@ -93,7 +112,11 @@ export class KafkaWriter {
   /** The parts that are not copied, each with the position in `bytes` before which it belongs. */
   private readonly shared: { readonly at: number; readonly part: Uint8Array }[] = [];
 
-  constructor(public flexible = false) {}
+  /** `bytesMax` limits the bytes that are copied. */
+  constructor(
+    public flexible = false,
+    private readonly bytesMax = Infinity,
+  ) {}
 
   int8(value: number): void {
     const at = this.reserve(1);
@@ -167,7 +190,9 @@ export class KafkaWriter {
     const at = this.position;
     this.position += length;
     if (this.position > this.bytes.length) {
-      const larger = Buffer.allocUnsafe(Math.max(2 * this.bytes.length, this.position));
+      if (this.position > this.bytesMax)
+        throw new TidelineError('request-too-large', `an answer has at most ${this.bytesMax} bytes (--request-memory)`);
+      const larger = Buffer.allocUnsafe(Math.min(Math.max(2 * this.bytes.length, this.position), this.bytesMax));
       this.bytes.copy(larger, 0, 0, at);
       this.bytes = larger;
     }

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ConcurrencyLimit } from './concurrency-limit.js';
+import { mapInTurns, ConcurrencyLimit } from './concurrency-limit.js';
 
 test('at most the limit of tasks runs at once, in arrival order, whether they succeed or fail', async () => {
   const limit = new ConcurrencyLimit(2);
@@ -29,4 +29,20 @@ test('at most the limit of tasks runs at once, in arrival order, whether they su
   finishers[4](true);
   expect((await outcomes).map(({ status }) => status === 'fulfilled')).toEqual([true, false, true, true, false]);
   expect(await limit.take(() => Promise.resolve('again'))).toBe('again');
+});
+
+test('mapInTurns keeps the order of its results, runs few items at a time, and begins none after a failure', async () => {
+  const running = { now: 0, most: 0, begun: 0 };
+  const double = async (item: number): Promise<number> => {
+    running.begun++;
+    running.most = Math.max(running.most, ++running.now);
+    for (let turn = 0; turn <= item; turn++) await Promise.resolve();
+    running.now--;
+    if (item < 0) throw new Error('negative');
+    return 2 * item;
+  };
+  expect([await mapInTurns([9, 1, 5, 0, 2], double, 2), running.most]).toEqual([[18, 2, 10, 0, 4], 2]);
+  running.begun = 0;
+  await expect(mapInTurns([3, -1, 1, 1], double, 2)).rejects.toThrow('negative');
+  expect(running.begun).toBe(2);
 });

@@ -20,3 +20,25 @@ export class ConcurrencyLimit {
     }
   }
 }
+
+/** A task that waits holds promises, and often a look-up or an error. A request may have a hundred thousand items. */
+const MAPPED_AT_ONCE = 1024;
+
+/** Like `Promise.all(items.map(work))`, but makes each promise only when its turn has come. After a failure it begins no further item. */
+export const mapInTurns = async <Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+  atOnce = MAPPED_AT_ONCE,
+): Promise<Result[]> => {
+  const results: Result[] = [];
+  let next = 0;
+  const takeItems = async (): Promise<void> => {
+    try {
+      for (let at = next++; at < items.length; at = next++) results[at] = await work(items[at]);
+    } finally {
+      next = items.length;
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, takeItems));
+  return results;
+};

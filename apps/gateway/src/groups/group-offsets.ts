@@ -1,5 +1,5 @@
 import type { LogTopic } from '#command-log';
-import { TidelineError, birthOf, isTidelineError } from '#kernel';
+import { mapInTurns, TidelineError, birthOf, isTidelineError } from '#kernel';
 import type { CommittedOffset, GroupStore, PartitionOfTopic } from '#groups';
 import { SYSTEM_USER } from '../access/user.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
@@ -22,6 +22,9 @@ export const positionOf = (committed: TopicOffset | null): number | null =>
 
 /** The most bytes of metadata that a client may commit with an offset. */
 export const METADATA_BYTES_MAX = 4_096;
+
+/** One request may ask for many groups at once, and the look-up of an unknown topic waits for the leader of the metadata. */
+const LOOK_UPS_AT_ONCE = 16;
 
 const LETTERS_MARK = '~';
 
@@ -58,8 +61,9 @@ export class GroupOffsets {
     const readTopics = new Set(
       [...committed.values()].filter(({ offset }) => offset >= 0).map(({ topicId }) => topicId),
     );
-    return Promise.all(
-      asked.map(async (place) => {
+    return mapInTurns(
+      asked,
+      async (place) => {
         const known = await this.placeOf(place).catch((error: unknown) => {
           if (isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-partition')) return null;
           throw error;
@@ -72,7 +76,8 @@ export class GroupOffsets {
         return birth === null || !readTopics.has(known.topicId)
           ? null
           : { ...place, offset: birth.fence + 1, metadata: '' };
-      }),
+      },
+      LOOK_UPS_AT_ONCE,
     );
   }
 
@@ -87,14 +92,12 @@ export class GroupOffsets {
    * @throws (rejects) TidelineError `unknown-topic` · `unknown-partition` · `bad-request`
    */
   commitsOf(offsets: readonly TopicOffset[]): Promise<readonly CommittedOffset[]> {
-    return Promise.all(
-      offsets.map(async ({ topic, partition, offset, metadata }) => {
-        if (!Number.isSafeInteger(offset)) throw new TidelineError('bad-request', `${offset} is not an offset`);
-        if (Buffer.byteLength(metadata) > METADATA_BYTES_MAX)
-          throw new TidelineError('record-too-large', `metadata have at most ${METADATA_BYTES_MAX} bytes`);
-        return { ...(await this.placeOf({ topic, partition })), offset, metadata };
-      }),
-    );
+    return mapInTurns(offsets, async ({ topic, partition, offset, metadata }) => {
+      if (!Number.isSafeInteger(offset)) throw new TidelineError('bad-request', `${offset} is not an offset`);
+      if (Buffer.byteLength(metadata) > METADATA_BYTES_MAX)
+        throw new TidelineError('record-too-large', `metadata have at most ${METADATA_BYTES_MAX} bytes`);
+      return { ...(await this.placeOf({ topic, partition })), offset, metadata };
+    });
   }
 
   /** @throws (rejects) TidelineError `unknown-topic` · `unknown-partition` */

@@ -1,3 +1,4 @@
+import { REQUEST_MEMORY_BYTES } from '#kernel';
 import type { Socket } from 'node:net';
 import { Logger } from '@nestjs/common';
 import {
@@ -266,8 +267,11 @@ export class KafkaConnection implements KafkaClient, Sender {
         await access.until(() => access.isKnown, 'the users are not known yet').catch(() => undefined);
       }
       const call = { server: this.server, client: this, version: header.version, clientId: header.clientId ?? '' };
+      // A small `--request-memory` is meant to slow clients down, and not to refuse one that has many partitions.
+      const bytesMax = Math.max(this.server.services.memory.bytesMax, REQUEST_MEMORY_BYTES);
+      body!.elementBytesMax = bytesMax;
       const answer = await handler.answer(readRequest(handler.api, header.version, body!), call);
-      this.end(request, answer === null ? null : writeResponse(handler.api, header, answer));
+      this.end(request, answer === null ? null : writeResponse(handler.api, header, answer, bytesMax));
     } catch (error) {
       this.fail(error);
     }

@@ -1,9 +1,12 @@
-import { TidelineError } from '#kernel';
+import { REQUEST_MEMORY_BYTES, TidelineError } from '#kernel';
 import { UNPACKED_BYTES_MAX, openRecords, type KafkaBatch, type KafkaRecord } from '#kafka';
 import { SMALL_BYTES_MAX, type RequestMemory, type Reservation } from '../service/memory/request-memory.js';
 
 /** The memory of a record's objects, from its decoding until it is in a batch of ours. */
 const RECORD_OBJECT_BYTES = 512;
+
+/** The least memory of a header's objects. Two bytes make a header, and a few kilobytes unpack to millions. */
+const HEADER_OBJECT_BYTES = 64;
 
 export interface UnpackedRecords {
   /** The records of each batch. */
@@ -32,6 +35,8 @@ export const unpackRecords = async (
   let reservation: Reservation | null = atMost > SMALL_BYTES_MAX ? await memory.reserve(atMost) : null;
   try {
     const records: KafkaRecord[][] = [];
+    const headersMax = Math.floor(Math.max(memory.bytesMax, REQUEST_MEMORY_BYTES) / HEADER_OBJECT_BYTES);
+    let headers = 0;
     let unpackedBytes = 0;
     for (const batch of batches) {
       const cursor = await openRecords(batch);
@@ -42,7 +47,14 @@ export const unpackRecords = async (
           `the batches of one partition unpack to more than ${UNPACKED_BYTES_MAX} bytes`,
         );
       const ofBatch: KafkaRecord[] = [];
-      while (cursor.next()) ofBatch.push(cursor.record);
+      while (cursor.next()) {
+        if ((headers += cursor.headerCount) > headersMax)
+          throw new TidelineError(
+            'record-too-large',
+            `the records of one partition have more than ${headersMax} headers (--request-memory)`,
+          );
+        ofBatch.push(cursor.record);
+      }
       records.push(ofBatch);
     }
     // The objects are soon gone, and the unpacked bytes stay until they are appended, beside their copy in our batch.

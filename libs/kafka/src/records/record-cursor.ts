@@ -54,7 +54,10 @@ export class KafkaRecordCursor {
     this.position = this.valueEnd = this.position + Math.max(0, valueLength);
     this.headerCount = this.length();
     this.headersAt = this.position;
-    if (this.headerCount > 0) this.forEachHeader(() => undefined);
+    for (let i = 0; i < this.headerCount; i++) {
+      if (this.skipBytes() < 0) throw malformed('a header without a name');
+      this.skipBytes();
+    }
     if (this.position !== end) throw malformed('a record with another length than it says');
     return true;
   }
@@ -83,6 +86,13 @@ export class KafkaRecordCursor {
       if (name === null) throw malformed('a header without a name');
       visit(name, this.nullableBytes());
     }
+  }
+
+  /** Returns the length of the skipped bytes; −1: null. */
+  private skipBytes(): number {
+    const length = this.nullableLength();
+    this.position += Math.max(0, length);
+    return length;
   }
 
   private nullableBytes(): Buffer | null {

@@ -13,20 +13,10 @@ import { checkPartition } from '#view-reads';
 import { KafkaError, errorNumberOf, rejectionOf, type Rejection } from '../errors.js';
 import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
+import { oncePerName } from './repeated-names.js';
+import { byPartition } from './by-partition.js';
 
 const SUCCESS = { errorCode: KafkaError.none, errorMessage: null };
-
-/** Answers for each partition of each topic. */
-const byPartition = <Asked, Answer>(
-  topics: readonly { readonly name: string; readonly partitions: readonly Asked[] }[],
-  answer: (topic: string, asked: Asked) => Promise<Answer>,
-): Promise<{ readonly name: string; readonly partitions: readonly Answer[] }[]> =>
-  Promise.all(
-    topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(partitions.map((asked) => answer(name, asked))),
-    })),
-  );
 
 const deleteRecordsHandler = handler({
   api: deleteRecords,
@@ -161,10 +151,11 @@ const producersHandler = handler({
       const firstOffsets = new Map(here.map(({ producerId, firstOffset }) => [producerId, firstOffset]));
       return producers.map((each) => ({ ...each, transactionStartOffset: firstOffsets.get(each.producerId) }));
     };
+    const described = oncePerName((topic: string) => oncePerName((partition: number) => describe(topic, partition)));
     return {
       topics: await byPartition(topics, async (topic, partition) => {
         try {
-          return { partition, ...SUCCESS, producers: await describe(topic, partition) };
+          return { partition, ...SUCCESS, producers: await described(topic)(partition) };
         } catch (error) {
           return { partition, ...rejectionOf(error), producers: [] };
         }

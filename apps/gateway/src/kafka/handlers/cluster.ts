@@ -41,8 +41,9 @@ const logsHandler = handler({
           ? leader
           : node;
       };
-      const wanted = (topic: string, partition: number): boolean =>
-        asked?.some((each) => each.topic === topic && each.partitions.includes(partition)) ?? true;
+      const names =
+        asked && new Set(asked.flatMap(({ topic, partitions }) => partitions.map((it) => `${topic}/${it}`)));
+      const wanted = (topic: string, partition: number): boolean => names?.has(`${topic}/${partition}`) ?? true;
       const disk = nodes.find(({ id }) => id === node)?.disk;
       const result = {
         errorCode: KafkaError.none,

@@ -1,4 +1,4 @@
-import { LEVEL_OF, TidelineError } from '#kernel';
+import { mapInTurns, LEVEL_OF, TidelineError } from '#kernel';
 import { BROKER_RESOURCE, TOPIC_RESOURCE, alterConfigs, describeConfigs, incrementalAlterConfigs } from '#kafka';
 import { CONFIG_TABLE } from '../config-table.js';
 import { KafkaError, rejectionOf, type Rejection } from '../errors.js';
@@ -12,6 +12,7 @@ import {
   type DescribedConfig,
 } from '../topic-configs.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
+import { oncePerName } from './repeated-names.js';
 
 /** Kafka's numbers for the source of a configuration value. */
 const SOURCE = { topic: 1, default: 5 };
@@ -64,20 +65,26 @@ const configsOfResource = async (
 const describeHandler = handler({
   api: describeConfigs,
   async answer({ resources }, call) {
-    const results = resources.map(async ({ configurationKeys, ...resource }) => {
+    const answersOf = oncePerName((resourceType: number) =>
+      oncePerName(async (resourceName: string) =>
+        (await configsOfResource({ resourceType, resourceName }, call)).map(configAnswerOf),
+      ),
+    );
+    const results = mapInTurns(resources, async ({ configurationKeys, ...resource }) => {
       try {
-        const configs = await configsOfResource(resource, call);
+        const configs = await answersOf(resource.resourceType)(resource.resourceName);
         return {
           ...resource,
           errorCode: KafkaError.none,
           errorMessage: null,
-          configs: configs.filter(({ name }) => configurationKeys?.includes(name) ?? true).map(configAnswerOf),
+          configs:
+            configurationKeys === null ? configs : configs.filter(({ name }) => configurationKeys.includes(name)),
         };
       } catch (error) {
         return { ...resource, ...rejectionOf(error), configs: [] };
       }
     });
-    return { results: await Promise.all(results) };
+    return { results: await results };
   },
 });
 
@@ -107,22 +114,22 @@ const alter = async (
 const alterHandler = handler({
   api: alterConfigs,
   async answer({ resources, validateOnly }, call) {
-    const responses = resources.map(async ({ configs, ...resource }) => ({
+    const responses = mapInTurns(resources, async ({ configs, ...resource }) => ({
       ...resource,
       ...(await alter(resource, (topic) => replacingAll(topic, configs), validateOnly, call)),
     }));
-    return { responses: await Promise.all(responses) };
+    return { responses: await responses };
   },
 });
 
 const incrementalHandler = handler({
   api: incrementalAlterConfigs,
   async answer({ resources, validateOnly }, call) {
-    const responses = resources.map(async ({ configs, ...resource }) => ({
+    const responses = mapInTurns(resources, async ({ configs, ...resource }) => ({
       ...resource,
       ...(await alter(resource, () => configs, validateOnly, call)),
     }));
-    return { responses: await Promise.all(responses) };
+    return { responses: await responses };
   },
 });
 

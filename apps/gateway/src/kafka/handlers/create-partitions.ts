@@ -1,5 +1,5 @@
 import { createPartitions, type RequestOf } from '#kafka';
-import { RETENTION_BYTES, isTidelineError, pause, toTidelineError, type ConfigChanges } from '#kernel';
+import { mapInTurns, RETENTION_BYTES, isTidelineError, pause, toTidelineError, type ConfigChanges } from '#kernel';
 import { KafkaError, KafkaRefusal, rejectionOf, type Rejection } from '../errors.js';
 import { configsOf, type ConfiguredTopic } from '../topic-configs.js';
 import { topicOf } from './configs.js';
@@ -12,15 +12,10 @@ const RETRY_PAUSE_MS = 100;
 export const createPartitionsHandler = handler({
   api: createPartitions,
   answer: async (request, call) => ({
-    results: await Promise.all(
-      request.topics.map(async (topic) => ({
-        name: topic.name,
-        ...(await grow(topic, request, call).then(
-          () => ({ errorCode: KafkaError.none, errorMessage: null }),
-          refusalOf,
-        )),
-      })),
-    ),
+    results: await mapInTurns(request.topics, async (topic) => ({
+      name: topic.name,
+      ...(await grow(topic, request, call).then(() => ({ errorCode: KafkaError.none, errorMessage: null }), refusalOf)),
+    })),
   }),
 });
 

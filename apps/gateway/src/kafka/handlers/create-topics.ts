@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
+  mapInTurns,
   LEVEL_OF,
   PARTITIONS_MAX,
   TOPIC_COPIES,
@@ -35,7 +36,7 @@ const RECORDED_POLL_MS = 25;
 export const createTopicsHandler = handler({
   api: createTopics,
   async answer(request, call) {
-    return { topics: await Promise.all(request.topics.map((topic) => create(topic, request, call))) };
+    return { topics: await mapInTurns(request.topics, (topic) => create(topic, request, call)) };
   },
 });
 

@@ -1,4 +1,4 @@
-import { toTidelineError } from '#kernel';
+import { mapInTurns, toTidelineError } from '#kernel';
 import { NO_TOPIC_ID, deleteTopics, type RequestOf, type WrittenResponseOf } from '#kafka';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
@@ -10,7 +10,7 @@ export const deleteTopicsHandler = handler({
   api: deleteTopics,
   async answer({ topics, topicNames }, call) {
     const asked = [...topics, ...topicNames.map((name) => ({ name, topicId: NO_TOPIC_ID }))];
-    return { topics: await Promise.all(asked.map((topic) => remove(topic, call))) };
+    return { topics: await mapInTurns(asked, (topic) => remove(topic, call)) };
   },
 });
 

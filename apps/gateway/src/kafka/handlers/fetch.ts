@@ -1,3 +1,4 @@
+import { mapInTurns } from '#kernel';
 import { READ_COMMITTED, fetch, type RequestOf } from '#kafka';
 import type { Target } from '#command-log';
 import { KafkaError } from '../errors.js';
@@ -22,7 +23,7 @@ export const fetchHandler = handler({
     const { clock, scheduler } = call.server.services.time;
     const { fetchWaitMsMax } = call.server.services.limits;
     const arrivedMs = clock.monotonicMs();
-    const topics = await Promise.all(request.topics.map((topic) => wantedOf(topic, call)));
+    const topics = await mapInTurns(request.topics, (topic) => wantedOf(topic, call));
     const all = topics.flatMap(({ partitions }) => partitions);
     const waitMsMax = all.some(({ isHeld }) => isHeld) ? HELD_CHECK_MS : fetchWaitMsMax;
     const deadlineMs = arrivedMs + Math.min(Math.max(request.maxWaitMs, 0), waitMsMax);
@@ -32,7 +33,7 @@ export const fetchHandler = handler({
       if (isAnswer || leftMs <= 0 || call.server.services.streams.isClosed) break;
       await waitForRecords(all, leftMs, call);
     }
-    if (asksForEnds(request)) await Promise.all(all.map((read) => read.findOpenEnd()));
+    if (asksForEnds(request)) await mapInTurns(all, (read) => read.findOpenEnd());
     call.client.fetchedBytes = 0;
     // The answer is sent first, so that the consumer works on it meanwhile.
     if (all.some(({ isFull }) => isFull)) scheduler.defer(() => all.forEach((read) => read.readAhead()));

@@ -1,5 +1,5 @@
 import { GROUP_COORDINATOR, TRANSACTION_COORDINATOR, findCoordinator, type WrittenResponseOf } from '#kafka';
-import { toTidelineError } from '#kernel';
+import { mapInTurns, toTidelineError } from '#kernel';
 import { SYSTEM_USER } from '../../access/user.js';
 import { NO_BROKER } from '../brokers.js';
 import { KafkaError, groupErrorNumberOf, transactionErrorNumberOf } from '../errors.js';
@@ -21,7 +21,7 @@ export const findCoordinatorHandler = handler({
       key: each,
       ...((keyType === GROUP_COORDINATOR ? null : await refusalOf(keyType, each, call)) ?? found),
     });
-    const coordinators = await Promise.all(keys.map(answerFor));
+    const coordinators = await mapInTurns(keys, answerFor);
     return call.version >= SEVERAL_SINCE ? { coordinators } : (coordinators[0] as Answer);
   },
 });

@@ -1,3 +1,4 @@
+import { mapInTurns } from '#kernel';
 import {
   CONSUMER_PROTOCOL,
   deleteGroups,
@@ -13,6 +14,7 @@ import type { User } from '../../access/user.js';
 import type { Groups } from '../../groups/groups.js';
 import { KafkaError, groupErrorNumberOf } from '../errors.js';
 import { handler } from './handler.js';
+import { oncePerName } from './repeated-names.js';
 
 const STATES: Readonly<Record<GroupState, string>> = {
   empty: 'Empty',
@@ -84,28 +86,35 @@ const describeGroup = async (groups: Groups, user: User, groupId: string) => {
 export const describeGroupsHandler = handler({
   api: describeGroups,
   answer: async ({ groups: asked }, { server, client }) => ({
-    groups: await Promise.all(asked.map((group) => describeGroup(server.services.groups, client.user, group))),
+    groups: await mapInTurns(
+      asked,
+      oncePerName((group: string) => describeGroup(server.services.groups, client.user, group)),
+    ),
   }),
 });
 
-const includes = (filter: readonly string[], value: string): boolean =>
-  filter.length === 0 || filter.some((each) => each.toLowerCase() === value.toLowerCase());
+/** An empty filter passes every value. */
+const testOf = (filter: readonly string[]): ((value: string) => boolean) => {
+  const wanted = new Set(filter.map((each) => each.toLowerCase()));
+  return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
+};
 
 export const listGroupsHandler = handler({
   api: listGroups,
   async answer({ statesFilter, typesFilter }, { server, client }) {
     const { groups } = server.services;
     // Clients ask every broker and merge the answers, so only the coordinator lists the groups.
-    if (!groups.coordinator?.leads || !includes(typesFilter, TYPE)) return { errorCode: KafkaError.none, groups: [] };
+    if (!groups.coordinator?.leads || !testOf(typesFilter)(TYPE)) return { errorCode: KafkaError.none, groups: [] };
     try {
       const stored = (await groups.store.list()).filter(({ group }) => client.user.mayKnow(group));
-      const listed = stored.map(async ({ group: groupId, record }) => {
+      const listed = mapInTurns(stored, async ({ group: groupId, record }) => {
         const live = await groups.coordinator?.live(groupId);
         const groupState = STATES[live?.state ?? storedState(record)];
         return { groupId, protocolType: record.protocolType, groupState, groupType: TYPE };
       });
-      const all = await Promise.all(listed);
-      return { errorCode: KafkaError.none, groups: all.filter(({ groupState }) => includes(statesFilter, groupState)) };
+      const all = await listed;
+      const isWanted = testOf(statesFilter);
+      return { errorCode: KafkaError.none, groups: all.filter(({ groupState }) => isWanted(groupState)) };
     } catch (error) {
       return { errorCode: groupErrorNumberOf(error), groups: [] };
     }
@@ -115,12 +124,12 @@ export const listGroupsHandler = handler({
 export const deleteGroupsHandler = handler({
   api: deleteGroups,
   async answer({ groups: asked }, { server, client }) {
-    const removed = asked.map((groupId) =>
+    const removed = mapInTurns(asked, (groupId) =>
       server.services.groups.remove(client.user, groupId).then(
         () => ({ groupId, errorCode: KafkaError.none }),
         (error: unknown) => ({ groupId, errorCode: groupErrorNumberOf(error) }),
       ),
     );
-    return { results: await Promise.all(removed) };
+    return { results: await removed };
   },
 });

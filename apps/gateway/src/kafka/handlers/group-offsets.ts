@@ -1,5 +1,5 @@
 import { offsetCommit, offsetDelete, offsetFetch, type RequestOf } from '#kafka';
-import { birthOf } from '#kernel';
+import { mapInTurns, birthOf } from '#kernel';
 import { SYSTEM_USER } from '../../access/user.js';
 import type { CommittedOffset } from '#groups';
 import type { TopicOffset } from '../../groups/group-offsets.js';
@@ -7,6 +7,8 @@ import { KafkaError, errorNumberOf, groupErrorNumberOf } from '../errors.js';
 import { coordinatorFor } from './group-members.js';
 import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type KafkaCall } from './handler.js';
+import { oncePerName, turnsByName } from './repeated-names.js';
+import { byPartition } from './by-partition.js';
 
 /** From this version on one request asks for several groups. */
 const SEVERAL_SINCE = 8;
@@ -44,14 +46,10 @@ export const commitTopics = async (
   call: KafkaCall,
   store: (commits: readonly CommittedOffset[]) => Promise<number>,
 ) => {
-  const asked = await Promise.all(
-    topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(
-        partitions.map(async (each) => ({ partition: each.partition, commit: await commitOf(name, each, call) })),
-      ),
-    })),
-  );
+  const asked = await byPartition(topics, async (name, each) => ({
+    partition: each.partition,
+    commit: await commitOf(name, each, call),
+  }));
   const errorCode = await store(
     asked.flatMap(({ partitions }) => partitions.flatMap(({ commit }) => (typeof commit === 'number' ? [] : [commit]))),
   );
@@ -112,7 +110,7 @@ const fetchOffsets = async (group: string, asked: Asked, requireStable: boolean,
     // A transaction that commits between the two reads is then seen by both, and not by neither.
     const unstable = requireStable ? await unstableOf(group, call) : null;
     const committed = await committedOf(group, asked, call);
-    const offsets = await Promise.all(committed.map((each) => shownOffsetOf(each, call)));
+    const offsets = await mapInTurns(committed, (each) => shownOffsetOf(each, call));
     for (const [i, { topic, partition, metadata }] of committed.entries()) {
       const offset = offsets[i];
       const ofReader = unstable?.has(`${topic}/${partition}`) ? KafkaError.unstableOffsetCommit : KafkaError.none;
@@ -147,11 +145,13 @@ export const offsetFetchHandler = handler({
   api: offsetFetch,
   async answer({ groupId, topics, groups, requireStable }, call) {
     if (call.version < SEVERAL_SINCE) return fetchOffsets(groupId, topics, requireStable, call);
-    const answers = groups.map(async (each) => ({
-      groupId: each.groupId,
-      ...(await fetchOffsets(each.groupId, each.topics, requireStable, call)),
+    const allOf = oncePerName((group: string) => fetchOffsets(group, null, requireStable, call));
+    const inTurn = turnsByName();
+    const answers = mapInTurns(groups, async ({ groupId: group, topics: asked }) => ({
+      groupId: group,
+      ...(await (asked === null ? allOf(group) : inTurn(group, () => fetchOffsets(group, asked, requireStable, call)))),
     }));
-    return { groups: await Promise.all(answers) };
+    return { groups: await answers };
   },
 });
 

@@ -5,6 +5,8 @@ import { usesAppendTime } from '../config-table.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type KafkaCall } from './handler.js';
+import { turnsByName } from './repeated-names.js';
+import { byPartition } from './by-partition.js';
 
 /** The answer if no record is at or after the requested time. */
 const NONE = { offset: -1, timestamp: -1 };
@@ -12,20 +14,18 @@ const NONE = { offset: -1, timestamp: -1 };
 export const listOffsetsHandler = handler({
   api: listOffsets,
   async answer({ topics, isolationLevel }, call) {
-    const answers = topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(
-        partitions.map(async ({ partition, timestamp }) => {
-          try {
-            const found = await find({ topic: name, partition }, timestamp, isolationLevel, call);
-            return { partition, errorCode: KafkaError.none, ...found };
-          } catch (error) {
-            return { partition, errorCode: errorNumberOf(error) };
-          }
-        }),
-      ),
-    }));
-    return { topics: await Promise.all(answers) };
+    const inTurn = turnsByName();
+    const answers = await byPartition(topics, async (topic, { partition, timestamp }) => {
+      try {
+        const found = await inTurn(`${topic}/${partition}`, () =>
+          find({ topic, partition }, timestamp, isolationLevel, call),
+        );
+        return { partition, errorCode: KafkaError.none, ...found };
+      } catch (error) {
+        return { partition, errorCode: errorNumberOf(error) };
+      }
+    });
+    return { topics: answers };
   },
 });
 

@@ -5,6 +5,7 @@ import { SYSTEM_USER } from '../../access/user.js';
 import { NO_BROKER, type Brokers } from '../brokers.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
+import { oncePerName } from './repeated-names.js';
 
 type AskedTopic = NonNullable<RequestOf<typeof metadata>['topics']>[number];
 type TopicAnswer = WrittenResponseOf<typeof metadata>['topics'][number];
@@ -21,18 +22,22 @@ export const metadataHandler = handler({
     const describe = (): Promise<ClusterDescription> => server.services.topics.describe(SYSTEM_USER);
     let cluster = await (server.services.ownNode === null ? describe() : server.firstDescription.of(describe));
     const wantsAll = asked === null || (version === 0 && asked.length === 0);
+    let findTopic = topicFinderOf(cluster, call);
     const missing = new Map<AskedTopic, number>();
     for (const topic of wantsAll ? [] : asked) {
-      if (findTopic(topic, cluster, call) === undefined)
-        missing.set(topic, await createMissing(topic, allowAutoTopicCreation, call));
+      if (findTopic(topic) === undefined) missing.set(topic, await createMissing(topic, allowAutoTopicCreation, call));
     }
-    if ([...missing.values()].includes(KafkaError.none)) cluster = await describe();
+    if ([...missing.values()].includes(KafkaError.none)) {
+      cluster = await describe();
+      findTopic = topicFinderOf(cluster, call);
+    }
     // Kafka lists a new topic with its leaders. kafkajs fails a listing of all topics for one partition without a leader.
     if (wantsAll) await server.services.topics.untilFirstLeaders(cluster.topics, FIRST_LEADERS_MS);
     const brokers = server.brokersOf(cluster);
+    const described = oncePerName((topic: TopicDescription) => describeTopic(topic, brokers, call));
     const answerFor = (topic: AskedTopic): TopicAnswer => {
-      const found = findTopic(topic, cluster, call);
-      if (found !== undefined) return describeTopic(found, brokers, call);
+      const found = findTopic(topic);
+      if (found !== undefined) return described(found);
       const errorCode = missing.get(topic) || KafkaError.leaderNotAvailable;
       return { errorCode, name: topic.name ?? '', topicId: topic.topicId, partitions: [] };
     };
@@ -53,16 +58,20 @@ export const metadataHandler = handler({
 const uuidOf = ({ name, partitions }: TopicDescription, { server }: KafkaCall): Buffer =>
   server.topicIds.of(server.services.topics.idOf(partitions[0].group) ?? name);
 
-const findTopic = (
-  { name, topicId }: AskedTopic,
+/** Returns the function that finds a topic which the user may know, by its name or else by its id. */
+const topicFinderOf = (
   { topics }: ClusterDescription,
   call: KafkaCall,
-): TopicDescription | undefined =>
-  topics.find(
-    (topic) =>
-      call.client.user.mayKnow(topic.name) &&
-      (name === null ? uuidOf(topic, call).equals(topicId) : topic.name === name),
-  );
+): ((asked: AskedTopic) => TopicDescription | undefined) => {
+  const byName = new Map(topics.map((topic) => [topic.name, topic]));
+  let byId: Map<string, TopicDescription> | undefined;
+  const withId = (id: Buffer): TopicDescription | undefined =>
+    (byId ??= new Map(topics.map((topic) => [uuidOf(topic, call).toString('hex'), topic]))).get(id.toString('hex'));
+  return ({ name, topicId }) => {
+    const found = name === null ? withId(topicId) : byName.get(name);
+    return found && call.client.user.mayKnow(found.name) ? found : undefined;
+  };
+};
 
 /** Creates a missing topic if that is allowed. Returns 0 if the topic now exists, else the error number. */
 const createMissing = async (

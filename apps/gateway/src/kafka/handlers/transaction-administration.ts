@@ -1,9 +1,10 @@
 import type { ProducerDescription } from '#groups';
 import { describeTransactions, listTransactions } from '#kafka';
-import { isTidelineError } from '#kernel';
+import { mapInTurns, isTidelineError } from '#kernel';
 import type { User } from '../../access/user.js';
 import { KafkaError, isAskedAgain, transactionErrorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
+import { oncePerName } from './repeated-names.js';
 
 const STATES: Readonly<Record<ProducerDescription['state'], string>> = {
   empty: 'Empty',
@@ -47,7 +48,10 @@ const describe = async (transactionalId: string, { server, client: { user } }: K
 export const describeTransactionsHandler = handler({
   api: describeTransactions,
   answer: async ({ transactionalIds }, call) => ({
-    transactions: await Promise.all(transactionalIds.map((id) => describe(id, call))),
+    transactions: await mapInTurns(
+      transactionalIds,
+      oncePerName((id: string) => describe(id, call)),
+    ),
   }),
 });
 

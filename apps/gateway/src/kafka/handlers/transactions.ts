@@ -1,6 +1,6 @@
 import type { CommittedOffset, ProducerAt, ProducerEpoch } from '#groups';
 import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from '#kafka';
-import { TRANSACTIONAL_ID_BYTES_MAX, toTidelineError } from '#kernel';
+import { mapInTurns, TRANSACTIONAL_ID_BYTES_MAX, toTidelineError } from '#kernel';
 import { KafkaError, errorNumberOf, transactionErrorNumberOf } from '../errors.js';
 import type { Turn } from '../producer-turns.js';
 import { commitTopics } from './group-offsets.js';
@@ -64,13 +64,11 @@ const addPartitionsHandler = handler({
     );
     const refusals = new Map<string, number>();
     const errorCode = await inTurn(producer, 'steps', call, async () => {
-      const found = await Promise.all(
-        asked.map((each) =>
-          server.transactionalIds.placeOf(client.user, each).catch((error: unknown) => {
-            refusals.set(`${each.topic}/${each.partition}`, partitionRefusalOf(error, call));
-            return [];
-          }),
-        ),
+      const found = await mapInTurns(asked, (each) =>
+        server.transactionalIds.placeOf(client.user, each).catch((error: unknown) => {
+          refusals.set(`${each.topic}/${each.partition}`, partitionRefusalOf(error, call));
+          return [];
+        }),
       );
       if (refusals.size > 0) return;
       await server.services.transactions.producers.addPartitions({ ...producer, partitions: found.flat() });
