@@ -1,4 +1,4 @@
-import { TidelineError, matchesGlob, type Clock, type Scheduler } from '#kernel';
+import { TidelineError, GlobMatcher, type Clock, type Scheduler } from '#kernel';
 import type { ServiceClient } from '#net';
 import type { ChannelInterest, ChannelMessage, channelServiceV1 } from '#wire';
 
@@ -51,8 +51,9 @@ class Listener {
     const name = channel.toString('latin1');
     if (sharded) return this.clients.shard.get(name) ?? 0;
     let count = this.clients.channel.get(name) ?? 0;
+    const glob = new GlobMatcher();
     for (const [pattern, clients] of this.clients.pattern) {
-      if (matchesGlob(Buffer.from(pattern, 'latin1'), channel)) count += clients;
+      if (glob.matches(Buffer.from(pattern, 'latin1'), channel)) count += clients;
     }
     return count;
   }

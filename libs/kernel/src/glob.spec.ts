@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { fixedPrefixOf, matchesGlob } from './glob.js';
+import { GlobMatcher, fixedPrefixOf } from './glob.js';
 
-const matches = (pattern: string, text: string): boolean => matchesGlob(Buffer.from(pattern), Buffer.from(text));
+const matches = (pattern: string, text: string): boolean =>
+  new GlobMatcher().matches(Buffer.from(pattern), Buffer.from(text));
 
 test.each([
   ['', ''],
@@ -38,4 +39,17 @@ test('the fixed prefix of a pattern ends at its first wildcard', () => {
   expect(
     ['user:*', 'a\\*b[cd]', 'plain', '?'].map((pattern) => fixedPrefixOf(Buffer.from(pattern)).toString()),
   ).toEqual(['user:', 'a*b', 'plain', '']);
+});
+
+test.each([
+  ['a run of stars', '*'.repeat(2000)],
+  ['a long class', `*[${'b'.repeat(2000)}]`],
+  ['a long text that nearly matches', `*${'a'.repeat(50)}b`],
+])('the matches of one command share a limit, which %s reaches', (_, pattern) => {
+  const matchAll = (given: string): void => {
+    const glob = new GlobMatcher(10_000);
+    for (let i = 0; i < 1000; i++) glob.matches(Buffer.from(given), Buffer.from('a'.repeat(100)));
+  };
+  expect(() => matchAll(pattern)).toThrow('steps: use a shorter pattern');
+  expect(() => matchAll('*aaa[b-d]*')).not.toThrow();
 });

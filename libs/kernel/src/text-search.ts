@@ -2,7 +2,7 @@
  * V8 prepares its skips for only the last 250 characters of a pattern. With a longer one, `includes` may compare most of the pattern at every
  * position of the text, which takes minutes for a megabyte of each.
  */
-const NATIVE_CHARS_MAX = 250;
+export const NATIVE_SEARCH_MAX = 250;
 
 /** For each length of a partial match, returns the length of its longest proper end that also begins the pattern. */
 const fallbacksOf = (pattern: string): Int32Array => {
@@ -17,8 +17,8 @@ const fallbacksOf = (pattern: string): Int32Array => {
 
 /** Returns a test of whether a text includes the pattern. Its time follows the text's length, by the method of Knuth, Morris and Pratt. */
 export const textSearchFor = (pattern: string): ((text: string) => boolean) => {
-  if (pattern.length <= NATIVE_CHARS_MAX) return (text) => text.includes(pattern);
-  const head = pattern.slice(0, NATIVE_CHARS_MAX);
+  if (pattern.length <= NATIVE_SEARCH_MAX) return (text) => text.includes(pattern);
+  const head = pattern.slice(0, NATIVE_SEARCH_MAX);
   let fallbacks: Int32Array | undefined;
   return (text) => {
     const start = text.length < pattern.length ? -1 : text.indexOf(head);
@@ -34,7 +34,7 @@ export const textSearchFor = (pattern: string): ((text: string) => boolean) => {
 
 /** Returns the same test for bytes. */
 export const byteSearchFor = (pattern: Buffer): ((bytes: Buffer) => boolean) => {
-  if (pattern.length <= NATIVE_CHARS_MAX) return (bytes) => bytes.includes(pattern);
+  if (pattern.length <= NATIVE_SEARCH_MAX) return (bytes) => bytes.includes(pattern);
   const isIn = textSearchFor(pattern.toString('latin1'));
   return (bytes) => bytes.length >= pattern.length && isIn(bytes.toString('latin1'));
 };

@@ -30,7 +30,7 @@ export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js'
 export { decodeSnapshotTable } from './snapshots/snapshot-v2.js';
 export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';
-export { answerBytesOf } from './state/answer-bytes.js';
+export { answerBytesOf, isCutShort } from './state/answer-bytes.js';
 export type * from './state/entries.js';
 export { assertHasValue, withoutHugeValue } from './state/omitted-value.js';
 export { RESULTS_BYTES_MAX, RESULTS_MAX, RESULT_AWAITED_MS } from './state/result-ring.js';
@@ -53,7 +53,7 @@ export { CommandTable } from './types/command-table.js';
 export { conditionHolds, failedConditionText } from './types/conditions.js';
 export * from './types/data-type.js';
 export { elementAt, elementEnd, elementStart } from './types/elements.js';
-export { mayGrowView } from './types/growth.js';
+export { mayGrowView, paddedBytesOf } from './types/growth.js';
 export { depthOfText, isSafeMember, parseJson } from './types/json/json-text.js';
 export {
   BLOCK_SIZES,

@@ -22,6 +22,7 @@ import { replyOf, replyOfResult } from './errors.js';
 import { appendApart, readApart } from './parted-commands.js';
 import type { RedisSession } from './redis-session.js';
 import type { AppendedRange } from './tracking/tracking-client.js';
+import { PaddedEntries } from '../service/writes/padded-entries.js';
 
 /** The position of a call or record in its partition's commands, by which its reply is found. */
 interface Place {
@@ -38,6 +39,8 @@ interface PendingCommand {
 const WRITTEN_BYTES_MAX = 1024 * 1024;
 const RECORDS_MAX = 16_384;
 const LONG_RESULTS_MAX = 64;
+/** The same holds for the zeros that commands such as SETRANGE add, so that the next arrival is refused if they have filled the memory. */
+const PADDED_BYTES_MAX = 32 * 1024 * 1024;
 /** A command whose records have more bytes is appended in several batches. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX;
 /** A command with more records is also split if their results are needed. */
@@ -57,6 +60,7 @@ export class Arrival {
   private readonly commands: (PendingCommand | Reply)[] = [];
   /** The records of the command that is being added. The array is reused. */
   private readonly admitted: Admitted[] = [];
+  private readonly padded = new PaddedEntries();
   private hasReads = false;
   /** The number of commands whose replies have been returned. */
   private replied = 0;
@@ -93,10 +97,12 @@ export class Arrival {
       this.answer(replyOf(error, { wrote: false }));
       return true;
     }
+    if (this.padded.bytes >= PADDED_BYTES_MAX) return false;
     for (const { key } of plan.records) {
       const part = this.part(key);
       if (part.isFullOfWrites || (this.hasReads && part.readsKey(key))) return false;
     }
+    for (const record of plan.records) this.padded.add(record);
     const places = plan.records.map(({ key }, i) => {
       const place = this.part(key).write(admitted[i], !plan.isCertain);
       if (plan.apart) place.part.endStep();

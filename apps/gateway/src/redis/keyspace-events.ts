@@ -1,7 +1,7 @@
 import { Subscription } from 'rxjs';
 import type { RemovedKey } from '../service/reads/read-path.js';
 import { watchDatabase } from './databases.js';
-import { RedisError } from './errors.js';
+import { replyOf, RedisError } from './errors.js';
 import type { RedisServer } from './redis-server.js';
 import type { RedisSession } from './redis-session.js';
 import { pushIfSubscribed } from './subscriptions.js';
@@ -73,14 +73,21 @@ export class KeyspaceEvents {
   private announce(database: number, keys: readonly RemovedKey[]): void {
     const view = this.server.settings.databases[database];
     // Events reveal the names of keys.
-    const sessions = [...this.sessions].filter(({ user }) => user.may('read', view));
+    const sessions = new Set([...this.sessions].filter(({ user }) => user.may('read', view)));
     for (const { key, evicted } of keys) {
       const event = evicted ? 'evicted' : 'expired';
       const ofKey = Buffer.concat([Buffer.from(`__keyspace@${database}__:`), key]);
       const ofEvent = Buffer.from(`__keyevent@${database}__:${event}`);
       for (const session of sessions) {
-        pushIfSubscribed(session, ofKey, Buffer.from(event), isKeyspaceName);
-        pushIfSubscribed(session, ofEvent, key, isKeyspaceName);
+        try {
+          pushIfSubscribed(session, ofKey, Buffer.from(event), isKeyspaceName);
+          pushIfSubscribed(session, ofEvent, key, isKeyspaceName);
+        } catch (error) {
+          // The client's patterns take too many steps. It must not miss events unawares, nor delay those of the others again.
+          session.push(replyOf(error, { wrote: false }));
+          session.client.close();
+          sessions.delete(session);
+        }
       }
     }
   }

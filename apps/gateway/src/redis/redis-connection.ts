@@ -9,6 +9,7 @@ import { errorReply, replyOf } from './errors.js';
 import type { RedisServer } from './redis-server.js';
 import { RedisSession, type RedisClient } from './redis-session.js';
 import { sharedBytesOf } from './shared-messages.js';
+import { memoryOfReply } from './reply-budget.js';
 
 /** An argument may exceed a low `--record-bytes-max`, because the text of a script is not a record. */
 const limitsOf = (recordBytesMax: number): RespLimits => ({
@@ -34,6 +35,10 @@ const LOGIN_TIMEOUT_MS = 10_000;
 const UNSENT_BYTES_MAX = 1024 * 1024;
 /** The socket is paused when more than this many unparsed bytes arrive while commands are running. */
 const PENDING_BYTES_MAX = 256 * 1024;
+/** Replies to commands such as KEYS are sent, and waited for, at this size. It leaves room for a client that writes a long pipeline before it reads. */
+const GATHERED_REPLIES_BYTES_MAX = 32 * 1024 * 1024;
+/** A larger reply that is known at once does not wait in memory beside those of further commands. */
+const HELD_REPLY_BYTES_MAX = 4096;
 /** The most concurrent scripts of one connection. */
 const SCRIPTS_MAX = 1000;
 const REPLY_BYTES_FIRST = 512;
@@ -197,6 +202,7 @@ export class RedisConnection implements RedisClient, Sender {
       this.runningBytes = 0;
     };
     while (!this.socket.destroyed && !session.quits) {
+      if (this.writer.position > GATHERED_REPLIES_BYTES_MAX) await this.sendAll();
       reader.limits = session.user.isIn ? this.limits : LOGIN_LIMITS;
       let args: readonly Buffer[] | null;
       try {
@@ -221,6 +227,7 @@ export class RedisConnection implements RedisClient, Sender {
         continue;
       }
       if (plan.does === 'answer') {
+        if (arrival !== null && memoryOfReply(plan.reply) > HELD_REPLY_BYTES_MAX) await answerAll();
         if (arrival === null) this.write(plan.reply);
         else arrival.answer(plan.reply);
         continue;

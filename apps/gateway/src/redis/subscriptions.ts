@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { matchesGlob, retryDelayMs } from '#kernel';
+import { GlobMatcher, retryDelayMs } from '#kernel';
 import type { ChannelInterest, ChannelMessage } from '#wire';
 import type { Reply } from '#redis';
 import type { ProtocolServices } from '../protocol/protocol-services.js';
@@ -37,8 +37,9 @@ export const pushIfSubscribed = (
 ): void => {
   const published = { sharded: false, channel, message };
   if (session.subscriptions.channel.has(channel.toString('latin1'))) session.push(channelMessage(published));
+  const glob = new GlobMatcher();
   for (const pattern of session.subscriptions.pattern) {
-    if (counts(pattern) && matchesGlob(Buffer.from(pattern, 'latin1'), channel))
+    if (counts(pattern) && glob.matches(Buffer.from(pattern, 'latin1'), channel))
       session.push(patternMessage(pattern, published));
   }
 };
@@ -166,8 +167,9 @@ export class Subscriptions {
     const kind = sharded ? 'shard' : 'channel';
     send(this.channels[kind].get(channel.toString('latin1')), channelMessage(published));
     if (sharded) return;
+    const glob = new GlobMatcher();
     for (const [pattern, listened] of this.channels.pattern) {
-      if (matchesGlob(Buffer.from(pattern, 'latin1'), channel)) send(listened, patternMessage(pattern, published));
+      if (glob.matches(Buffer.from(pattern, 'latin1'), channel)) send(listened, patternMessage(pattern, published));
     }
   }
 

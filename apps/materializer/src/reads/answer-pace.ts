@@ -1,5 +1,5 @@
 import type { Scheduler } from '#kernel';
-import { answerBytesOf } from '#maps';
+import { isCutShort, answerBytesOf } from '#maps';
 
 /** Bytes of answers that a host builds before it lets the event loop send them. */
 const TURN_BYTES_MAX = 16 * 1024 * 1024;
@@ -19,7 +19,7 @@ export class AnswerPace {
 
   /** Counts the answer, and returns it. */
   built<Answer>(answer: Answer): Answer {
-    const bytes = answerBytesOf(answer as object);
+    const bytes = isCutShort(answer as object) ? TURN_BYTES_MAX : answerBytesOf(answer as object);
     if (bytes < COUNTED_BYTES_MIN) return answer;
     if (this.bytes === 0) this.scheduler.defer(() => this.beginTurn());
     this.bytes += bytes;

@@ -11,7 +11,7 @@ import {
   type Rejection,
 } from '../types/data-type.js';
 import { reject, stateWith } from '../types/effects.js';
-import { checkAnswer, checkEffect, runCommand, type CommandEntrySource } from '../types/run-command.js';
+import { statesOfKeys, checkAnswer, checkEffect, runCommand, type CommandEntrySource } from '../types/run-command.js';
 import type { BlockedValue } from '../memory/blocked-value.js';
 import { SHARED_ENTRY_BYTES_MAX } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
@@ -125,8 +125,9 @@ const sourceOf = (target: CommandTarget): CommandEntrySource => {
       const stateOf = (entry: StoredEntry | null): CommandState | null =>
         entry === null ? null : commandState(type, entry, target);
       const states = [stateOf(live)];
-      for (const key of otherKeys) states.push(stateOf(target.find(key)));
-      return states;
+      return otherKeys.length === 0
+        ? states
+        : states.concat(statesOfKeys(otherKeys, (key) => stateOf(target.find(key))));
     },
   };
 };

@@ -20,6 +20,7 @@ import type { ViewState } from '../state/view-state.js';
 import { conditionHolds, failedConditionText } from '../types/conditions.js';
 import { CommandTable, unknownCommand } from '../types/command-table.js';
 import {
+  RESULT_BYTES_MAX,
   valueBytesMax,
   weightOf,
   type CommandEffect,
@@ -42,9 +43,13 @@ import type { EntryWriter } from './entry-writer.js';
 import { isAt, placeOf, type RecordPlace } from './record-place.js';
 import type { ViewRetention } from './view-retention.js';
 import { WriteTrial, type TrialFailure } from './write-trial.js';
+import { scanWork } from '../types/scan-work.js';
 
 /** Bytes of results in one answer. Commands beyond the limit are rejected, except for the first, and must be sent again. */
 const RESULTS_TOGETHER_BYTES_MAX = 16 * 1024 * 1024;
+
+/** The same holds once the commands have gone through this many bytes of entries, which takes about a second. See scan-work.ts. */
+const SCANNED_TOGETHER_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface RecordCommandsOptions {
   readonly dataTypes?: readonly DataType[];
@@ -334,9 +339,12 @@ export class RecordCommands {
   /** Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. */
   answers(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
     let bytes = 0;
+    scanWork.bytes = 0;
     return commands.map((command, index) => {
-      if (bytes > RESULTS_TOGETHER_BYTES_MAX) return TOO_LONG_TOGETHER;
+      if (bytes > RESULTS_TOGETHER_BYTES_MAX || scanWork.bytes > SCANNED_TOGETHER_BYTES_MAX) return TOO_LONG_TOGETHER;
       const answer = this.answer(command, time);
+      // Such a result was made before it was refused.
+      if (answer.code === 'record-too-large') scanWork.bytes += RESULT_BYTES_MAX;
       if (commands.length > 1 && answer.value !== null) bytes += resultBytes(answer.value);
       return index > 0 && bytes > RESULTS_TOGETHER_BYTES_MAX ? TOO_LONG_TOGETHER : answer;
     });

@@ -8,6 +8,7 @@ import type { Rejection } from '../types/data-type.js';
 import { stateWith, storedValueOf } from '../types/effects.js';
 import { afterEffect, takeStep, type SteppedAnswer } from '../types/steps/step.js';
 import { effectsOn } from './command-effect.js';
+import { statesOfKeys } from '../types/run-command.js';
 
 /** A command that would have no effect. `index` is that of its record. */
 export interface TrialFailure {
@@ -90,7 +91,7 @@ export class WriteTrial {
     const source = {
       dataType: this.stateOf(record.key)?.dataType ?? null,
       states: (_type: unknown, keys: readonly Buffer[]) =>
-        [record.key, ...(others = keys)].map((key) => this.stateOf(key)),
+        statesOfKeys([record.key, ...(others = keys)], (key) => this.stateOf(key)),
     };
     const made = effectsOn(found, op, record, source, ignored);
     if ('effect' in made) return made;

@@ -17,3 +17,6 @@ export const answerBytesOf = (answer: object): number => {
   for (const result of results) if (result.ok && result.value !== null) bytes += resultBytes(result.value);
   return bytes;
 };
+
+/** Whether a view has left commands unanswered, because the earlier ones took all the bytes or the time that one answer may. */
+export const isCutShort = ({ results }: SizedAnswer): boolean => results?.at(-1)?.code === 'request-too-large';

@@ -1,6 +1,7 @@
 import { SeededRng, randomBelow } from '#kernel';
 import type { Problem } from './data-type.js';
 import { integerOf, integerProblem, withinProblem } from './arguments.js';
+import { scanWork } from './scan-work.js';
 
 /** Most items that one command chooses. */
 const CHOSEN_MAX = 1024 * 1024;
@@ -19,6 +20,7 @@ export const REPEATED_MIN = -CHOSEN_MAX;
 export const chosenOf = (length: number, random: Buffer, count: number): number[] => {
   const rng = new SeededRng(integerOf(random)!);
   if (length === 0) return [];
+  scanWork.bytes += count < 0 ? 0 : length;
   if (count < 0) return Array.from({ length: -count }, () => randomBelow(rng, length));
   const chosen: number[] = [];
   for (let i = 0, left = Math.min(count, length); left > 0; i++) {

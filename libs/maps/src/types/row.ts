@@ -12,6 +12,7 @@ import {
   isAscending,
   lengthBefore,
 } from './elements.js';
+import { scanWork } from './scan-work.js';
 
 /**
  * A row of items in the order of their type is the state of a list, set, hash or sorted set:
@@ -252,6 +253,7 @@ export const itemsBefore = ({ blocks }: Row, block: number): number => {
 
 /** Returns all elements without copying them. */
 export const elementsOf = ({ kind, blocks }: Row): Buffer[] => {
+  for (const { items } of blocks) scanWork.addElements(items * kind.elements);
   const parts = blocks.map(({ bytes, start, items }) => elementsFrom(bytes, start, items * kind.elements));
   return parts.length === 1 ? parts[0] : parts.flat();
 };

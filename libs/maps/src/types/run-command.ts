@@ -32,6 +32,19 @@ export interface CommandEntrySource {
   states(type: DataType, otherKeys: readonly Buffer[]): readonly (CommandState | null)[];
 }
 
+/** Looks each key up once. A key that is named again gets the same object, by which a command can skip it. */
+export const statesOfKeys = (
+  keys: readonly Buffer[],
+  stateOf: (key: Buffer) => CommandState | null,
+): (CommandState | null)[] => {
+  const states = new Map<string, CommandState | null>();
+  return keys.map((key) => {
+    const name = key.toString('latin1');
+    if (!states.has(name)) states.set(name, stateOf(key));
+    return states.get(name) ?? null;
+  });
+};
+
 /** Checks a command's arguments and entry type, then calls `work`. If the data type throws, it calls `failed` and rejects. */
 export const runCommand = <Answer>(
   { type, command, arity }: FoundCommand,

@@ -1,4 +1,4 @@
-import { matchesGlob } from '#kernel';
+import { GlobMatcher } from '#kernel';
 import { result } from '#wire';
 import type { Reply } from '#redis';
 import { isKeyspaceName } from '../keyspace-events.js';
@@ -87,7 +87,8 @@ const list =
     session.allowListening('pattern', nameOf(pattern));
     return wait(async () => {
       const { channels } = await session.server.services.channels.list({ sharded });
-      return result.list(channels.filter((name) => matchesGlob(pattern, name)).map(result.bytes));
+      const glob = new GlobMatcher();
+      return result.list(channels.filter((name) => glob.matches(pattern, name)).map(result.bytes));
     });
   };
 

@@ -2,20 +2,24 @@ import { result } from '#wire';
 import { isCreatedOnUse } from '../databases.js';
 import { RedisError, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import { hasPrefix, type TrackingOptions } from '../tracking/tracking-client.js';
+import type { TrackingOptions } from '../tracking/tracking-client.js';
 import { integerOf, wordOf } from './arguments.js';
 import { answer, fields, list, text, type Plan, type PlanOf, wait } from './command.js';
 
+const hasPrefix = (key: Buffer, prefix: Buffer): boolean => key.subarray(0, prefix.length).equals(prefix);
+
 /** Adds prefixes to those that a client has given before. @throws RedisError if two of them overlap */
 const withPrefixes = (before: readonly Buffer[], added: readonly Buffer[]): readonly Buffer[] => {
-  for (const [i, prefix] of added.entries()) {
-    const other = [...before, ...added.slice(i + 1)].find((each) => hasPrefix(each, prefix) || hasPrefix(prefix, each));
-    if (other === undefined || other.equals(prefix)) continue;
-    throw new RedisError(
-      `ERR Prefix '${prefix.toString()}' overlaps with prefix '${other.toString()}'. Prefixes for a single client must not overlap.`,
-    );
-  }
-  return [...before, ...added.filter((prefix) => !before.some((each) => each.equals(prefix)))];
+  const all = [...new Map([...before, ...added].map((prefix) => [prefix.toString('latin1'), prefix])).values()];
+  // If a prefix begins any other, it begins the next one in this order.
+  const sorted = all.toSorted(Buffer.compare);
+  const at = sorted.findIndex((prefix, i) => i > 0 && hasPrefix(prefix, sorted[i - 1]));
+  if (at < 0) return all;
+  const [earlier, later] = all.filter((prefix) => prefix === sorted[at - 1] || prefix === sorted[at]);
+  const [prefix, other] = all.indexOf(earlier) < before.length ? [later, earlier] : [earlier, later];
+  throw new RedisError(
+    `ERR Prefix '${prefix.toString()}' overlaps with prefix '${other.toString()}'. Prefixes for a single client must not overlap.`,
+  );
 };
 
 const trackingOptionsOf = (args: readonly Buffer[], session: RedisSession): TrackingOptions => {

@@ -1,4 +1,4 @@
-import { LEVEL_OF, matchesGlob } from '#kernel';
+import { LEVEL_OF, GlobMatcher } from '#kernel';
 import { doubleText, type Reply } from '#redis';
 import { RedisError, syntaxError } from '../errors.js';
 import { integerOf, wordOf } from './arguments.js';
@@ -48,8 +48,9 @@ const scanOf = (type: string, name: string, ...args: readonly string[]) =>
       ],
       combine: unlessError(([answer]) => {
         const { next, items } = inParts ? partOf(answer) : { next: text('0'), items: elementsOf(answer) };
+        const glob = new GlobMatcher();
         const elements = items.filter(
-          ([element]) => pattern === null || (element.tag === 'bytes' && matchesGlob(pattern, element.value)),
+          ([element]) => pattern === null || (element.tag === 'bytes' && glob.matches(pattern, element.value)),
         );
         // Scores are strings here in both protocol versions.
         const flat = elements.flat().map((one) => (one.tag === 'double' ? text(doubleText(one.value)) : one));

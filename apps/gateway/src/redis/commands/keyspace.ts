@@ -1,4 +1,4 @@
-import { fixedPrefixOf, matchesGlob, randomBelow } from '#kernel';
+import { fixedPrefixOf, GlobMatcher, randomBelow } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { HashScanPage } from '#maps';
 import { CLEAR, encodeOp, result } from '#wire';
@@ -66,8 +66,9 @@ const scan = async ({ cursor, count, pattern, type }: ScanOptions, session: Redi
   const page = await pageOf(session, database, { partition, from: cursor % PARTITION_UNIT, limit: count });
   const next =
     page.next === null ? ((partition + 1) % partitions) * PARTITION_UNIT : partition * PARTITION_UNIT + page.next;
+  const glob = new GlobMatcher();
   const keys = page.keys.filter(
-    (found) => (pattern === null || matchesGlob(pattern, found.key)) && (type === null || type === found.type),
+    (found) => (pattern === null || glob.matches(pattern, found.key)) && (type === null || type === found.type),
   );
   return list([text(String(next)), list(keys.map(({ key }) => result.bytes(key)))]);
 };
@@ -76,6 +77,7 @@ const scan = async ({ cursor, count, pattern, type }: ScanOptions, session: Redi
 const keysLike = async (pattern: Buffer, session: RedisSession): Promise<Reply> => {
   const database = await session.server.database(session);
   const selection = { kind: 'scan', prefix: fixedPrefixOf(pattern) } as const;
+  const glob = new GlobMatcher();
   const found: Buffer[] = [];
   for (let after: Buffer | null = null; ;) {
     const page = { selection, after, limit: PAGE_KEYS, values: false, partition: null, bytesMax: PAGE_BYTES };
@@ -85,7 +87,7 @@ const keysLike = async (pattern: Buffer, session: RedisSession): Promise<Reply> 
       page,
       consistencyOf(session, database),
     );
-    for (const { key } of entries) if (matchesGlob(pattern, key)) found.push(key);
+    for (const { key } of entries) if (glob.matches(pattern, key)) found.push(key);
     if (found.length > KEYS_MAX) throw new RedisError(`ERR more than ${KEYS_MAX} keys; use SCAN`);
     if (!more || entries.length === 0) return result.list(found.map(result.bytes));
     after = entries.at(-1)!.key;

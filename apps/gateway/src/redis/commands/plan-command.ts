@@ -4,6 +4,7 @@ import type { RedisSession } from '../redis-session.js';
 import { checked, keysOf, trackedCommandOf } from './checked-plan.js';
 import { answer, type Plan } from './command.js';
 import type { NamedCommand } from './command-table.js';
+import { memoryOfReply } from '../reply-budget.js';
 
 /** The most commands between MULTI and EXEC. */
 const TRANSACTION_COMMANDS_MAX = 32_768;
@@ -102,6 +103,8 @@ const queue = (command: NamedCommand, args: readonly Buffer[], session: RedisSes
   // Arguments are copied, because they are slices that would keep the whole socket buffer in memory.
   const kept = args.map((arg) => Buffer.from(arg));
   const plan = checked(planOrError(command, kept, session), session);
+  // A reply that is known already waits in memory, too. The next command meets the limit.
+  if (plan.does === 'answer') transaction.bytes += memoryOfReply(plan.reply);
   transaction.partition = session.server.onePartition(keysOf(plan), session, transaction.partition);
   transaction.plans.push(plan);
   transaction.commands.push([Buffer.from(command.name), ...kept]);

@@ -1,7 +1,7 @@
 import { result } from '#wire';
 import type { Reply } from '#redis';
 import { RedisError, wrongArity } from '../errors.js';
-import { matchesGlob } from '#kernel';
+import { GlobMatcher } from '#kernel';
 import { KEYSPACE_EVENTS, checkKeyspaceEvents } from '../keyspace-events.js';
 import { integerOf } from './arguments.js';
 import { answer, command, fields, list, text, type CommandRows, wait } from './command.js';
@@ -73,8 +73,9 @@ const config = subcommands('server', {
     'parameter…',
     (patterns, { server }) => {
       const lower = patterns.map((pattern) => Buffer.from(pattern.toString().toLowerCase()));
+      const glob = new GlobMatcher();
       const names = [...CONFIG_PARAMETERS].filter((name) =>
-        lower.some((pattern) => matchesGlob(pattern, Buffer.from(name))),
+        lower.some((pattern) => glob.matches(pattern, Buffer.from(name))),
       );
       const values: Readonly<Record<string, string>> = {
         ...CONFIG_VALUES,

@@ -6,6 +6,7 @@ import type { ScriptedCommands } from '../scripts/scripted-commands.js';
 import { integerOf, wordOf } from './arguments.js';
 import { command, list, planOne, type CommandRows, type Plan } from './command.js';
 import { checked } from './checked-plan.js';
+import { ReplyBudget } from '../reply-budget.js';
 
 /** The options of SORT. It reads entries whose keys come from other entries, so it runs like a script, on copies. */
 interface Sorting {
@@ -44,24 +45,29 @@ const sortingOf = ([key, ...options]: readonly Buffer[], mayStore: boolean): Sor
   return { key, by, offset, count, get, isDescending, isOfText, destination };
 };
 
-const words = (...texts: readonly (string | Buffer)[]): Buffer[] => texts.map((text) => Buffer.from(text));
+const words = (...texts: readonly (string | Buffer)[]): Buffer[] =>
+  texts.map((text) => (typeof text === 'string' ? Buffer.from(text) : text));
 
 const bytesOf = (reply: Reply): Buffer | null => (reply.tag === 'bytes' ? reply.value : null);
 
-/** Returns the value at `pattern`, in which `*` stands for the element. `key->field` selects a field of a hash. */
-const valueAt = (pattern: Buffer, element: Buffer, commands: ScriptedCommands): Buffer | null => {
-  if (pattern.toString() === '#') return element;
+const ITSELF = Buffer.from('#');
+
+/** Returns the function that reads the value at `pattern`, in which `*` stands for the element. `key->field` selects a field of a hash. */
+const readerOf = (pattern: Buffer, commands: ScriptedCommands): ((element: Buffer) => Buffer | null) => {
+  if (pattern.equals(ITSELF)) return (element) => element;
   const star = pattern.indexOf('*');
-  if (star < 0) return null;
+  if (star < 0) return () => null;
   const arrow = pattern.indexOf('->', star);
   const isField = arrow >= 0 && arrow + 2 < pattern.length;
-  const key = Buffer.concat([
-    pattern.subarray(0, star),
-    element,
-    pattern.subarray(star + 1, isField ? arrow : undefined),
-  ]);
-  const question = isField ? words('hget', key, pattern.subarray(arrow + 2)) : words('get', key);
-  return bytesOf(commands.callNow(question));
+  return (element) => {
+    const key = Buffer.concat([
+      pattern.subarray(0, star),
+      element,
+      pattern.subarray(star + 1, isField ? arrow : undefined),
+    ]);
+    const question = isField ? words('hget', key, pattern.subarray(arrow + 2)) : words('get', key);
+    return bytesOf(commands.callNow(question));
+  };
 };
 
 const READS: Readonly<Record<string, (key: Buffer) => Buffer[]>> = {
@@ -79,8 +85,11 @@ const weightOf = (value: Buffer | null): number => {
 
 const sortedElements = (elements: readonly Buffer[], sorting: Sorting, commands: ScriptedCommands): Buffer[] => {
   const { by, isOfText, isDescending } = sorting;
+  const valueOf = readerOf(by ?? ITSELF, commands);
+  const budget = new ReplyBudget();
   const compared = elements.map((element) => {
-    const value = by === null ? element : valueAt(by, element, commands);
+    const value = valueOf(element);
+    budget.checked(result.bytesOrNone(value));
     return { element, text: value ?? Buffer.alloc(0), weight: isOfText ? 0 : weightOf(value) };
   });
   compared.sort(
@@ -107,14 +116,14 @@ const sort = (sorting: Sorting, commands: ScriptedCommands): Reply => {
   // A BY pattern without `*` keeps the elements' order, or reverses it. A set is reversed only if the result is stored.
   else if (sorting.isDescending && (name !== 'set' || destination !== null)) ordered.reverse();
   const chosen = ordered.slice(offset, offset + count);
-  const values =
-    get.length === 0 ? chosen : chosen.flatMap((element) => get.map((each) => valueAt(each, element, commands)));
-  if (destination === null) {
-    return list(values.map(result.bytesOrNone));
-  }
+  const readers = (get.length === 0 ? [ITSELF] : get).map((pattern) => readerOf(pattern, commands));
+  // Each pattern gives a value for each element, so the number is known before any is read.
+  const budget = new ReplyBudget(chosen.length * readers.length);
+  const values = chosen.flatMap((element) => readers.map((read) => budget.checked(result.bytesOrNone(read(element)))));
+  if (destination === null) return list(values);
   commands.callNow(words('del', destination));
   if (values.length === 0) return result.integer(0);
-  return commands.callNow(words('rpush', destination, ...values.map((value) => value ?? Buffer.alloc(0))));
+  return commands.callNow(words('rpush', destination, ...values.map((value) => bytesOf(value) ?? Buffer.alloc(0))));
 };
 
 const plan =

@@ -83,11 +83,13 @@ export const strings: CommandRows = {
   setex: setFor('setex', 'EX'),
   psetex: setFor('psetex', 'PX'),
   getex: command('write', 'key [EX seconds|PX ms|EXAT seconds|PXAT ms|PERSIST]', getex),
-  // An entry that is not a string counts as absent.
+  // An entry that is not a string counts as absent. A read that has failed must not look like that.
   mget: command('read', 'key…', (keys) => ({
     does: 'read',
     calls: keys.map((key) => callOf(key, 'get')),
-    combine: (replies) => list(replies.map((reply) => (reply.tag === 'error' ? result.none : reply))),
+    combine: (replies) =>
+      replies.find((reply) => reply.tag === 'error' && !reply.value.startsWith('WRONGTYPE')) ??
+      list(replies.map((reply) => (reply.tag === 'error' ? result.none : reply))),
   })),
   mset: command('write', '(key value)…', mset),
   substr: () => typeCommand('getrange'),

@@ -1,7 +1,7 @@
 import { COMMANDS_MAX } from '#kernel';
 import { encodeGuard } from '#wire';
 import type { Reply } from '#redis';
-import { CONDITION_FAILED, RedisError, crossSlot } from '../errors.js';
+import { errorReply, CONDITION_FAILED, RedisError, crossSlot } from '../errors.js';
 import type { OpenTransaction, RedisSession, WatchedKey } from '../redis-session.js';
 import { CHANGED, transactionJob } from '../scripts/transaction-job.js';
 import { keysOf, trackedCommandOf } from './checked-plan.js';
@@ -17,6 +17,7 @@ import {
   type Plan,
   wait,
 } from './command.js';
+import { REPLIES_TOO_LONG, ReplyBudget } from '../reply-budget.js';
 
 const OK: Reply = { tag: 'ok' };
 
@@ -97,12 +98,15 @@ const execute = async (
   }
   let next = 0;
   const all: Reply[] = [];
+  const budget = new ReplyBudget();
   session.isExecuting = true;
   try {
     for (const plan of plans) {
-      all.push(
-        isEntryPlan(plan) || plan.does === 'script' ? replies[next++] : await session.server.execute(plan, session),
-      );
+      if (isEntryPlan(plan) || plan.does === 'script') all.push(replies[next++]);
+      else {
+        const reply = await session.server.execute(plan, session);
+        all.push(budget.takes(reply) ? reply : errorReply(REPLIES_TOO_LONG));
+      }
     }
   } finally {
     session.isExecuting = false;

@@ -18,6 +18,7 @@ import { RedisSession } from '../redis-session.js';
 import type { TrackedCommand } from '../tracking/tracked-command.js';
 import { OutsideAnswers } from './outside-answers.js';
 import type { PartitionCopies } from './partition-copies.js';
+import { ReplyBudget } from '../reply-budget.js';
 
 /** Commands that `redis.call` has beside those on entries. */
 const ALLOWED = new Set(
@@ -320,7 +321,16 @@ export class ScriptedCommands implements ScriptHost {
     this.checkPlace(keys);
     if (keys.length > 1) this.copies.ensureCopied(keys);
     this.tracked?.add(plan);
-    if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOf(this.copies.read(call))));
+    if (plan.does === 'read') {
+      // The view's limit on a result is enough for a single call.
+      const budget = plan.calls.length > 1 ? new ReplyBudget() : null;
+      return plan.combine(
+        plan.calls.map((call) => {
+          const reply = replyOf(this.copies.read(call));
+          return budget?.checked(reply) ?? reply;
+        }),
+      );
+    }
     if (!this.hasChanges) this.beganByGrowing = plan.records.some(mayGrowView);
     return plan.combine(plan.records.map((record) => replyOf(this.copies.apply(record as KeyedRecord))));
   }

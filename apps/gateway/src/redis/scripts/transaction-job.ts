@@ -2,6 +2,7 @@ import type { Reply } from '#redis';
 import { list, type EntryPlan, type Plan } from '../commands/command.js';
 import type { WatchedKey } from '../redis-session.js';
 import type { ScriptJob } from './script-queue.js';
+import { ReplyBudget } from '../reply-budget.js';
 
 export type ScriptPlan = Extract<Plan, { readonly does: 'script' }>;
 
@@ -14,7 +15,8 @@ export const transactionJob =
   async (commands) => {
     for (const { key, version } of watched) if ((await commands.versionOf(key)) !== version) return CHANGED;
     const replies: Reply[] = [];
+    const budget = new ReplyBudget();
     for (const plan of plans)
-      replies.push(await (plan.does === 'script' ? plan.job(commands) : commands.runCommand(plan)));
+      replies.push(budget.checked(await (plan.does === 'script' ? plan.job(commands) : commands.runCommand(plan))));
     return list(replies);
   };

@@ -1,5 +1,5 @@
 import type { Offset } from '#kernel';
-import type { PrefixTree } from '#maps';
+import { PrefixTree } from '#maps';
 import { result, type Result } from '#wire';
 import type { Reply } from '#redis';
 import { isCreatedOnUse } from '../databases.js';
@@ -50,8 +50,6 @@ const CHANNEL = '__redis__:invalidate';
 
 const text = (value: string): Reply => result.bytes(Buffer.from(value));
 
-export const hasPrefix = (key: Buffer, prefix: Buffer): boolean => key.subarray(0, prefix.length).equals(prefix);
-
 /**
  * A connection with CLIENT TRACKING. Changes come from a watch, independently of the replies to its commands. So they are held while its
  * commands run, and then compared with the offsets at which those ran:
@@ -72,6 +70,8 @@ export class TrackingClient {
   private isEnded = false;
   /** The functions that take the client's prefixes out of the index. */
   private prefixRemovals: readonly (() => void)[] = [];
+  /** The position of each prefix among the client's own. */
+  private prefixNumbers = new PrefixTree<number>();
 
   constructor(
     private readonly index: ClientIndex,
@@ -98,6 +98,8 @@ export class TrackingClient {
 
   private indexPrefixes(prefixes: readonly Buffer[]): void {
     for (const remove of this.prefixRemovals) remove();
+    this.prefixNumbers = new PrefixTree();
+    for (const [number, prefix] of prefixes.entries()) this.prefixNumbers.add(prefix, number);
     this.prefixRemovals = prefixes.map((prefix) => this.index.byPrefix.add(prefix, this));
   }
 
@@ -154,7 +156,7 @@ export class TrackingClient {
       if (this.heldCount > HELD_CHANGES_MAX) this.holdsFlush = true;
       else this.held.push(changes);
     } else if (prefixes === null) for (const change of changes) this.invalidateRead(change);
-    else if (this.mayBroadcast(changes[0].database)) for (const prefix of prefixes) this.broadcast(prefix, changes);
+    else if (this.mayBroadcast(changes[0].database)) this.broadcast(changes);
   }
 
   invalidateAll(): void {
@@ -191,12 +193,15 @@ export class TrackingClient {
     this.send(result.list([result.bytes(key)]));
   }
 
-  /** Sends one invalidation with the changed keys that have this prefix. Redis also sends a message per prefix. */
-  private broadcast(prefix: Buffer, changes: readonly KeyChange[]): void {
-    const keys = new Map<string, Result>();
+  /** Sends one invalidation for each prefix that has changed keys, as Redis does. */
+  private broadcast(changes: readonly KeyChange[]): void {
+    const keysByPrefix = new Map<number, Map<string, Result>>();
     for (const change of changes)
-      if (hasPrefix(change.key, prefix) && !this.isOwn(change)) keys.set(change.name, result.bytes(change.key));
-    if (keys.size > 0) this.send(result.list([...keys.values()]));
+      for (const number of this.isOwn(change) ? [] : this.prefixNumbers.itemsOf(change.key)) {
+        const keys = keysByPrefix.get(number) ?? new Map<string, Result>();
+        keysByPrefix.set(number, keys.set(change.name, result.bytes(change.key)));
+      }
+    for (const [, keys] of [...keysByPrefix].sort(([a], [b]) => a - b)) this.send(result.list([...keys.values()]));
   }
 
   private mayBroadcast(database: number): boolean {

@@ -88,14 +88,18 @@ export class EntryHistory {
         }
       }
       const complete = !isErased && scan.done && scan.first <= 1;
-      const { versions } = foldVersions(records.reverse(), { key, view: topic.view, complete });
-      const kept = newestWithin(versions, { limit, bytesMax });
-      const next =
-        kept.length < versions.length ? kept.at(-1)!.record.offset : scan.done || isErased ? null : scan.before;
+      const { versions, hasOlder } = foldVersions(records.reverse(), {
+        key,
+        view: topic.view,
+        complete,
+        limit,
+        bytesMax,
+      });
+      const next = hasOlder ? versions.at(-1)!.record.offset : scan.done || isErased ? null : scan.before;
       const total = Math.max(0, lastOffset + 1 - scan.first);
       return {
         partition: target.partition,
-        versions: kept,
+        versions,
         before: next,
         logStartOffset: scan.first,
         searched: next === null ? total : Math.max(0, lastOffset + 1 - next),
@@ -144,7 +148,8 @@ export class EntryHistory {
         const message = `the log begins at offset ${scan.first}: what was written before is not known any more`;
         throw new TidelineError('offset-out-of-range', message, { details: { logStartOffset: scan.first } });
       }
-      const entry = foldVersions(records.reverse(), { key, view: topic.view, complete: true }).entryAt(time);
+      const options = { key, view: topic.view, complete: true, limit: 1, bytesMax: 0 };
+      const entry = foldVersions(records.reverse(), options).entryAt(time);
       return { ...answer, ...topics.leaderOf(target), entry };
     });
   }
@@ -204,18 +209,3 @@ const keyFilter = (key: Buffer): RecordFilter => ({
   wants: ({ bytes, keyStart, keyEnd }) =>
     keyStart >= 0 && keyEnd - keyStart === key.length && bytes.compare(key, 0, key.length, keyStart, keyEnd) === 0,
 });
-
-/** Returns the newest versions that fit the limits, newest first. The newest one is returned whatever its size. */
-const newestWithin = (
-  versions: readonly EntryVersion[],
-  { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
-): EntryVersion[] => {
-  const kept: EntryVersion[] = [];
-  let bytes = 0;
-  for (const version of [...versions].reverse()) {
-    bytes += version.entry?.value.length ?? 0;
-    if (kept.length >= limit || (kept.length > 0 && bytes > bytesMax)) break;
-    kept.push(version);
-  }
-  return kept;
-};

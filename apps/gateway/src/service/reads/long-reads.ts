@@ -6,6 +6,7 @@ import { answeredOf } from '../records/commands.js';
 import type { RequestMemory } from '../memory/request-memory.js';
 import type { CommandsRead, ReadPath } from './read-path.js';
 import type { User } from '../../access/user.js';
+import { RESULT_VALUES_MAX, ResultSize } from './result-size.js';
 
 /** The share of `--request-memory` that a read of several pages reserves, so that only one runs at a time. */
 const RESERVED_SHARE = 0.3;
@@ -49,6 +50,7 @@ const readPages = async (
 ): Promise<readonly ApplyResult[]> => {
   for (let round = 0; round < ATTEMPTS_MAX; round++) {
     const results: ApplyResult[] = [];
+    const size = new ResultSize();
     let bytes = 0;
     let position = null;
     while (results.length < commands.length) {
@@ -59,8 +61,11 @@ const readPages = async (
       position = read.position.offset;
       for (const result of answeredOf(read.results)) {
         if (result.value !== null) bytes += resultBytes(result.value);
+        if (result.value !== null) size.add(result.value);
         results.push(result);
       }
+      if (size.values > RESULT_VALUES_MAX)
+        throw new TidelineError('request-too-large', `one command reads at most ${RESULT_VALUES_MAX} values`);
       if (bytes > memory.bytesMax) {
         throw new TidelineError(
           'request-too-large',

@@ -48,3 +48,12 @@ test.each(['or a=1', 'a=1 or', 'a=1 or or b=1', 'a~>1', 'qty', 'qty>', '=1', 'a.
     expect(() => parseConditions(line)).toThrow('where is a list of conditions');
   },
 );
+
+test('many conditions on one long text or list are refused, and so are too many and an open quote in a long line', () => {
+  const value = Buffer.from(JSON.stringify({ text: 'x'.repeat(1_000_000) }));
+  const anyOf = (count: number): string => Array.from({ length: count }, (_, n) => `text*=y${n}`).join(' or ');
+  expect(meetsConditions(value, parseConditions(anyOf(200)))).toBe(false);
+  expect(() => meetsConditions(value, parseConditions(anyOf(300)))).toThrow('more than 268435456 characters');
+  expect(() => parseConditions('a=1 '.repeat(100_001))).toThrow('at most 100000 conditions');
+  expect(() => parseConditions(`a="${'\\"'.repeat(20_000)}`)).toThrow('a quote without an end');
+});

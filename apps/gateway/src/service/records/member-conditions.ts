@@ -1,5 +1,4 @@
-import { isDeepStrictEqual } from 'node:util';
-import { TidelineError, exactJson, scalarText } from '#kernel';
+import { textSearchFor, TidelineError, exactJson, scalarText } from '#kernel';
 import { foldedText } from '#views';
 
 /** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`, `"first name"=Ann`, `title~*=login`. */
@@ -19,6 +18,15 @@ interface MemberCondition {
 /** The terms of a `where`, all of which must hold. A term has several conditions if `or` joins them, and then one of them must hold. */
 export type MemberConditions = readonly (readonly MemberCondition[])[];
 
+const CONDITIONS_MAX = 100_000;
+/** The characters that all conditions may compare in one value. A condition on a short text counts as a few. */
+const COMPARED_CHARS_MAX = 256 * 1024 * 1024;
+const COMPARED_CHARS_MIN = 16;
+/** In a longer line, an open quote is refused. The search for its end would begin again at each escaped quote behind it. */
+const LENIENT_CHARS_MAX = 32 * 1024;
+
+const OR = /^or$/i;
+const QUOTE_TO_ITS_END = /"(?:[^"\\]|\\.)*("?)/g;
 const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const PART = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
 /** A name with other characters, such as a space or a dot, is quoted. */
@@ -35,13 +43,14 @@ const unquoted = (text: string): string =>
     }
   });
 
+const wrongWhere = (problem: string): TidelineError =>
+  new TidelineError('bad-request', `where ${problem}`, { details: { parameter: 'where' } });
+
 const conditionOf = (part: string): MemberCondition => {
   const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
   const names = path?.match(NAME);
-  if (!names || names.join('.') !== path) {
-    const message = `where is a list of conditions like qty>1 and to.city="New York", not ${part.slice(0, 80)}`;
-    throw new TidelineError('bad-request', message, { details: { parameter: 'where' } });
-  }
+  if (!names || names.join('.') !== path)
+    throw wrongWhere(`is a list of conditions like qty>1 and to.city="New York", not ${part.slice(0, 80)}`);
   const ignoresCase = operator.startsWith('~');
   return {
     path: names.map(unquoted),
@@ -53,10 +62,19 @@ const conditionOf = (part: string): MemberCondition => {
 
 /** Parses conditions separated by spaces or by `or`. Spaces within quotes do not separate. @throws TidelineError `bad-request` */
 export const parseConditions = (line: string): MemberConditions => {
-  const parts = line.match(PART) ?? [];
+  if (line.length > LENIENT_CHARS_MAX)
+    for (const [, end] of line.matchAll(QUOTE_TO_ITS_END))
+      if (end === '') throw wrongWhere('has a quote without an end');
+  const parts: string[] = [];
+  let conditions = 0;
+  for (const [part] of line.matchAll(PART)) {
+    parts.push(part);
+    if (!OR.test(part) || OR.test(parts.at(-2) ?? '')) conditions++;
+    if (conditions > CONDITIONS_MAX) throw wrongWhere(`has at most ${CONDITIONS_MAX} conditions`);
+  }
   const terms: MemberCondition[][] = [];
   for (let i = 0; i < parts.length; i++) {
-    if (/^or$/i.test(parts[i]) && i > 0 && i + 1 < parts.length) terms.at(-1)!.push(conditionOf(parts[++i]));
+    if (OR.test(parts[i]) && i > 0 && i + 1 < parts.length) terms.at(-1)!.push(conditionOf(parts[++i]));
     else terms.push([conditionOf(parts[i])]);
   }
   return terms;
@@ -67,10 +85,16 @@ const soleConditionsOf = (terms: MemberConditions): MemberCondition[] =>
 
 /** Lets conditions compare lists as `find` does: `tags=a` needs one such element, `tags!=a` none, and `n>1 n<5` one between both bounds. */
 export const byElements = (terms: MemberConditions): MemberConditions => {
-  const bounds = soleConditionsOf(terms).filter(({ operator }) => /[<>]/.test(operator));
-  const ofElement = (own: MemberCondition): MemberCondition[] =>
-    bounds.includes(own) ? bounds.filter(({ path }) => isDeepStrictEqual(path, own.path)) : [own];
-  return terms.map((term) => term.map((each) => ({ ...each, ofElement: ofElement(each) })));
+  const boundsByPath = new Map<string, MemberCondition[]>();
+  const boundsBeside = new Map<MemberCondition, MemberCondition[]>();
+  for (const bound of soleConditionsOf(terms).filter(({ operator }) => /[<>]/.test(operator))) {
+    const path = JSON.stringify(bound.path);
+    const bounds = boundsByPath.get(path) ?? [];
+    bounds.push(bound);
+    boundsByPath.set(path, bounds);
+    boundsBeside.set(bound, bounds);
+  }
+  return terms.map((term) => term.map((each) => ({ ...each, ofElement: boundsBeside.get(each) ?? [each] })));
 };
 
 /** Text that JSON does not escape. */
@@ -89,10 +113,11 @@ export const textOfConditions = (terms: MemberConditions): string | null => {
   return equal?.wanted ?? (other ? `"${other.path.at(-1)}"` : null);
 };
 
-/** A value that is not JSON meets only conditions with `!=`. */
+/** A value that is not JSON meets only conditions with `!=`. @throws TidelineError `request-too-large` */
 export const meetsConditions = (value: Buffer | null, terms: MemberConditions): boolean => {
   const json = value === null ? undefined : parsed(value);
-  return terms.every((term) => term.some((condition) => holds(memberAt(json, condition.path), condition)));
+  const work: Work = { chars: 0 };
+  return terms.every((term) => term.some((condition) => holds(memberAt(json, condition.path), condition, work)));
 };
 
 const parsed = (value: Buffer): unknown => {
@@ -112,22 +137,36 @@ const memberAt = (value: unknown, path: readonly string[]): unknown => {
   return at;
 };
 
-const holds = (found: unknown, condition: MemberCondition): boolean => {
+/** The characters that the conditions have compared in one value so far. */
+interface Work {
+  chars: number;
+}
+
+const count = (work: Work, chars: number): void => {
+  if ((work.chars += chars) <= COMPARED_CHARS_MAX) return;
+  const message = `the conditions of where would compare more than ${COMPARED_CHARS_MAX} characters of one value: give fewer`;
+  throw new TidelineError('request-too-large', message, { details: { limit: COMPARED_CHARS_MAX } });
+};
+
+const holds = (found: unknown, condition: MemberCondition, work: Work): boolean => {
   const { operator, ofElement } = condition;
-  if (ofElement === undefined || !Array.isArray(found)) return holdsForValue(found, condition);
-  const passes = (element: unknown): boolean => ofElement.every((each) => holdsForValue(element, each));
+  if (ofElement === undefined || !Array.isArray(found)) return holdsForValue(found, condition, work);
+  const passes = (element: unknown): boolean => ofElement.every((each) => holdsForValue(element, each, work));
   return operator === '!=' ? found.every(passes) : found.some(passes);
 };
 
-const holdsForValue = (found: unknown, { operator, wanted, ignoresCase }: MemberCondition): boolean => {
+const holdsForValue = (found: unknown, { operator, wanted, ignoresCase }: MemberCondition, work: Work): boolean => {
+  count(work, COMPARED_CHARS_MIN);
   if (found === undefined || (typeof found === 'object' && found !== null)) return operator === '!=';
   const stored = found === null ? 'null' : scalarText(found as string | number | boolean);
+  count(work, ignoresCase || operator === '*=' ? stored.length : Math.min(stored.length, wanted.length));
   const text = ignoresCase ? foldedText(stored) : stored;
   if (operator === '=') return text === wanted;
   if (operator === '!=') return text !== wanted;
   // Only a text is the same as its own text, even among the numbers that `exactJson` keeps as strings.
   if (operator === '^=') return found === stored && text.startsWith(wanted);
-  if (operator === '*=') return found === stored && text.includes(wanted);
+  if (operator === '*=') return found === stored && textSearchFor(wanted)(text);
+  count(work, text.length + wanted.length);
   const order = compare(text, wanted);
   return found !== null && { '>': order > 0, '<': order < 0, '>=': order >= 0, '<=': order <= 0 }[operator];
 };

@@ -1,3 +1,4 @@
+import { NATIVE_SEARCH_MAX, byteSearchFor } from '#kernel';
 import type { LogRecord } from '#wire';
 import { meetsConditions, textOfConditions, type MemberConditions } from './member-conditions.js';
 import type { User } from '../../access/user.js';
@@ -26,19 +27,20 @@ export const allowReading = (user: User, topic: string, { key, keyPrefix }: Reco
 export const filterOf = ({ key, keyPrefix, type, contains, where }: RecordQuery) => {
   const member = where && textOfConditions(where);
   const bytesOf = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text));
+  const isIn = contains && byteSearchFor(contains);
   return {
-    bytes: key ?? contains ?? bytesOf(member) ?? keyPrefix ?? bytesOf(type),
+    bytes: (key ?? contains ?? bytesOf(member) ?? keyPrefix ?? bytesOf(type))?.subarray(0, NATIVE_SEARCH_MAX) ?? null,
     wants: (record: RecordContent): boolean =>
       (type === null || record.type === type) &&
       (key === null || (record.key?.equals(key) ?? false)) &&
       (keyPrefix === null || (record.key?.subarray(0, keyPrefix.length).equals(keyPrefix) ?? false)) &&
-      (contains === null || holds(record, contains)) &&
+      (isIn === null || holds(record, isIn)) &&
       (where === null || meetsConditions(record.value, where)),
   };
 };
 
-const holds = ({ key, value, type, headers }: RecordContent, bytes: Buffer): boolean =>
-  (key?.includes(bytes) ?? false) ||
-  (value?.includes(bytes) ?? false) ||
-  (type !== undefined && Buffer.from(type).includes(bytes)) ||
-  headers.some((header) => (header.value as Buffer).includes(bytes));
+const holds = ({ key, value, type, headers }: RecordContent, isIn: (bytes: Buffer) => boolean): boolean =>
+  (key !== null && isIn(key)) ||
+  (value !== null && isIn(value)) ||
+  (type !== undefined && isIn(Buffer.from(type))) ||
+  headers.some((header) => isIn(header.value as Buffer));

@@ -68,7 +68,7 @@ interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer' |
 /**
  * The rules of every write, in their order. The topic is looked up only after the rights, so a refusal does not reveal whether it exists.
  *
- *     allow: rights, intake, reserved records, schema ─► look-up ─► into: intake, level, view, keys, external topic, memory ─► signature
+ *     allow: rights, intake, reserved records, padding, schema ─► look-up ─► into: intake, level, view, keys, external topic, memory ─► signature
  *
  * `allow` refuses a topic that is known to be bound, so that no other refusal hides that reason. `into` covers one that was not known yet.
  * Both steps are synchronous, and so keep the order of writes. Where the client has chosen the partition, the placement is checked, too.
@@ -88,6 +88,7 @@ export class Admission {
       for (const record of records) rules.checkRights(user, topic, record, except.readRight);
     if (this.needsUnbound(topic, except)) checkUnbound(topic, this.parts.topics.intakeOf(topic));
     if (except.reserved !== false) rules.checkNotReserved(topic, records, except.guards !== false);
+    if (except.memory !== false && records.length > 1) rules.checkPadding(records);
     if (except.schema !== false) this.schemas.check(topic, records, except.constraints === false);
     return records as readonly Allowed[];
   }

@@ -23,6 +23,7 @@ import {
   type RecordLimits,
 } from '#wire';
 import type { User } from '../../access/user.js';
+import { PaddedEntries } from './padded-entries.js';
 
 /** Conditions and commands reveal their entries' content, so they need the read right, too. @throws TidelineError `forbidden` */
 export const checkRights = (user: User, topic: string, { key, op }: RecordInput, reads = false): void => {
@@ -31,6 +32,13 @@ export const checkRights = (user: User, topic: string, { key, op }: RecordInput,
     if (!key) user.allowAll(action, topic);
     else for (const each of [key, ...others]) user.allow(action, topic, each);
   }
+};
+
+/** @throws TidelineError `request-too-large` */
+export const checkPadding = (records: readonly RecordInput[]): void => {
+  const padded = new PaddedEntries();
+  for (const record of records) padded.add(record);
+  padded.check();
 };
 
 /** A native client's batch has a session, an idempotency key or neither. @throws TidelineError `bad-request` */
@@ -114,14 +122,17 @@ export const checkEncoded = (user: User, topic: string, batch: Buffer, limits: R
   user.allowSome('write', topic);
   checkBatchHeader(batch);
   let hasHiddenKeys = false;
+  const padded = new PaddedEntries();
   try {
     validateRecords(batch, limits, (cursor) => {
       user.checkSigned(cursor);
       checkNoRuleChange(cursor);
+      if (cursor.opStart >= 0) padded.add(cursor);
       if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
       else if (cursor.valueStart < 0) checkNoErasure(topic, cursor);
       hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
     });
+    padded.check();
     if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
   } catch (error) {
     checkBatch(batch);

@@ -147,3 +147,9 @@ export const bitfieldRo: Read = {
     return results === null ? tooLarge() : result.list(results);
   },
 };
+
+/** Returns the length that the steps give a value at least. */
+export const bytesWrittenBy = (args: readonly Buffer[]): number => {
+  const steps = stepsOf(args);
+  return Array.isArray(steps) ? endOf(steps.filter(({ operation }) => operation !== 'get')) / 8 : 0;
+};

@@ -4,6 +4,7 @@ import { integerOf, integersAt, isWord, stringRangeOf, withinProblem } from '../
 import { change, reject } from '../effects.js';
 import { BITS_MAX, levelOfBits } from './bit-limits.js';
 import { bitfield, bitfieldRo } from './bitfield.js';
+import { scanWork } from '../scan-work.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -69,6 +70,7 @@ const bitcount: Read = {
   read: (state, args) => {
     const bytes = state?.value ?? NO_BYTES;
     const { from, to } = bitRange(args, 0, bytes.length);
+    scanWork.bytes += Math.max(0, to - from) / 8;
     let count = 0;
     for (let position = from; position < to;) {
       if ((position & 7) === 0 && position + 8 <= to) {
@@ -89,11 +91,14 @@ const bitpos: Read = {
     if (state === null) return result.integer(wanted === 1 ? -1 : 0);
     const { from, to } = bitRange(args, 1, bytes.length);
     const without = wanted === 1 ? 0 : 0xff;
-    for (let position = from; position < to;) {
+    let position = from;
+    while (position < to) {
       if ((position & 7) === 0 && position + 8 <= to && bytes[position >>> 3] === without) position += 8;
-      else if (bitAt(bytes, position) === wanted) return result.integer(position);
+      else if (bitAt(bytes, position) === wanted) break;
       else position++;
     }
+    scanWork.bytes += (position - from) / 8;
+    if (position < to) return result.integer(position);
     // Without an end the zeros beyond the last byte count, as in Redis.
     return result.integer(wanted === 0 && args.length < 3 && to > from ? bytes.length * 8 : -1);
   },

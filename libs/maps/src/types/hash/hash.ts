@@ -154,11 +154,10 @@ const hrandfield: Read = {
   read: (state, [random, count, withValues]) => {
     const row = rowOf(HASH_ROW, state);
     const chosen = chosenOf(row.count / PAIR, random, count === undefined ? 1 : integerOf(count)!);
-    const fields = elementResults(readAt(row, chosen, elementAt));
-    if (withValues !== undefined) {
-      const values = elementResults(readAt(row, chosen, valueOf));
-      return result.pairs(fields.map((field, i) => [field, values[i]]));
-    }
+    const fieldAt = (bytes: Buffer, at: number): Result => result.bytes(elementAt(bytes, at));
+    if (withValues !== undefined)
+      return result.pairs(readAt(row, chosen, (bytes, at) => [fieldAt(bytes, at), result.bytes(valueOf(bytes, at))]));
+    const fields = readAt(row, chosen, fieldAt);
     return count === undefined ? (fields.at(0) ?? result.none) : result.list(fields);
   },
 };

@@ -1,6 +1,7 @@
 import { JSON_DEPTH_MAX } from '#kernel';
-import { result, type Result } from '#wire';
+import { resultBytes, result, type Result } from '#wire';
 import {
+  RESULT_BYTES_MAX,
   type CommandEffect,
   type CommandRecord,
   type CommandState,
@@ -22,6 +23,8 @@ import {
   type Json,
   type JsonObject,
 } from './json-text.js';
+import { scanWork } from '../scan-work.js';
+import { RESULT_TOO_LONG } from '../run-command.js';
 
 const POINTER = 'a path is a JSON Pointer (RFC 6901): "" for the whole document, /a/0 …';
 
@@ -49,6 +52,7 @@ const keep = (state: CommandState | null, record: CommandRecord, document: Json,
     : change(state, record, Buffer.from(JSON.stringify(document)), result);
 
 const documentOf = (state: CommandState): { readonly value: Json } | Rejection => {
+  scanWork.bytes += state.value.length;
   const parsed = parseJson(state.value);
   return 'problem' in parsed ? reject('wrong-type', `the entry is no JSON document: it ${parsed.problem}`) : parsed;
 };
@@ -91,13 +95,23 @@ const command = (
 const valueResult = (value: Json | undefined): Result =>
   value === undefined ? result.none : result.json(JSON.stringify(value));
 
+/** Stops at the limit of a result, since each of thousands of paths may lead to the whole document. */
+const valuesResult = (document: Json | undefined, paths: readonly Buffer[]): Result | Rejection => {
+  const values: Result[] = [];
+  let bytes = 0;
+  for (const path of paths) {
+    const value = valueResult(valueAt(document, pathOf(path)));
+    if ((bytes += resultBytes(value)) > RESULT_BYTES_MAX) return RESULT_TOO_LONG;
+    values.push(value);
+  }
+  return result.list(values);
+};
+
 const get = read(
   'key [path…]',
   (args) => args.map(pointerProblem).find((problem) => problem !== null) ?? null,
   (document, args) =>
-    args.length <= 1
-      ? valueResult(valueAt(document, pathOf(args[0])))
-      : result.list(args.map((path) => valueResult(valueAt(document, pathOf(path))))),
+    args.length <= 1 ? valueResult(valueAt(document, pathOf(args[0]))) : valuesResult(document, args),
 );
 
 /** Sets `value` at the path, in place. Returns false if the parent is missing, or is an array without that index. */

@@ -18,6 +18,7 @@ import {
   type Row,
 } from '../row.js';
 import { RESULT_TOO_LONG } from '../run-command.js';
+import { scanWork } from '../scan-work.js';
 
 const push = (left: boolean, onlyIfThere: boolean): Write => ({
   usage: 'key element…',
@@ -158,6 +159,9 @@ const ltrim: Write = {
   },
 };
 
+/** Comparing an element where it lies costs about as much as passing this many bytes. */
+const SKIPPED_ELEMENT_BYTES = 4;
+
 const LPOS_OPTIONS = ['rank', 'count', 'maxlen'] as const;
 
 const lposOptions = (args: readonly Buffer[]): Partial<Record<(typeof LPOS_OPTIONS)[number], Buffer>> | null => {
@@ -195,6 +199,7 @@ const lpos: Read = {
     const wanted = numberOf(options.count, 1) || Infinity;
     const scanned = Math.min(length, numberOf(options.maxlen, 0) || Infinity);
     const first = rank < 0 ? length - scanned : 0;
+    scanWork.bytes += scanned * SKIPPED_ELEMENT_BYTES;
     const matches: number[] = [];
     let { block, at } = placeAt(row, first);
     for (let i = first; i < first + scanned; i++) {

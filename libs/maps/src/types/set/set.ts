@@ -79,7 +79,7 @@ const srandmember: Read = {
   read: (state, [random, countArg]) => {
     const row = rowOf(SET_ROW, state);
     const wanted = countArg === undefined ? 1 : integerOf(countArg)!;
-    const chosen = elementResults(readAt(row, chosenOf(row.count, random, wanted), elementAt));
+    const chosen = readAt(row, chosenOf(row.count, random, wanted), (bytes, at) => result.bytes(elementAt(bytes, at)));
     return countArg === undefined ? (chosen.at(0) ?? result.none) : result.list(chosen);
   },
 };

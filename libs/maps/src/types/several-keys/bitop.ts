@@ -11,6 +11,8 @@ const OPERATIONS = {
   not: (a: number) => ~a,
 } as const;
 
+const NO_BYTES = Buffer.alloc(0);
+
 const operationOf = (word: Buffer) =>
   (Object.keys(OPERATIONS) as (keyof typeof OPERATIONS)[]).find((name) => isWord(word, name));
 
@@ -21,8 +23,16 @@ const combined = (name: keyof typeof OPERATIONS, sources: readonly (CommandState
   sources[0]?.value.copy(value);
   const operate = OPERATIONS[name];
   if (name === 'not') for (let i = 0; i < length; i++) value[i] = operate(value[i], 0);
-  for (const source of sources.slice(1))
-    for (let i = 0; i < length; i++) value[i] = operate(value[i], source?.value[i] ?? 0);
+  // Applying an entry twice changes nothing for `and` and `or`, and takes it back for `xor`.
+  const others = new Set<CommandState | null>();
+  for (const source of sources.slice(1)) if (name !== 'xor' || !others.delete(source)) others.add(source);
+  let shortest = length;
+  for (const source of others) {
+    const bytes = source?.value ?? NO_BYTES;
+    shortest = Math.min(shortest, bytes.length);
+    for (let i = 0; i < bytes.length; i++) value[i] = operate(value[i], bytes[i]);
+  }
+  if (name === 'and') value.fill(0, shortest);
   return value;
 };
 

@@ -46,7 +46,8 @@ const msetnx: MultiKeyWrite = {
     const values = everySecond(args, 0);
     const keys = [key, ...everySecond(args, 1)];
     // If a key is given several times, its last value counts.
-    const valueOf = (one: Buffer): Buffer => values[keys.findLastIndex((other) => other.equals(one))];
+    const lastValues = new Map(keys.map((one, i) => [one.toString('latin1'), values[i]]));
+    const valueOf = (one: Buffer): Buffer => lastValues.get(one.toString('latin1'))!;
     const effects = keys.map((one): CommandEffect =>
       free ? { effect: 'put', value: valueOf(one), dataType: '', contentType: null } : NOTHING,
     );

@@ -3,6 +3,7 @@ import type { MultiKeyRead, Problem } from '../data-type.js';
 import { integerOf, integerProblem, isWord } from '../arguments.js';
 import { reject } from '../effects.js';
 import { typeProblem } from './typed-state.js';
+import { scanWork } from '../scan-work.js';
 
 /** Limit on the product of the strings' lengths, which is the size of the table. Filling it takes about 10 ms. */
 const CELLS_MAX = 4 * 1024 * 1024;
@@ -48,6 +49,7 @@ const matchesOf = (a: Buffer, b: Buffer): Match[] => {
         a[i - 1] === b[j - 1] ? lengths[at - width - 1] + 1 : Math.max(lengths[at - width], lengths[at - 1]);
     }
   }
+  scanWork.bytes += lengths.length;
   const matches: Match[] = [];
   let open = false;
   for (let i = a.length, j = b.length; i > 0 && j > 0;) {

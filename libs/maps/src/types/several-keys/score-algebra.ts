@@ -5,6 +5,7 @@ import {
   type MultiKeyRead,
   type MultiKeyWrite,
   type Problem,
+  type Rejection,
 } from '../data-type.js';
 import { isWord, scoreOf, scoreProblem } from '../arguments.js';
 import { reject } from '../effects.js';
@@ -16,9 +17,12 @@ import { SCORED_ROW, insertions, membersIn, ordered } from '../sorted-set/scored
 import { countedKeys, countedKeysProblem } from './counted-keys.js';
 import { intersectionSize } from './set-algebra.js';
 import { NOTHING, asType, typeProblem } from './typed-state.js';
+import { scanWork } from '../scan-work.js';
 
 type Operation = 'union' | 'inter' | 'diff';
-type Scores = Map<string, ScoredMember>;
+
+/** The members of all keys that one command names. A key counts each time, because each time has its own weight. */
+const NAMED_MEMBERS_MAX = 2 ** 27;
 
 const AGGREGATES = {
   sum: (a: number, b: number) => a + b,
@@ -59,36 +63,60 @@ const optionsOf = (args: readonly Buffer[], keys: number, operation: Operation):
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score + 0);
 
 /** Members of a set have the score 1. */
-const scoresOf = (state: CommandState | null, weight: number): Scores => {
-  const members =
-    state?.dataType === 'set'
-      ? elementsOf(rowOf(SET_ROW, state)).map((member) => ({ member, score: 1 }))
-      : membersIn(rowOf(SCORED_ROW, state));
-  return new Map(
-    members.map(({ member, score }) => [member.toString('latin1'), { member, score: orZero(score * weight) }]),
-  );
+const scoredMembersOf = (state: CommandState | null): readonly ScoredMember[] =>
+  state?.dataType === 'set'
+    ? elementsOf(rowOf(SET_ROW, state)).map((member) => ({ member, score: 1 }))
+    : membersIn(rowOf(SCORED_ROW, state));
+
+const sourcesProblem = (states: readonly (CommandState | null)[]): Rejection | null => {
+  const problem = typeProblem(states, 'set', 'sorted-set');
+  if (problem !== null) return problem;
+  let count = 0;
+  for (const state of states) count += rowOf(state?.dataType === 'set' ? SET_ROW : SCORED_ROW, state).count;
+  if (count <= NAMED_MEMBERS_MAX) return null;
+  return reject('record-too-large', `the keys have ${count} members together, the limit is ${NAMED_MEMBERS_MAX}`);
 };
+
+/** A member's score so far, and the number of keys that have had the member. */
+interface Total {
+  readonly member: Buffer;
+  score: number;
+  keys: number;
+}
 
 const PLAIN: Options = { weights: [], aggregate: AGGREGATES.sum, withScores: false };
 
+/** An entry is read once, however often it is named. Scores are added in the order of the keys, since another order would round otherwise. */
 const combined = (
   operation: Operation,
   states: readonly (CommandState | null)[],
   { weights, aggregate }: Options,
 ): ScoredMember[] => {
-  const [first, ...others] = states.map((state, i) => scoresOf(state, weights[i] ?? 1));
-  const made: Scores = new Map(first);
-  for (const other of others) {
-    if (operation === 'diff') for (const name of other.keys()) made.delete(name);
-    if (operation === 'inter') for (const name of made.keys()) if (!other.has(name)) made.delete(name);
-    if (operation === 'diff') continue;
-    for (const [name, { member, score }] of other) {
-      const before = made.get(name);
-      if (before === undefined && operation === 'inter') continue;
-      made.set(name, { member, score: before === undefined ? score : orZero(aggregate(before.score, score)) });
+  const totals = new Map<string, Total>();
+  const shares = new Map<CommandState | null, { readonly totals: Total[]; readonly scores: number[] }>();
+  for (const [i, state] of states.entries()) {
+    let share = shares.get(state);
+    if (share === undefined) {
+      shares.set(state, (share = { totals: [], scores: [] }));
+      for (const { member, score } of scoredMembersOf(state)) {
+        const name = member.toString('latin1');
+        let total = totals.get(name);
+        if (total === undefined && i > 0 && operation !== 'union') continue;
+        if (total === undefined) totals.set(name, (total = { member, score: 0, keys: 0 }));
+        share.totals.push(total);
+        share.scores.push(score);
+      }
+    }
+    const weight = weights[i] ?? 1;
+    scanWork.bytes += share.totals.length;
+    for (let at = 0; at < share.totals.length; at++) {
+      const total = share.totals[at];
+      const score = orZero(share.scores[at] * weight);
+      total.score = total.keys++ === 0 ? score : orZero(aggregate(total.score, score));
     }
   }
-  return ordered([...made.values()]);
+  const wantedKeys = operation === 'inter' ? states.length : 1;
+  return ordered([...totals.values()].filter(({ keys }) => operation === 'union' || keys === wantedKeys));
 };
 
 const problemOf = (args: readonly Buffer[], own: 0 | 1, operation: Operation): Problem => {
@@ -108,10 +136,7 @@ const read = (operation: Operation): MultiKeyRead => ({
   keys: (args) => countedKeys(args, 1).keys,
   readAll: (states, args) => {
     const options = optionsOf(countedKeys(args, 1).options, states.length, operation) as Options;
-    return (
-      typeProblem(states, 'set', 'sorted-set') ??
-      membersResult(combined(operation, states, options), options.withScores)
-    );
+    return sourcesProblem(states) ?? membersResult(combined(operation, states, options), options.withScores);
   },
 });
 
@@ -133,7 +158,7 @@ const store = (operation: Operation): MultiKeyWrite => ({
   validate: (args) => problemOf(args, 0, operation),
   keys: (args) => countedKeys(args, 0).keys,
   applyAll: ([, ...sources], args, record) => {
-    const problem = typeProblem(sources, 'set', 'sorted-set');
+    const problem = sourcesProblem(sources);
     if (problem !== null) return problem;
     const options = optionsOf(countedKeys(args, 0).options, sources.length, operation) as Options;
     return stored(combined(operation, sources, options), sources, record);
@@ -160,7 +185,10 @@ export const scoreAlgebra = {
   zunion: read('union'),
   zinter: read('inter'),
   zdiff: read('diff'),
-  zintercard: intersectionSize(['set', 'sorted-set'], (states) => combined('inter', states, PLAIN).length),
+  zintercard: intersectionSize(
+    ['set', 'sorted-set'],
+    (states) => combined('inter', [...new Set(states)], PLAIN).length,
+  ),
   zunionstore: store('union'),
   zinterstore: store('inter'),
   zdiffstore: store('diff'),

@@ -7,26 +7,29 @@ import { SET_ROW, atEnd, changeRow, elementsOf, rowOf } from '../row.js';
 import { countedKeys, countedKeysProblem } from './counted-keys.js';
 import { NOTHING, asType, typeProblem } from './typed-state.js';
 
-type Combine = (sets: readonly (readonly Buffer[])[]) => Buffer[];
+type Combine = (sets: readonly (CommandState | null)[]) => Buffer[];
 
-const namesOf = (members: readonly Buffer[]): Set<string> => new Set(members.map((one) => one.toString('latin1')));
+const membersOf = (state: CommandState | null): Buffer[] => elementsOf(rowOf(SET_ROW, state));
 
-const union: Combine = (sets) => distinct(sets.flat());
+const union: Combine = (sets) => distinct([...new Set(sets)].flatMap(membersOf));
 
-/** Members of the first set that are in each of the others, or in none. */
+/** Members of the first set that are in each of the others, or in none. It reads one other set at a time. */
 const filtered =
   (isIn: boolean): Combine =>
   ([first, ...others]) => {
-    const names = others.map(namesOf);
-    return first.filter((member) => names.every((set) => set.has(member.toString('latin1')) === isIn));
+    const kept = new Map(membersOf(first).map((member) => [member.toString('latin1'), member]));
+    for (const other of new Set(others)) {
+      if (kept.size === 0) break;
+      const names = new Set(membersOf(other).map((member) => member.toString('latin1')));
+      for (const name of isIn ? kept.keys() : names) if (!isIn || !names.has(name)) kept.delete(name);
+    }
+    return [...kept.values()];
   };
-
-const membersOf = (state: CommandState | null): Buffer[] => elementsOf(rowOf(SET_ROW, state));
 
 const read = (combine: Combine): MultiKeyRead => ({
   usage: 'key…',
   keys: (args) => args,
-  readAll: (states) => typeProblem(states, 'set') ?? result.set(elementResults(combine(states.map(membersOf)))),
+  readAll: (states) => typeProblem(states, 'set') ?? result.set(elementResults(combine(states))),
 });
 
 /** The record's key is the destination. */
@@ -36,7 +39,7 @@ const store = (combine: Combine): MultiKeyWrite => ({
   applyAll: ([, ...sources], _args, record) => {
     const problem = typeProblem(sources, 'set');
     if (problem !== null) return problem;
-    const members = combine(sources.map(membersOf));
+    const members = combine(sources);
     const row = rowOf(SET_ROW, null);
     const count = members.length;
     const edits = [atEnd(row, packed(members))];
@@ -68,7 +71,7 @@ export const intersectionSize = (
 });
 
 export const setAlgebra = {
-  sintercard: intersectionSize(['set'], (states) => filtered(true)(states.map(membersOf)).length),
+  sintercard: intersectionSize(['set'], (states) => filtered(true)(states).length),
   sunion: read(union),
   sinter: read(filtered(true)),
   sdiff: read(filtered(false)),

@@ -3,6 +3,7 @@ import { compareAt, elementEnd, elementStart, isAscending } from '../elements.js
 import { firstBlockNot, itemsBefore, type Edit, type Row, type RowKind } from '../row.js';
 import { MemberIndex } from './member-index.js';
 import { SCORE_BYTES, ScoredItems, type ScoredMember } from './scored-items.js';
+import { scanWork } from '../scan-work.js';
 
 export const SCORED_ROW: RowKind = {
   elements: 1,
@@ -117,6 +118,7 @@ export const membersIn = ({ blocks }: Pick<Row, 'blocks'>): ScoredMember[] => {
   for (const block of blocks) {
     for (const item = new ScoredItems(block); item.next();) members.push({ member: item.member, score: item.score });
   }
+  scanWork.addElements(members.length);
   return members;
 };
 

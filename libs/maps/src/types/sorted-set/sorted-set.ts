@@ -274,9 +274,12 @@ const zrandmember: Read = {
   read: (state, [random, wanted, withScores]) => {
     const row = rowOf(SCORED_ROW, state);
     const numbers = chosenOf(row.count, random, wanted === undefined ? 1 : integerOf(wanted)!);
-    const chosen = readAt(row, numbers, memberAt);
-    if (wanted === undefined) return chosen.length === 0 ? result.none : result.bytes(chosen[0].member);
-    return membersResult(chosen, withScores !== undefined);
+    const pairs = readAt(row, numbers, (bytes, at): [Result, Result] => {
+      const { member, score } = memberAt(bytes, at);
+      return [result.bytes(member), result.double(score)];
+    });
+    if (wanted === undefined) return pairs.at(0)?.[0] ?? result.none;
+    return withScores === undefined ? result.list(pairs.map(([member]) => member)) : result.pairs(pairs);
   },
 };
 
