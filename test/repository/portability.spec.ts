@@ -29,9 +29,7 @@ test('Windows and macOS can check out every file', () => {
 test("npm's scripts have only words and &&, which cmd.exe reads as sh does", () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   const commands = Object.values(scripts).flatMap((script) => script.split(' && '));
-  expect(commands.filter((command) => !/^(node|npm|oxfmt|oxlint|depcruise) [\w ./:=-]+$/.test(command))).toEqual(
-    [],
-  );
+  expect(commands.filter((command) => !/^(node|npm|oxfmt|oxlint|depcruise) [\w ./:=-]+$/.test(command))).toEqual([]);
 });
 
 test("the lock file has every optional package, and so the tools' binaries for every system", () => {

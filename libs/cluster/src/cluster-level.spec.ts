@@ -114,8 +114,9 @@ describe('the feature level of a cluster', () => {
     mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, THIS_PROGRAM]);
     await mixed.beatFor(3);
     const { leader } = mixed.leading;
-    const advice =
-      /runs Tideline 0\.1\.0.*start Tideline 0\.6\.0 or later with the same data directory; nothing in it is lost/;
+    const advice = new RegExp(
+      `runs Tideline 0\\.1\\.0.*start Tideline ${THIS_PROGRAM.version} or later with the same data directory; nothing in it is lost`,
+    );
     // A node of 0.1.0 stops when it reads this code and its own id.
     await expect(leader.beat(beatOf(2, { program: FIRST_PROGRAM }))).rejects.toMatchObject({
       code: 'directory-foreign',
