@@ -26,7 +26,7 @@ export class LateEvents {
   /** The last late event, with its key marked as confidential; null if there is none. */
   get last(): LateEvent | null {
     const { stream, partition, target } = this.hosted;
-    const { lastLate } = stream!.note;
+    const lastLate = stream?.note.lastLate;
     if (lastLate === undefined) return null;
     const { key, offset, logTime } = lastLate;
     const countedAt = Math.max(logTime, this.grewAtMs);
@@ -37,8 +37,8 @@ export class LateEvents {
   /** The greatest delay of the recent late events; null if none was delayed. */
   get delay(): LateDelay | null {
     const [{ stream, streams, target }, { last }] = [this.hosted, this];
-    if (last?.isRecent !== true || streams === null) return null;
+    if (last?.isRecent !== true || stream === null || streams === null) return null;
     const agoMs = this.clock.wallMs() - last.countedAt;
-    return lateDelayOf(stream!.note.latePeaks ?? [], { topic: target.topic, graph: streams.writers.graph, agoMs });
+    return lateDelayOf(stream.note.latePeaks ?? [], { topic: target.topic, graph: streams.writers.graph, agoMs });
   }
 }

@@ -1,4 +1,5 @@
 import { pause, viewVersionOf } from '#kernel';
+import type { StreamProjection } from '#views';
 import type { HeldVersion, ViewPart } from '#wire';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
@@ -31,11 +32,11 @@ export class VersionHandover {
   }
 
   /** Looks for a later version until the partition is closed. The stream must have given way. Never rejects. */
-  async follow(held: HostsVersions): Promise<void> {
+  async follow(stream: StreamProjection, held: HostsVersions): Promise<void> {
     const { hosted } = this;
     const { clock, scheduler, events } = this.host;
-    const { name: view, version } = hosted.stream!.definition;
-    events.next({ type: 'handover', view, from: version, to: hosted.stream!.successor! });
+    const { name: view, version } = stream.definition;
+    events.next({ type: 'handover', view, from: version, to: stream.successor! });
     for (let seenAtMs = clock.monotonicMs(); !hosted.isClosed; await pause(scheduler, POLL_MS)) {
       const all = await held.anywhere({ ...hosted.source, view }).catch(() => []);
       if (all.some(({ id, hasSnapshots }) => !hasSnapshots && viewVersionOf(id) > version))
@@ -46,7 +47,7 @@ export class VersionHandover {
           type: 'handover-failed',
           view,
           partition: hosted.partition,
-          reason: hosted.stream!.halt!.reason,
+          reason: stream.halt!.reason,
         });
       this.hasFailed = hasFailed;
     }

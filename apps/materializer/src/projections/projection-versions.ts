@@ -294,7 +294,7 @@ const rejectionOf = (
     return `topic ${external.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
   const followed = topics.find((each) => abilitiesOf(each).targetRefusal && stream?.writtenTopics.includes(each.name));
   if (followed !== undefined)
-    return `its ${followed.name === stream!.target ? 'target' : 'lateTo'} ${followed.name} ${abilitiesOf(followed).targetRefusal}`;
+    return `its ${followed.name === stream?.target ? 'target' : 'lateTo'} ${followed.name} ${abilitiesOf(followed).targetRefusal}`;
   const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
   if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;

@@ -1,27 +1,27 @@
 import { mergeStreamFigures, type StreamDefinition } from '#views';
 import type { StreamWait, StreamFigures, StreamClockFigures } from '#wire';
-import type { HostedPartition } from '../partition/hosted-partition.js';
+import { isOfStream, type HostedPartition, type StreamPartition } from '../partition/hosted-partition.js';
 import type { StreamStats } from '../partition/served-view.js';
 
 /** A shorter wait is the usual way in which time passes from stream to stream, and is not shown. */
 const SHOWN_WAIT_MS_MIN = 2_000;
 
 /** Returns the committed records of the source whose results are not known to have arrived. */
-const lagOf = ({ stream, backlog, handover }: HostedPartition): number | null =>
+const lagOf = ({ stream, backlog, handover }: StreamPartition): number | null =>
   handover.versions === null
-    ? backlog.commitOffset - stream!.offset + stream!.waitingEvents + stream!.outbox.causes + stream!.lateOutbox.causes
+    ? backlog.commitOffset - stream.offset + stream.waitingEvents + stream.outbox.causes + stream.lateOutbox.causes
     : null;
 
 /** A version that has given way has the time at which it stopped, which is not the stream's. */
-const clockOf = ({ stream, streamTime }: HostedPartition): StreamClockFigures | null => {
-  const { clock, waitingEvents, hasGivenWay } = stream!;
+const clockOf = ({ stream, streamTime }: StreamPartition): StreamClockFigures | null => {
+  const { clock, waitingEvents, hasGivenWay } = stream;
   if (clock === null || hasGivenWay) return null;
   const isHistory = clock.readsHistory && streamTime?.isBehindIntake !== true;
   return { time: clock.time > 0 ? clock.time : null, isHistory, waitingEvents };
 };
 
-const waitOf = ({ stream, awaitedInput }: HostedPartition, monotonicMs: number): StreamWait | null => {
-  if (awaitedInput === null || stream!.hasGivenWay) return null;
+const waitOf = ({ stream, awaitedInput }: StreamPartition, monotonicMs: number): StreamWait | null => {
+  if (awaitedInput === null || stream.hasGivenWay) return null;
   const { stream: input, partition, reason, sinceMs } = awaitedInput;
   const waitedMs = monotonicMs - sinceMs;
   return waitedMs < SHOWN_WAIT_MS_MIN
@@ -29,7 +29,7 @@ const waitOf = ({ stream, awaitedInput }: HostedPartition, monotonicMs: number):
     : { stream: input, partition, reason, seconds: Math.floor(waitedMs / 1000) };
 };
 
-export const streamStatsOf = (hosted: HostedPartition, monotonicMs: number): StreamStats => ({
+export const streamStatsOf = (hosted: StreamPartition, monotonicMs: number): StreamStats => ({
   source: hosted.target.topic,
   lag: lagOf(hosted),
   isHandingOver: hosted.handover.versions !== null,
@@ -44,18 +44,18 @@ export const streamFiguresOf = (
   { isRejected, monotonicMs }: { readonly isRejected: boolean; readonly monotonicMs: number },
 ): StreamFigures => {
   const none = { to: target, lookups: chain.lookupViews, lag: isRejected ? null : 0, lateEvents: 0, problem: '' };
-  const newest = new Map(partitions.map((hosted) => [hosted.partition, hosted]));
+  const newest = new Map(partitions.filter(isOfStream).map((hosted) => [hosted.partition, hosted]));
   const all = [...newest.values()].map((hosted): StreamFigures => {
     const { partition, stream, sendProblem, handover, lateEvents } = hosted;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
     const { last: lastLate, delay: lateDelay } = lateEvents;
     const delayMs = hosted.streams?.writers.graph.delayMsUpTo(topic) ?? 0;
-    const { keys, events } = stream!.fullKeys;
+    const { keys, events } = stream.fullKeys;
     const fullKeys = keys + events > 0 && { keys, events };
     return {
       ...none,
       lag,
-      lateEvents: stream!.note.lateEvents,
+      lateEvents: stream.note.lateEvents,
       problem: sendProblem === null ? '' : `partition ${partition}: ${sendProblem.message}`,
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),

@@ -4,7 +4,7 @@ import { totalsOf, type ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import { tallyOf } from '../memory/accounts.js';
 import { startText } from '../host-events.js';
-import type { HostedPartition } from '../partition/hosted-partition.js';
+import { isOfStream, type HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -30,7 +30,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock)
       bytes: tallyOf([hosted]).bytes,
       parked: projection?.parkedCount ?? null,
       lateEvents: stream?.note.lateEvents ?? null,
-      ...(stream && { stream: streamStatsOf(hosted, clock.monotonicMs()) }),
+      ...(isOfStream(hosted) && { stream: streamStatsOf(hosted, clock.monotonicMs()) }),
       archiveIncomplete: archiver === null ? null : Number(!isArchiveComplete),
     };
   });

@@ -2,7 +2,7 @@ import { KAFKA_INTAKE, LEVEL_OF } from '#kernel';
 import type { TopicWriters } from '#views';
 import { packedSettings, type TimeSettings } from '#wire';
 import type { WriterIdentity } from '../partition/sending/bookmarked-writer.js';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { PartitionHost, StreamPartition } from '../partition/hosted-partition.js';
 
 /** The settings are compared after each batch, and worked out anew only this often. */
 const KNOWN_MS = 1_000;
@@ -21,7 +21,7 @@ export class DeclaredTime {
   private agreed = 0;
 
   constructor(
-    private readonly hosted: HostedPartition,
+    private readonly hosted: StreamPartition,
     private readonly identity: Pick<WriterIdentity, 'hostsBefore'>,
     private readonly host: Pick<PartitionHost, 'log' | 'clock'>,
     private readonly streams: { readonly writers: TopicWriters },
@@ -43,7 +43,7 @@ export class DeclaredTime {
    */
   get isUnnoted(): boolean {
     const own = packedSettings(this.current.settings);
-    if (own === packedSettings(this.hosted.stream!.clock?.rule?.settings) || this.settings === undefined) return false;
+    if (own === packedSettings(this.hosted.stream.clock?.rule?.settings) || this.settings === undefined) return false;
     return own !== this.agreed || this.identity.hostsBefore() === 0;
   }
 
@@ -62,7 +62,7 @@ export class DeclaredTime {
     const { stream, target } = this.hosted;
     const { intake } = this.host.log.topics.find(({ id }) => id === target.id) ?? {};
     const settings = {
-      ...writers.graph.settingsOf(stream!.definition),
+      ...writers.graph.settingsOf(stream.definition),
       ...(intake === KAFKA_INTAKE ? { delayMs: 0 } : { followsCommits: intake !== undefined }),
     };
     return (this.known = {

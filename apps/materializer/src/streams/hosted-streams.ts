@@ -24,7 +24,13 @@ import { exhaustMap, filter, repeat } from 'rxjs';
 import type { HostedViews } from '../partition/hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { WriterIdentity } from '../partition/sending/bookmarked-writer.js';
-import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
+import {
+  REPLACED,
+  isOfStream,
+  type HostedPartition,
+  type PartitionHost,
+  type StreamPartition,
+} from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
@@ -102,8 +108,8 @@ export class HostedStreams implements LocalWriters {
   /** Equips a partition before it applies anything, if it is that of a stream. For `rounds`, see VersionTurn. */
   follow(hosted: HostedPartition, rounds: SnapshotRounds | null): void {
     const { parts } = this;
+    if (!isOfStream(hosted)) return;
     const { stream, target, backlog } = hosted;
-    if (stream === null) return;
     hosted.streams = this;
     const identity = this.writerOf(stream.definition, target);
     const time = (hosted.streamTime = new Timekeeper(hosted, identity, parts, this));
@@ -133,19 +139,24 @@ export class HostedStreams implements LocalWriters {
   }
 
   /** Returns the newest version that has the partition. It has begun only after those before it had sent everything. */
-  private newest({ view: name, partition }: Pick<DrainRequest, 'view' | 'partition'>): HostedPartition | undefined {
+  private newest({ view: name, partition }: Pick<DrainRequest, 'view' | 'partition'>): StreamPartition | undefined {
     const open = [...this.host.hosted.values()].flatMap(({ definition, partitions }) =>
-      definition?.name === name && partitions[partition]?.stream ? [partitions[partition]] : [],
+      definition?.name === name ? [partitions[partition]].filter(isOfStream) : [],
     );
-    return open.toSorted((a, b) => a.stream!.definition.version - b.stream!.definition.version).at(-1);
+    return open.toSorted((a, b) => a.stream.definition.version - b.stream.definition.version).at(-1);
+  }
+
+  /** Like `newest`. @throws TidelineError with the reason why this host does not serve the partition */
+  private served(request: Pick<DrainRequest, 'view' | 'partition'>): StreamPartition {
+    const hosted = this.newest(request) ?? this.host.hosted.partition(request.view, request.partition);
+    if (isOfStream(hosted)) return hosted;
+    throw new TidelineError('internal', `view ${request.view} is no stream on this host`);
   }
 
   isDrained(request: DrainRequest): boolean {
     const hosted = this.newest(request);
     return (
-      hosted !== undefined &&
-      hosted.stream!.sentOffset >= request.offset &&
-      hosted.view.partitions <= request.partitions
+      hosted !== undefined && hosted.stream.sentOffset >= request.offset && hosted.view.partitions <= request.partitions
     );
   }
 
@@ -159,10 +170,10 @@ export class HostedStreams implements LocalWriters {
 
   /** See `feedServiceV1.drain`. */
   async drain(request: DrainRequest): Promise<void> {
-    const { view: name, partition, partitions, offset, timeoutMs } = request;
+    const { partitions, offset, timeoutMs } = request;
     const published = this.host.derived.drain(request);
     if (published !== undefined) return published;
-    const hosted = this.newest(request) ?? this.host.hosted.partition(name, partition);
+    const hosted = this.served(request);
     const untilMs = this.parts.clock.monotonicMs() + timeoutMs;
     const wait = (add: (leftMs: number, done: PositionCallback) => void): Promise<void> =>
       new Promise((resolve, reject) => {
@@ -182,17 +193,17 @@ export class HostedStreams implements LocalWriters {
     const { senders, time } = this.running.get(hosted)!;
     await time.release(offset, untilMs - this.parts.clock.monotonicMs());
     if (hosted.isClosed) throw REPLACED;
-    if (hosted.stream!.sentOffset < offset)
+    if (hosted.stream.sentOffset < offset)
       await Promise.all(senders.map((sender) => wait((leftMs, done) => sender.drain(leftMs, done))));
   }
 
   /** See `feedServiceV1.time`. */
   async time(request: TimeRequest): Promise<TimeAnswer> {
-    const { view, partition, wanted } = request;
-    const hosted = this.newest(request) ?? this.host.hosted.partition(view, partition);
+    const { wanted } = request;
+    const hosted = this.served(request);
     if (hosted.haltedError !== null) throw hosted.haltedError;
     const { senders, time } = this.running.get(hosted)!;
-    const { clock, outbox } = hosted.stream!;
+    const { clock, outbox } = hosted.stream;
     if (clock !== null) await time.advance(request);
     if (outbox.earliest <= wanted) await new Promise((resolve) => senders[0].drain(PATIENCE_MS, resolve));
     const { partitions } = hosted.view;

@@ -1,6 +1,6 @@
 import { pause, retryDelayMs } from '#kernel';
 import { STREAM_SIZES } from '#views';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { PartitionHost, StreamPartition } from '../partition/hosted-partition.js';
 import type { Timekeeper, TimekeeperParts } from './timekeeper.js';
 
 const WAIT = { minMs: 2, maxMs: 500 };
@@ -16,7 +16,7 @@ export class SenderLead {
   private waiting: Promise<void> | null = null;
 
   constructor(
-    private readonly hosted: HostedPartition,
+    private readonly hosted: StreamPartition,
     private readonly time: Timekeeper,
     private readonly host: Pick<PartitionHost, 'log' | 'scheduler'>,
     private readonly streams: Pick<TimekeeperParts, 'marks' | 'writers'>,
@@ -40,12 +40,12 @@ export class SenderLead {
   /** A partition that applies nothing more needs an empty outbox for its last snapshot. */
   private get mustFinish(): boolean {
     const { isClosed, stream } = this.hosted;
-    return isClosed || stream!.isStopping || stream!.halt !== null;
+    return isClosed || stream.isStopping || stream.halt !== null;
   }
 
   private async wait(): Promise<void> {
     const [{ hosted, host, time }, { marks, writers }] = [this, this.streams];
-    const topic = hosted.stream!.definition.target;
+    const topic = hosted.stream.definition.target;
     // The records within `delayMs` must wait in any case.
     const delayMs = writers.graph.delayMsUpTo(topic);
     for (let attempts = 0; !this.mustFinish; attempts++) {

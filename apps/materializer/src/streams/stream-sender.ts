@@ -13,7 +13,7 @@ import type { FullHosts, OutboxItem, OutboxRound, StreamOutbox } from '#views';
 import type { StreamDefinition, StreamProjection, StreamRecord, TopicWriters } from '#views';
 import { encodeFailure, encodeSendTimes, sequenceAfter, streamWriterOf } from '#wire';
 import { Forwarder, type ForwardTarget, type Lane, type Outbox } from '../partition/sending/forwarder.js';
-import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
+import { REPLACED, type PartitionHost, type StreamPartition } from '../partition/hosted-partition.js';
 import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
 import type { SenderLead } from './sender-lead.js';
 import type { TableRows } from './table-rows.js';
@@ -77,13 +77,13 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   private tablesDrained: Promise<void> | null = null;
 
   constructor(
-    private readonly hosted: HostedPartition,
+    private readonly hosted: StreamPartition,
     private readonly identity: ForwardTarget,
     private readonly host: PartitionHost,
     private readonly views: SenderViews,
     private readonly lead: SenderLead,
   ) {
-    this.stream = hosted.stream!;
+    this.stream = hosted.stream;
     this.isForLate = identity.topic === this.stream.definition.lateTo;
     this.outbox = this.isForLate ? this.stream.lateOutbox : this.stream.outbox;
     this.waiters = new PositionWaiters(host.clock, host.scheduler);

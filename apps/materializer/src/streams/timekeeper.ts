@@ -9,11 +9,11 @@ import {
   waitsFor,
   type Offset,
 } from '#kernel';
-import type { StreamProjection, TopicWriters } from '#views';
+import type { StreamClock, StreamProjection, TopicWriters } from '#views';
 import type { TimeAnswer, TimeMode, TimeSettings } from '#wire';
 import { standbyMsOf, type WriterIdentity } from '../partition/sending/bookmarked-writer.js';
 import { HOLDUPS } from '../partition/holdups.js';
-import type { AwaitedInput, HostedPartition, PartitionHost, StreamTime } from '../partition/hosted-partition.js';
+import type { AwaitedInput, PartitionHost, StreamPartition, StreamTime } from '../partition/hosted-partition.js';
 import type { Arrivals } from './arrivals.js';
 import { DeclaredTime } from './declared-time.js';
 import type { LeastTime, Marks, TimeNeed } from './marks.js';
@@ -47,6 +47,8 @@ export interface TimekeeperParts {
  * Moves the time of one partition of a stream, by marks and time notes in its source. It does so only on demand: for its own waiting events
  * and timers, for a later stream, or for a default read. A read only asks sooner, and never gets a time that the others would not get. A
  * stream that goes by log time needs no help for its timers, since Expiry asks the log for its time.
+ *
+ * A stream of 0.4.0 has no clock until a note ends that rule. It then keeps its clock, which the methods that need one get as a parameter.
  */
 export class Timekeeper implements StreamTime {
   private input: (AwaitedInput & Holdup & { readonly notedAtMs: number; readonly wanted: number }) | null = null;
@@ -62,12 +64,12 @@ export class Timekeeper implements StreamTime {
   private wake: { readonly atMs: number; readonly cancel: () => void } | null = null;
 
   constructor(
-    private readonly hosted: HostedPartition,
+    private readonly hosted: StreamPartition,
     private readonly identity: Pick<WriterIdentity, 'hostsBefore'>,
     private readonly host: PartitionHost,
     private readonly parts: TimekeeperParts,
   ) {
-    this.stream = hosted.stream!;
+    this.stream = hosted.stream;
     this.notes = new TimeNotes(host, hosted.target, this.stream.definition.name);
     this.declared = new DeclaredTime(hosted, identity, host, parts);
   }
@@ -170,21 +172,22 @@ export class Timekeeper implements StreamTime {
   /** Makes one attempt to get the time beyond the wanted one. Never rejects. */
   async advance(need: TimeNeed): Promise<void> {
     try {
-      if (this.stream.clock === null) return await this.endFirstRule();
-      if (this.declared.isUnnoted) await this.noteSettings();
-      await (this.isBehindStreams ? this.mark(need) : this.advanceFirst(need));
+      const { clock } = this.stream;
+      if (clock === null) return await this.endFirstRule();
+      if (this.declared.isUnnoted) await this.noteSettings(clock);
+      await (this.isBehindStreams ? this.mark(clock, need) : this.advanceFirst(clock, need));
     } catch (thrown) {
       this.own = { ...NO_HOLDUP, reason: toTidelineError(thrown).message };
     }
   }
 
-  private async mark(need: TimeNeed): Promise<void> {
+  private async mark(clock: StreamClock, need: TimeNeed): Promise<void> {
     const { hosted, stream, parts } = this;
-    if (Math.min(stream.clock!.mark, stream.waiting.earliest) > need.wanted) return;
+    if (Math.min(clock.mark, stream.waiting.earliest) > need.wanted) return;
     const least = await parts.marks.least(hosted.target.topic, need);
     this.noteInput(least, need);
     await this.applied(await parts.marks.append(hosted.target, least.before, Math.min(need.wanted, stream.nextDue)));
-    this.own = stream.clock!.rule?.hasProducers === true ? this.holdupAt(stream.clock!.logTime) : NO_HOLDUP;
+    this.own = clock.rule?.hasProducers === true ? this.holdupAt(clock, clock.logTime) : NO_HOLDUP;
   }
 
   /** Notes the input that holds the time back, or that none does. A wait ends at the time that it began for, since a busy stream always wants more. */
@@ -195,17 +198,15 @@ export class Timekeeper implements StreamTime {
     this.input = before > wanted || input === null ? null : { ...wait, ...input, notedAtMs };
   }
 
-  private async advanceFirst(need: TimeNeed): Promise<void> {
-    const clock = this.stream.clock!;
+  private async advanceFirst(clock: StreamClock, need: TimeNeed): Promise<void> {
     this.own = NO_HOLDUP;
     if (clock.mode === 'history' && clock.time < need.wanted)
-      await (this.isBehindIntake ? this.advanceWithIntake(need) : this.advanceHistory(need));
-    if (clock.mode === 'live') await this.advanceLive(need);
+      await (this.isBehindIntake ? this.advanceWithIntake(clock, need) : this.advanceHistory(clock, need));
+    if (clock.mode === 'live') await this.advanceLive(clock, need);
   }
 
-  private async advanceLive({ wanted }: TimeNeed): Promise<void> {
+  private async advanceLive(clock: StreamClock, { wanted }: TimeNeed): Promise<void> {
     const { stream, host } = this;
-    const clock = stream.clock!;
     // A barrier with a time appends a record to an idle log, which a long wait for another input must not repeat.
     const isUntimed = clock.watermarkAt(this.eventsFrom) >= wanted && this.eventsFrom >= wanted;
     const barrier = await this.untilEnd({ isUntimed });
@@ -214,39 +215,38 @@ export class Timekeeper implements StreamTime {
     // After an outage, only a barrier with a time makes the leader record it.
     this.eventsFrom = Math.max(this.eventsFrom, isAtEnd && !isUntimed ? barrier.time : clock.logTime);
     if (!isAtEnd) return;
-    this.own = this.holdupAt(this.eventsFrom);
+    this.own = this.holdupAt(clock, this.eventsFrom);
     // A new leader's log time is ahead for a moment. After a handover, the stream goes by this host's clock meanwhile.
     const wallTime = Math.min(host.clock.wallMs(), barrier.time);
     const { resumesAt = null, settings } = clock.rule ?? {};
-    const isResumed = resumesAt !== null && settings!.delayMs === 0 && resumesAt <= wallTime && this.own !== NO_HOLDUP;
+    const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= wallTime && this.own !== NO_HOLDUP;
     if (isResumed && clock.time < Math.min(wanted, wallTime)) await this.note('live', wallTime);
     // Timers and waiting events run only when a batch comes.
     else if (stream.nextDue <= Math.min(wanted, clock.watermarkAt(this.eventsFrom))) await this.note('live');
   }
 
-  private holdupAt(logTime: number): Holdup {
-    const leftMs = this.stream.clock!.heldUntil - logTime;
+  private holdupAt(clock: StreamClock, logTime: number): Holdup {
+    const leftMs = clock.heldUntil - logTime;
     return leftMs > 0
       ? { ...NO_HOLDUP, reason: HOLDUPS.outage(`topic ${this.hosted.target.topic}`, leftMs) }
       : NO_HOLDUP;
   }
 
   /** The note follows the records that the intake has answered for. */
-  private async advanceWithIntake({ wanted }: TimeNeed): Promise<void> {
-    const { hosted, stream, parts } = this;
+  private async advanceWithIntake(clock: StreamClock, { wanted }: TimeNeed): Promise<void> {
+    const { hosted, parts } = this;
     const { topic } = hosted.target;
-    const delayMs = stream.clock!.rule?.settings.delayMs ?? 0;
+    const delayMs = clock.rule?.settings.delayMs ?? 0;
     const { before } = await parts.marks.askIntake(topic, { wanted: wanted + delayMs, isForRead: false });
     if (before <= wanted + delayMs)
       this.own = { reason: `the intake of topic ${topic} is behind`, awaitsProducers: true };
-    if ((await this.untilEnd({ isUntimed: true })) !== null && before - delayMs > stream.clock!.time)
+    if ((await this.untilEnd({ isUntimed: true })) !== null && before - delayMs > clock.time)
       await this.note('history', before);
   }
 
-  private async advanceHistory({ wanted }: TimeNeed): Promise<void> {
-    const { hosted, stream, parts } = this;
+  private async advanceHistory(clock: StreamClock, { wanted }: TimeNeed): Promise<void> {
+    const { hosted, parts } = this;
     const { topic } = hosted.target;
-    const clock = stream.clock!;
     const barrier = await this.untilEnd({ isUntimed: true });
     if (barrier === null || barrier.held !== undefined || clock.mode !== 'history' || clock.time >= wanted) return;
     const present = await parts.arrivals.presentOf(topic, parts.writers.graph, clock.heldUntil);
@@ -256,12 +256,12 @@ export class Timekeeper implements StreamTime {
   }
 
   /** A partition that is behind may have such a note ahead of it. */
-  private async noteSettings(): Promise<void> {
-    const { declared, stream } = this;
+  private async noteSettings(clock: StreamClock): Promise<void> {
+    const { declared } = this;
     const barrier = await this.untilEnd({ isUntimed: true });
     if (barrier === null || barrier.held !== undefined || !declared.isUnnoted) return;
     const settings = declared.settings!;
-    await this.note(stream.clock!.mode, 0, settings);
+    await this.note(clock.mode, 0, settings);
     if (this.hasAppendedLast) declared.noted(settings);
   }
 
@@ -305,13 +305,14 @@ export class Timekeeper implements StreamTime {
   private ownNeed(): number | null {
     const { hosted, stream } = this;
     if (hosted.isClosed || stream.halt !== null || hosted.view.fence !== null) return null;
-    return stream.clock === null ? 0 : (this.dueTime() ?? (this.declared.isUnnoted ? 0 : null));
+    return stream.clock === null ? 0 : (this.dueTime(stream.clock) ?? (this.declared.isUnnoted ? 0 : null));
   }
 
   /** Arranges to be called again for a timer or an event that is not due yet. */
-  private dueTime(): number | null {
+  private dueTime(clock: StreamClock): number | null {
     const { hosted, host, stream } = this;
-    const [clock, { waiting, nextDue }, { behindMs }] = [stream.clock!, stream, this.declared];
+    const { waiting, nextDue } = stream;
+    const { behindMs } = this.declared;
     if (waiting.events > 0 && behindMs === 0) return waiting.latestUpTo(Infinity);
     if (nextDue === Infinity || (clock.goesByLogTime && waiting.events === 0)) return null;
     const reachable = Math.floor(Math.max(hosted.estimatedTime, host.clock.wallMs())) - behindMs;
@@ -319,7 +320,8 @@ export class Timekeeper implements StreamTime {
     // A history must end once its events are recent, however far off the first timer is.
     if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0)
       return Math.max(nextDue, Math.min(waiting.latestUpTo(Infinity), reachable));
-    // After a crash, all the time since a log's last batch counts as the outage. So the logs get one now and then while a delay runs.
+    // After a crash, a stream takes all the time since its log's last batch for an outage, and waits that much longer. So while `delayMs`
+    // holds events back, this host makes an idle log append a batch now and then.
     const isIdle = hosted.estimatedTime - clock.logTime > Math.max(SLEEP_MS_MAX, behindMs / 10);
     if (isIdle && dueMs <= behindMs && clock.time < reachable) return reachable;
     const atMs = host.clock.monotonicMs() + Math.min(dueMs, SLEEP_MS_MAX);

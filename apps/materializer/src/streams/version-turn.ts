@@ -2,7 +2,7 @@ import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel
 import type { StreamDefinition, StreamProjection } from '#views';
 import { Subscription, first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { PartitionHost, StreamPartition } from '../partition/hosted-partition.js';
 import { SenderLoop } from '../partition/sending/sender-loop.js';
 import type { HeldVersions } from '../projections/held-versions.js';
 import { StreamTurns } from './stream-turns.js';
@@ -27,12 +27,12 @@ export class VersionTurn {
 
   /** `rounds` is null for a view that serves nothing, and on a host without snapshots. */
   constructor(
-    private readonly hosted: HostedPartition,
+    private readonly hosted: StreamPartition,
     private readonly host: PartitionHost,
     private readonly rounds: SnapshotRounds | null,
     private readonly time: Pick<Timekeeper, 'begin' | 'follow'>,
   ) {
-    this.stream = hosted.stream!;
+    this.stream = hosted.stream;
     this.turns = new StreamTurns(host, hosted.target, this.stream.definition.name);
   }
 
@@ -48,7 +48,7 @@ export class VersionTurn {
     const hasEnded = (): boolean => stream.hasGivenWay;
     if (!hasEnded()) await new Promise((resolve) => hosted.applied.pipe(first(hasEnded, null)).subscribe(resolve));
     if (hosted.isClosed) return;
-    void hosted.handover.follow(held);
+    void hosted.handover.follow(stream, held);
     if (this.rounds !== null && stream.note.endedFor !== undefined) await this.until(() => this.give());
   }
 

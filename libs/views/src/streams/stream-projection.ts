@@ -120,11 +120,13 @@ export class StreamProjection extends Projection implements FoldTime {
     return this.clock === null && this.offset < this.start.firstOffset;
   }
 
-  beginOwnTime(settings?: TimeSettings): void {
-    if (this.clock !== null) return;
+  /** Gives the stream a clock unless it has one, and returns the clock. */
+  beginOwnTime(settings?: TimeSettings): StreamClock {
+    if (this.clock !== null) return this.clock;
     // The first rule has given out places up to this one, which no snapshot has noted.
     this.outbox.last = lastPlaceOf(this.map);
     this.clock = StreamClock.begin(this.map, this.outbox.last, settings);
+    return this.clock;
   }
 
   /**

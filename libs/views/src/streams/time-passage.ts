@@ -12,7 +12,7 @@ export interface TimedStream extends Pick<Projection, 'map' | 'halt'> {
   readonly definition: { readonly name: string; readonly isStateless: boolean };
   readonly clock: StreamClock | null;
   readonly waiting: WaitingEvents;
-  beginOwnTime(): void;
+  beginOwnTime(): StreamClock;
   runTimer(entry: Entry): void;
   applyWaiting(cursor: RecordCursor, sendTime: number): void;
 }
@@ -51,12 +51,11 @@ export class TimePassage {
       if (!this.runTimers(logTime, overdue)) return false;
       if (note === null) return true;
       stream.map.moveTime(logTime);
-      stream.beginOwnTime();
     }
-    const clock = stream.clock!;
+    const clock = stream.beginOwnTime();
     const reached = clock.meetBatch(batch, logTime, note, { hasWaiting: stream.waiting.events > 0 });
     const mark = markIn(batch);
-    if (mark !== null) return this.passMark(mark, batch, overdue);
+    if (mark !== null) return this.passMark(clock, mark, batch, overdue);
     const hasMarks = clock.mode === 'marks';
     const hasTimes = isStateless ? Boolean(clock.batch?.times) : clock.batch?.mustWait === true;
     if (!batchIsControl(batch) && (hasMarks || hasTimes)) this.receive(batch, clock);
@@ -99,8 +98,8 @@ export class TimePassage {
     clock.received = batchLastOffset(batch);
   }
 
-  private passMark(mark: Mark, batch: Buffer, overdue: () => boolean): boolean {
-    const [clock, { logTime }] = [this.stream.clock!, this.at];
+  private passMark(clock: StreamClock, mark: Mark, batch: Buffer, overdue: () => boolean): boolean {
+    const { logTime } = this.at;
     this.at = { offset: batchLastOffset(batch), logTime };
     const before = clock.meetMark(mark);
     if (this.release(before, overdue) && this.passTime(before - 1, overdue)) {
