@@ -5,6 +5,7 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
+import { watchAssertions } from './checkers/view-assertions.js';
 import type { ViewDeclaration } from '#views';
 import { derivedViewsOn } from './checkers/derived-views.js';
 import { OffsetSums } from './checkers/same-outcomes.js';
@@ -360,6 +361,11 @@ export class Machine {
       ...(swarm.snapshotEveryMs > 0 && { snapshots: this.snapshots(environment) }),
     });
     this.views = views;
+    watchAssertions(views, (failure) =>
+      scheduler.defer(() => {
+        throw failure;
+      }),
+    );
     log.beats.views = views;
     if (!swarm.isUpgraded)
       commandLog.changes.subscribe((description) => world.foundingLevel.described(id, description));

@@ -2,6 +2,7 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
+import { watchAssertions } from './checkers/view-assertions.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
 import { LogProcess, type LogEnvironment } from '../../apps/raft-log/src/log-process.js';
 import { InMemorySnapshotCatalog } from '../../libs/catalog/src/testing/index.js';
@@ -153,6 +154,11 @@ export class SalvagedNode {
     const { commandLog } = log;
     const snapshots = { store, peers, intervalMs: SNAPSHOT_EVERY_MS };
     const views = new ViewHost({ node, log: commandLog, cluster: commandLog, clock, scheduler, snapshots });
+    watchAssertions(views, (failure) =>
+      scheduler.defer(() => {
+        throw failure;
+      }),
+    );
     log.beats.views = views;
     this.log = log;
     this.views = views;

@@ -1,5 +1,5 @@
 import type { RefusedEntry } from '#catalog';
-import { viewNameOf, viewVersionOf, type Offset, type TidelineError } from '#kernel';
+import { viewNameOf, viewVersionOf, type AssertionFailure, type Offset, type TidelineError } from '#kernel';
 import type { CodeChange } from '#views';
 import type { ViewPart } from '#wire';
 
@@ -84,8 +84,19 @@ export type HostEvent =
   | (CacheEvent & { readonly type: 'started'; readonly whyBuilt: string | null; readonly partition?: number })
   | (CacheEvent & { readonly type: 'cache-written'; readonly bytes: number })
   | (CacheEvent & { readonly type: 'cache-unwritten'; readonly why: string })
+  /** A rule of Tideline's own code is broken. `partition` is absent for a derived view, whose partitions on one host are computed together. */
+  | {
+      readonly type: 'assertion-failed';
+      readonly view: string;
+      readonly partition?: number;
+      readonly failure: AssertionFailure;
+    }
   | Defect
   | DigestMismatch;
+
+/** Returns the reason of a halt at a failed assertion. */
+export const assertionText = ({ message }: AssertionFailure): string =>
+  `${message}. This is a defect of Tideline, so please report it with the node's log. A restart of the node builds the view again`;
 
 /** Says how a derived view, or a view's indexes, have got their present state. */
 export const startText = (whyBuilt: string | null): string =>

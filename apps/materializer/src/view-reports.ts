@@ -119,6 +119,9 @@ export const logEvent = (clock: Clock, isCreatedHere: (topic: string) => boolean
         nearlyFull.add(`${where} ${key}`, `${where}: the entry ${key} has ${sizes}, and then takes no more`);
         break;
       }
+      case 'assertion-failed':
+        views.error(`${where}: ${event.failure.message}`, event.failure.stack);
+        break;
       case 'defect':
         defects.add(event);
         break;

@@ -27,6 +27,7 @@ import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/
 import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
+import { watchAssertions } from '../checkers/view-assertions.js';
 import type { SimulatedProcess } from './simulated-process.js';
 import { TeamSource } from './follow/team-kafka.js';
 import type { Simulation } from './simulation.js';
@@ -147,6 +148,7 @@ export class SeededNode {
       scheduler: process.scheduler,
     });
     this.log = app.get(LogProcess);
+    watchAssertions(app.get(ViewHost), (failure) => this.simulation.fail(failure));
     this.simulation.onViewHost(process.name, app.get(ViewHost));
     const started = app.init();
     platform.stop.at('start', () => started);

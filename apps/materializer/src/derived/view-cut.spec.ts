@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { partitionKeyOf } from '#command-log';
 import { NO_OFFSET, asLogTime, partitionOf, revealed, toTidelineError } from '#kernel';
 import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
@@ -7,6 +7,7 @@ import { encodeFirstCopy, encodeSeal, type RecordInput } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { SampleProducer, roundMarker, sampleRound } from '../../../../libs/wire/src/testing/index.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
+import { ViewCut } from './view-cut.js';
 
 const total = table<number>('numbers').aggregate({ total: sum((number) => number) });
 const totalOf = (version = 1) => total.view({ name: 'total', version });
@@ -104,6 +105,25 @@ test('a view keeps its last state while a part of a transaction is missing, and 
   await finish();
   expect([await get('default'), warnings()]).toEqual([{ total: 100 }, []]);
   expect((await describe()).derived).toMatchObject({ isWhole: true, waitsFor: '', sources: [{ lag: 0 }] });
+});
+
+test('a view that takes half a transaction for a whole cut halts at an assertion, and the other views go on', async () => {
+  const others = table('other').aggregate({ rows: count() }).view({ name: 'others', version: 1 });
+  const world = await open([totalOf(), others]);
+  const failed: string[] = [];
+  world.host.events.subscribe((event) => event.type === 'assertion-failed' && failed.push(event.view));
+  const defect = jest.spyOn(ViewCut.prototype, 'isWhole', 'get').mockReturnValue(true);
+  closing.push(() => defect.mockRestore());
+  await beginTransfer(world);
+  const reason = "assertion failed: a view's cut ends inside a transaction";
+  expect(await world.get('stale')).toContain(`view-halted: view total has halted: ${reason}`);
+  expect(world.host.hosted.problems).toEqual([
+    { code: 'view-halted', view: 'total', detail: expect.stringContaining(reason) },
+  ]);
+  await world.time.until(
+    world.log.append({ topic: 'other', partition: 0 }, encodeBatch([put(0, 1)], { createTime: 1 })),
+  );
+  expect([await world.get('default', { view: 'others' }), failed]).toEqual([{ rows: 1 }, ['total']]);
 });
 
 test('a view keeps its last state for a transaction that has written a partition which it does not know yet', async () => {

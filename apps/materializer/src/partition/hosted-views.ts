@@ -103,7 +103,7 @@ export class HostedViews extends Map<string, HostedView> {
     if (start === undefined) {
       throw new TidelineError('not-ready', `view ${shownViewOf(name)}, partition ${partition} is on other nodes`);
     }
-    if (start.memoryHalt !== null) throw start.memoryHalt.error;
+    if (start.halt !== null) throw start.halt.error;
     if (start.heldBy !== null) throw start.heldBy;
     const problem = start.health?.problem;
     if (start.lacksSource) throw lastingRefusal(problem!);
@@ -142,8 +142,8 @@ export class HostedViews extends Map<string, HostedView> {
     let lag = 0;
     for (const view of this.values()) {
       if (this.isBuilding(view)) continue;
-      for (const { served: hosted, isMovingHere, heldBy, memoryHalt } of view.starts.values()) {
-        if (isMovingHere || heldBy !== null || memoryHalt !== null) continue;
+      for (const { served: hosted, isMovingHere, heldBy, halt } of view.starts.values()) {
+        if (isMovingHere || heldBy !== null || halt !== null) continue;
         if (hosted === null || mayBeReplaced(view, hosted.partition)) return null;
         const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
         if (hosted.haltedError === null && !isPaused)

@@ -93,9 +93,9 @@ export class LogAccounts {
   private halt(view: HostedView, reason: string): HaltedView {
     const name = viewNameOf(view.name);
     const error = new TidelineError('view-halted', `view ${name} has halted: ${reason}`, { details: { view: name } });
-    for (const start of startsOf(view)) start.haltForMemory({ reason, error });
+    for (const start of startsOf(view)) start.haltWith({ cause: 'memory', reason, error });
     this.events.next({ type: 'memory-halted', view: name, reason });
-    const halted = (): PartitionStart[] => startsOf(view).filter(({ memoryHalt }) => memoryHalt !== null);
+    const halted = (): PartitionStart[] => startsOf(view).filter(({ halt }) => halt?.cause === 'memory');
     return {
       get isHalted() {
         return halted().length > 0;

@@ -92,9 +92,9 @@ export class ProjectedView extends LogView {
       return { partition, offset, reason: `version ${projection.definition.version}: ${reason}` };
     });
     for (const { definition: version, starts } of [this.older, this.newest].filter((each) => each !== null))
-      for (const [partition, { memoryHalt }] of starts)
-        if (memoryHalt !== null && isAsked({ partition }))
-          halted.push({ partition, offset: NO_OFFSET, reason: `version ${version!.version}: ${memoryHalt.reason}` });
+      for (const [partition, { halt }] of starts)
+        if (halt !== null && isAsked({ partition }))
+          halted.push({ partition, offset: NO_OFFSET, reason: `version ${version!.version}: ${halt.reason}` });
     const rejection = this.rejection || this.refusal;
     // From this log time on, all partitions have every event. It is 0 if they have their whole history.
     const since = served.reduce((latest, { projection }) => Math.max(latest, projection!.start.since ?? 0), 0);

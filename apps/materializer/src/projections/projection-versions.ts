@@ -239,8 +239,8 @@ const isOnItsWay = ({ newest, waitsForOthers }: ProjectedView): boolean =>
   newest !== null &&
   !waitsForOthers &&
   [...newest.starts.values()].every(
-    ({ rejection, lacksSource, memoryHalt, served }) =>
-      rejection === null && !lacksSource && memoryHalt === null && !served?.haltedError,
+    ({ rejection, lacksSource, halt, served }) =>
+      rejection === null && !lacksSource && halt === null && !served?.haltedError,
   );
 
 const unknownOf = (older: HostedView): number[] =>

@@ -1,4 +1,4 @@
-import { TidelineError, asLogTime, type LogTime } from '#kernel';
+import { TidelineError, asLogTime, assert, type LogTime } from '#kernel';
 import type { MapView, RemovalPlace } from '#maps';
 import {
   RETRY_MS_AFTER,
@@ -53,6 +53,9 @@ const liveSendTimeOf = (timestamp: number, logTime: number): number =>
 export class StreamClock {
   private readonly cursor = new RecordCursor();
   private open: OpenBatch | null = null;
+  /** The stream time and the watermark at the last `save`. A restore, a split or a new version may begin earlier, and makes a new clock. */
+  private savedTime = -Infinity;
+  private savedWatermark = -Infinity;
 
   private constructor(
     private readonly map: MapView,
@@ -155,7 +158,12 @@ export class StreamClock {
     return isPrompt ? Math.max(sent, logTime - PUNCTUAL_MS, eventsFrom + 1) : this.watermarkAt(eventsFrom) + 1;
   }
 
+  /** Called after each turn of applying. The time never goes back, since windows that were closed would then take events again. */
   save(place: RemovalPlace): void {
+    const watermark = this.rule?.time.watermark ?? -Infinity;
+    assert(this.time >= this.savedTime && watermark >= this.savedWatermark, "a stream's time has gone back");
+    this.savedTime = this.time;
+    this.savedWatermark = watermark;
     this.note.place = place;
     this.map.notes.set(CLOCK_NOTE, Buffer.from(JSON.stringify(this.note)));
   }

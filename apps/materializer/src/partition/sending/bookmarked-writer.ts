@@ -1,5 +1,6 @@
 import type { Target } from '#command-log';
-import { NO_OFFSET, isTidelineError, type NodeId, type Offset } from '#kernel';
+import { NO_OFFSET, assert, isTidelineError, type NodeId, type Offset } from '#kernel';
+import { comparePlaces } from '#maps';
 import {
   batchBookmark,
   encodeBookmarkedBatch,
@@ -25,6 +26,11 @@ export interface WriterIdentity {
   /** The writer's number in the target's log. All its hosts use the same. */
   readonly writer: number;
   readonly hostsBefore: () => number;
+  /**
+   * Whether the bookmark is the place of the last item that has arrived. It then never goes back, since the items after it would be sent
+   * twice. Other writers keep a version there, or a position in another system, which may start over.
+   */
+  readonly hasOrderedPlaces?: boolean;
 }
 
 /** Returns how long this host leaves pending work to the hosts before it. */
@@ -86,6 +92,8 @@ export class BookmarkedWriter {
     this.hasAppendedLast = false;
     const batch = encode({ ...last, sequence: sequenceAfter(last) }, this.identity.writer);
     const next = batchBookmark(batch);
+    // Only the writer's own step is checked. A read may give an earlier bookmark, from a new leader that has not committed everything yet.
+    if (this.identity.hasOrderedPlaces) assert(comparePlaces(next, last) >= 0, 'a bookmark would go back');
     try {
       const { partitions } = this.target;
       this.lastOffset = (await this.host.log.append(this.target, batch, { partitions })).lastOffset;

@@ -1,4 +1,4 @@
-import { retryDelayMs, type TidelineError } from '#kernel';
+import { AssertionFailure, retryDelayMs, type TidelineError } from '#kernel';
 import { Subscription } from 'rxjs';
 import { comparePlaces, type RemovalPlace } from '#maps';
 import type { BookmarkedWriter, WriterIdentity } from './bookmarked-writer.js';
@@ -133,7 +133,8 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
   private async sendRound(): Promise<void> {
     const { lanes } = this;
     if (this.round === null) {
-      this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), this.target);
+      const identity = { ...this.target, hasOrderedPlaces: true };
+      this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), identity);
       await this.bookmarks.readFrozen();
       this.round = await this.collect();
     }
@@ -142,7 +143,10 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
       if (lanes.has(to)) continue;
       const lane = this.send(to, items);
       lanes.set(to, lane);
-      lane.catch(() => lanes.delete(to));
+      lane.catch((error: unknown) => {
+        lanes.delete(to);
+        if (error instanceof AssertionFailure) this.partition.haltAt(error);
+      });
     }
     await Promise.all(lanes.values());
   }

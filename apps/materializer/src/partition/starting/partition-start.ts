@@ -27,7 +27,7 @@ import { codeChangeText } from '../../host-events.js';
 import type { Tally } from '../../memory/accounts.js';
 import { buildIndexesOf, declareIndexes } from './index-building.js';
 import { Build } from './build.js';
-import { REPLACED, HostedPartition, type PartitionHost } from '../hosted-partition.js';
+import { REPLACED, HostedPartition, type PartitionHalt, type PartitionHost } from '../hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../../snapshots/snapshot-store.js';
 import type { HostedView } from '../hosted-view.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
@@ -68,12 +68,6 @@ export interface Rebuild {
   readonly fault?: { readonly partition: HostedPartition; readonly reason: string; readonly goodThrough?: Offset };
 }
 
-/** The reason why a projection has given up its memory, and the error for its readers. */
-export interface MemoryHalt {
-  readonly reason: string;
-  readonly error: TidelineError;
-}
-
 /**
  * Builds and rebuilds the view of a partition. A usable view keeps serving until the new one has applied as much. Only one build runs at a
  * time; a new one cancels it. The reasons for a rebuild are elsewhere: see the README of this app.
@@ -85,7 +79,7 @@ export class PartitionStart {
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isMovingHere = false;
   /** Set until the next build begins. */
-  memoryHalt: MemoryHalt | null = null;
+  halt: PartitionHalt | null = null;
   /** Emits each view that is about to apply its first batch. */
   readonly opened = new Subject<HostedPartition>();
   /** Emits when a build has ended or was given up, for those who must not cancel another one. */
@@ -205,10 +199,10 @@ export class PartitionStart {
   }
 
   /** Drops the view and its build. The log and the snapshots stay, so a later build loses nothing. */
-  haltForMemory(halt: MemoryHalt): void {
+  haltWith(halt: PartitionHalt): void {
     const { served } = this;
     const built = this.build?.partition;
-    this.memoryHalt = halt;
+    this.halt = halt;
     this.served = this.problem = null;
     if (built !== served) built?.close(halt.error);
     served?.close(halt.error);
@@ -217,7 +211,7 @@ export class PartitionStart {
 
   private begin(): Build {
     this.abandon();
-    this.memoryHalt = null;
+    this.halt = null;
     this.build = new Build(this.options.host.clock);
     this.build.cancelled = this.closed;
     return this.build;
@@ -277,6 +271,7 @@ export class PartitionStart {
     build.feeding(name, partition);
     buildIndexesOf(partition, host);
     partition.applied.subscribe(() => this.applied(partition));
+    partition.broken.subscribe((halt) => this.haltWith(halt));
     host.cache?.follow(partition);
     this.opened.next(partition);
     partition.open();
@@ -345,7 +340,10 @@ export class PartitionStart {
 
   /** The reason why the view is not served, does not follow its log or may be wrong, with a code for the cluster's status. */
   get fault(): ClusterProblem | null {
-    const { served, problem, sources } = this;
+    const { served, problem, sources, halt } = this;
+    // A projection reports its halts with its versions.
+    if (halt !== null && this.options.hosted.definition === null)
+      return { code: 'view-halted', detail: halt.error.message };
     if (served === null && problem !== null) {
       const { message } = problem;
       return {

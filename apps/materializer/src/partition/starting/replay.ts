@@ -2,7 +2,7 @@ import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
 import { MapView, type MapViewOptions, type ViewState } from '#maps';
 import { hasRemedyInLog, projectionOf, type Halt } from '#views';
-import { HostedPartition, REPLACED, type PartitionHost } from '../hosted-partition.js';
+import { HostedPartition, REPLACED, type PartitionHalt, type PartitionHost } from '../hosted-partition.js';
 import type { HostedView } from '../hosted-view.js';
 import { hasRemedyAhead } from '../remedy-ahead.js';
 import type { StartRequest, StartSources } from './start-sources.js';
@@ -46,7 +46,7 @@ export class Replay {
 
   /**
    * Applies the log to `map`, past any earlier fences, until it is at `end`, meets a fence there, or halts. The caller closes the result.
-   * @throws (rejects) TidelineError `not-ready` if the log is trimmed, or the request is cancelled
+   * @throws (rejects) TidelineError `not-ready` if the log is trimmed, or the request is cancelled · `view-halted` if an assertion fails
    */
   async until(end: Offset, start: MapView, request: Pick<StartRequest, 'cancelled'>): Promise<HostedPartition> {
     const { view, partition, host } = this;
@@ -78,12 +78,15 @@ export class Replay {
     const { view, projection } = hosted;
     let isTrimmed = false;
     hosted.trimmed.subscribe(() => (isTrimmed = true));
+    const halts: PartitionHalt[] = [];
+    hosted.broken.subscribe((halt) => halts.push(halt));
     parts.equip(hosted, { ...host, events: new Subject() });
     hosted.open();
     const isOver = (): boolean => isTrimmed || request.cancelled || projection?.isOverruled === true;
     // A projection goes on by itself after a halt that a later discard or skip ends.
     let passingHalt: Halt | null = null;
     for (; ; await pause(host.scheduler, POLL_MS)) {
+      if (halts.length > 0) throw halts[0].error;
       if (view.fence !== null || view.offset >= end) return;
       const halt = projection?.halt ?? null;
       if (halt !== null && halt !== passingHalt) {
