@@ -1,9 +1,17 @@
 import { isUtf8 } from 'node:buffer';
 import { TidelineError } from '#kernel';
 import type { PagedEntry } from '#maps';
-import { namingWhere, parentKeyIn, queryOf, rowReaderOf, type DeclaredTopics, type Reference } from '#views';
+import {
+  QueryMatcher,
+  namingWhere,
+  parentKeyIn,
+  queryOf,
+  rowReaderOf,
+  type DeclaredTopics,
+  type Reference,
+} from '#views';
 import type { ReadPath } from '../service/reads/read-path.js';
-import { DoomedRows, nameOfRow, type DeletionTarget, type RowName } from './doomed-rows.js';
+import { ROWS_MAX, tooDeep, DoomedRows, nameOfRow, type DeletionTarget, type RowName } from './doomed-rows.js';
 import { isMissingTopic } from './guarded-reads.js';
 import { matchingPages } from './matching-pages.js';
 
@@ -25,13 +33,20 @@ export interface WalkedRow extends RowName {
 /** A row that is deleted, while it waits for the rows below it. The edges are those within its own topic. */
 interface Waiting {
   readonly row: WalkedRow;
+  /** The rows of its topic that a step must read to see that the row is doomed: itself and those above it, up to a match of the query. */
+  readonly chainRows: number;
   isExplored: boolean;
   readonly children: Set<Waiting>;
   readonly parents: Waiting[];
 }
 
-/** A row as a page has it. `parent` is the key that it names, if that is of its own topic. */
-type Met = WalkedRow & { readonly parent?: string | null };
+/** A row as a page has it. */
+interface Met extends WalkedRow {
+  /** The key that the row names, if that is of its own topic. */
+  readonly parent?: string | null;
+  /** Whether the row is deleted only because that parent is. */
+  readonly followsParent?: boolean;
+}
 
 /**
  * Goes through all rows that a deletion reaches, and gives them in an order in which they can be deleted: each row comes before the
@@ -88,14 +103,17 @@ export class DeletionWalk {
   }
 
   /** Returns the row if it is new. */
-  private meet({ parent: parentKey = null, ...row }: Met): Waiting[] {
+  private meet({ parent: parentKey = null, followsParent = false, ...row }: Met): Waiting[] {
     const name = nameOfRow(row);
     if (this.finished.has(name)) return [];
     const known = this.waiting.get(name);
-    const own = known ?? { row, isExplored: false, children: new Set<Waiting>(), parents: [] };
-    this.waiting.set(name, own);
     const parent =
       parentKey === null ? undefined : this.waiting.get(nameOfRow({ topic: row.topic, key: Buffer.from(parentKey) }));
+    const chainRows = 1 + (followsParent ? (parent?.chainRows ?? 0) : 0);
+    const own = known ?? { row, chainRows, isExplored: false, children: new Set<Waiting>(), parents: [] };
+    // No step could take this row, and each attempt would read the whole chain again.
+    if (own.chainRows > ROWS_MAX) throw tooDeep();
+    this.waiting.set(name, own);
     if (parent !== undefined && parent !== own && !parent.children.has(own)) {
       parent.children.add(own);
       own.parents.push(parent);
@@ -127,16 +145,19 @@ export class DeletionWalk {
         const through = doomed === null ? reference : doomed.get(nameOfRow({ topic, key }))?.reference;
         if (through === undefined) await this.take([{ topic, key, reference, value }]);
         // A doomed row with `null` may outlast its parent, and the walk comes to it on another way.
-        else if (onDelete !== 'null')
-          below.push({
-            topic,
-            key,
-            reference: through,
-            parent: isOwn ? parentKeyIn(readRow(key, value.toString()), field) : null,
-          });
+        else if (onDelete !== 'null') {
+          const row = isOwn ? readRow(key, value.toString()) : undefined;
+          const followsParent = isOwn && onDelete === 'delete' && !this.isMatch({ topic, key }, row);
+          below.push({ topic, key, reference: through, parent: isOwn ? parentKeyIn(row, field) : null, followsParent });
+        }
       }
       await (isOwn ? this.descend(topic, below) : this.enter(topic, below));
     }
+  }
+
+  private isMatch({ topic, key }: RowName, row: unknown): boolean {
+    const { target } = this;
+    return topic === target.topic && QueryMatcher.of(target.query).placeOf(key.toString('latin1'), row) !== null;
   }
 
   private async *pagesOf(reference: Reference, parents: readonly string[]): AsyncGenerator<readonly PagedEntry[]> {

@@ -9,7 +9,7 @@ import { entryName } from '../transactions/request-names.js';
 
 const READS_AT_ONCE = 256;
 /** The most rows that one decision reads. A round can check about as many. */
-const ROWS_MAX = 20_000;
+export const ROWS_MAX = 20_000;
 
 /** The entries that a deletion begins with. */
 export interface DeletionTarget {
@@ -106,7 +106,7 @@ export class DoomedRows {
   }
 }
 
-const tooDeep = (): TidelineError =>
+export const tooDeep = (): TidelineError =>
   new TidelineError(
     'request-too-large',
     `a row is more than ${ROWS_MAX} parents away from the entry that is deleted: delete the far end of that chain first`,
