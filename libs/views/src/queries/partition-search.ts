@@ -76,7 +76,7 @@ export class PartitionSearch {
     private readonly bounds: PageBounds & { readonly view: string },
   ) {
     const { query, offset, counts, partitions } = selection;
-    const matcher = (this.matcher = QueryMatcher.of(query));
+    const matcher = (this.matcher = partitions > 1 ? QueryMatcher.of(query) : new QueryMatcher(query));
     const { filter } = matcher;
     // One more place tells whether the page is the last.
     const wanted = bounds.limit === 0 ? 0 : offset + bounds.limit + 1;
