@@ -85,7 +85,7 @@ export class KeyspaceEvents {
         } catch (error) {
           // The client's patterns take too many steps. It must not miss events unawares, nor delay those of the others again.
           session.push(replyOf(error, { wrote: false }));
-          session.client.close();
+          this.server.services.time.scheduler.defer(() => session.client.close());
           sessions.delete(session);
         }
       }
