@@ -1,11 +1,10 @@
 import type { FollowedTopic, OutletTopic, TidelineError } from '#kernel';
 import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
-import { OWN_ROLE_ADVICE } from './database-problem.js';
 import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
 import { keyWarningsOf } from './key-checks.js';
-import { outletProblemsOf } from './outlet-checks.js';
-import { OWN_ROLE, missingRightOf } from './own-role.js';
+import { outletProblemsOf, outletWarningsOf } from './outlet-checks.js';
+import { missingRightOf } from './own-role.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf } from './table-shapes.js';
 
@@ -78,13 +77,13 @@ const followingFindingsOf = async (
   ];
 };
 
-/** Keeps only what is printed of each finding, and says once how to get a role for Tideline alone. */
+/** Keeps only what is printed of each finding, and begins with how to get a role for Tideline alone. */
 const reportOf = (label: string, found: readonly DatabaseFinding[]): DatabaseReport => {
   const findings = found.map(({ detail, sql, stops, topic }) => ({ detail, sql, stops, topic }));
-  const ofRights = found.filter(({ needsOwnRole }) => needsOwnRole);
-  if (ofRights.length > 0)
-    findings.push({ detail: OWN_ROLE_ADVICE, sql: null, stops: ofRights.some(({ stops }) => stops), topic: null });
-  return { label, findings };
+  const ofRights = found.filter(({ roleAdvice }) => roleAdvice !== undefined);
+  const stops = ofRights.some((each) => each.stops);
+  const advice = (ofRights.at(0)?.roleAdvice ?? []).map((detail) => ({ detail, sql: null, stops, topic: null }));
+  return { label, findings: [...advice, ...findings] };
 };
 
 /** Finds what would keep a node from using the database, and changes nothing. @throws (rejects) TidelineError `bad-option` for the URL */
@@ -94,14 +93,15 @@ export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseRepor
   try {
     const ofFollowing = await followingFindingsOf(connection, check);
     const ofOutlets = (await outletProblemsOf(connection, check.outlets)).map((each) => ({ ...each, stops: true }));
-    return reportOf(label, [...ofFollowing, ...ofOutlets]);
+    const warnings = ofOutlets.length === 0 ? await outletWarningsOf(connection, check.outlets) : [];
+    return reportOf(label, [...ofFollowing, ...ofOutlets, ...warnings.map((each) => ({ ...each, stops: false }))]);
   } catch (error) {
     const { message } = error as TidelineError;
     const { dbname, user } = connectionParametersOf(check.url);
     const mayNotConnect = sqlStateOf(error) === INSUFFICIENT_PRIVILEGE && message.includes(`"${dbname}"`);
     const detail = `the database is not checked: ${message}`;
     // Without a connection, only its name shows whose the role is.
-    const role = { name: user, isOwn: user === OWN_ROLE };
+    const role = { name: user, isMarked: false, members: [], securedTable: null };
     const problem = mayNotConnect
       ? missingRightOf(role, detail, (to) => `GRANT CONNECT ON DATABASE ${quotedName(dbname)} TO ${to};`)
       : { detail, sql: null };

@@ -6,23 +6,17 @@ export interface DatabaseProblem {
    * can see or do. The detail then says what the team has to decide.
    */
   readonly sql: string | null;
-  /** True if a right is missing, and the role may be the application's. */
-  readonly needsOwnRole?: true;
+  /** Set if a right is missing, and the role may be the application's. Its lines say why, and how to get a role for Tideline alone. */
+  readonly roleAdvice?: readonly string[];
   /** True if the table is fit for the publication, and another role must add it. */
   readonly isUnpublished?: true;
 }
-
-export const OWN_ROLE_ADVICE =
-  'the application may use this role too, so do not give it more rights. ' +
-  "Create a role for Tideline alone with CREATE ROLE tideline LOGIN PASSWORD '…', and put it into the URL of --postgres. " +
-  "The dry run then prints that role's rights. " +
-  "If only Tideline uses the present role, and it has no members, mark it with COMMENT ON ROLE … IS 'tideline' instead";
 
 /** Returns the problems as one line, for the status or an error. */
 export const textOfProblems = (problems: readonly DatabaseProblem[]): string =>
   [
     ...problems.map(({ detail, sql }) => (sql === null ? detail : `${detail}. Run: ${sql}`)),
-    ...(problems.some(({ needsOwnRole }) => needsOwnRole) ? [OWN_ROLE_ADVICE] : []),
+    ...new Set(problems.flatMap(({ roleAdvice }) => roleAdvice?.map((line) => line.trim()).join(' ') ?? [])),
   ].join(' · ');
 
 export const textOfProblem = (problem: DatabaseProblem): string => textOfProblems([problem]);

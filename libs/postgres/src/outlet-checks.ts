@@ -1,11 +1,19 @@
 import type { OutletField, OutletTopic } from '#kernel';
-import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
+import {
+  LOCK_NOT_AVAILABLE,
+  quotedName,
+  quotedTable,
+  sqlStateOf,
+  tableNameOf,
+  type PostgresConnection,
+} from './connection.js';
 import type { DatabaseProblem } from './database-problem.js';
-import { IS_OWN_ROLE, missingRightOf, type Role } from './own-role.js';
+import { ROLE, missingRightOf, type Role } from './own-role.js';
+import { privateCreationOf } from './private-creation.js';
 import { catalogTablesOf, type CatalogTable, type Column } from './table-catalog.js';
 import { LOGGING_ADVICE, columnOf, schemaProblemOf, snakeCaseOf } from './table-shapes.js';
 
-/* Checks that outlets can write their tables and their positions. It changes nothing, and takes no lock on those tables. */
+/* Checks that outlets can write their tables and their positions. It changes nothing, and only the warnings read those tables. */
 
 const [TEXT, VARCHAR] = [25, 1043];
 const JSON_TYPES = new Set(['string', 'boolean', 'integer', 'number', 'array', 'object']);
@@ -35,7 +43,7 @@ interface Access {
 }
 
 const TABLE_ACCESS = `
-  select json_build_object('role', json_build_object('name', current_user, 'isOwn', ${IS_OWN_ROLE}),
+  select json_build_object('role', ${ROLE},
     'mayUseSchema', exists (select from pg_namespace where nspname = $2 and has_schema_privilege(oid, 'usage')),
     'mayWrite', (select bool_and(has_table_privilege($1::oid, wanted)) from unnest(string_to_array('${RIGHTS}', ', ')) wanted),
     'columns', (
@@ -45,7 +53,7 @@ const TABLE_ACCESS = `
   ) described`;
 
 const POSITIONS_ACCESS = `
-  select current_user as name, ${IS_OWN_ROLE} is_own_role, s.oid is not null has_schema, c.oid is not null has_table,
+  select ${ROLE} described, s.oid is not null has_schema, c.oid is not null has_table,
     has_schema_privilege(s.oid, 'usage') may_use,
     coalesce(has_schema_privilege(s.oid, 'create') and has_schema_privilege(s.oid, 'usage'),
       has_database_privilege(current_database(), 'create')) may_create,
@@ -69,11 +77,17 @@ const typeOf = ({ types }: OutletField): string => {
 const definitionOf = (field: OutletField): string =>
   `${quotedName(field.column ?? snakeCaseOf(field.name))} ${typeOf(field)}`;
 
+/** Returns the name under which `tideline.positions` has a table. */
+export const outletNameOf = (target: string): string => {
+  const { schema, name } = tableNameOf(target);
+  return `${schema}.${name}`;
+};
+
 /** Returns the problem of `tideline.positions`, or else the SQL by which this role creates the table; null if nothing is missing. */
 export const positionsStateOf = async (connection: PostgresConnection): Promise<DatabaseProblem | string | null> => {
-  const [{ name, ...flags }] = await connection.rows(POSITIONS_ACCESS);
+  const [{ described, ...flags }] = await connection.rows(POSITIONS_ACCESS);
   const is = (flag: string): boolean => flags[flag] === 't';
-  const role = { name: name!, isOwn: is('is_own_role') };
+  const role = JSON.parse(described!) as Role;
   const grantsOf = (to: string): string =>
     `GRANT USAGE ON SCHEMA tideline TO ${to}; GRANT SELECT, INSERT, UPDATE ON tideline.positions TO ${to};`;
   if (is('has_table'))
@@ -82,10 +96,11 @@ export const positionsStateOf = async (connection: PostgresConnection): Promise<
       : missingRightOf(role, 'the role may not write tideline.positions', grantsOf);
   const creation = `${is('has_schema') ? '' : 'CREATE SCHEMA tideline; '}${CREATE_POSITIONS}`;
   if (is('may_create')) return creation;
+  const printed = await privateCreationOf(connection, { schema: 'tideline', table: 'tideline.positions', creation });
   return missingRightOf(
     role,
     'the role may not create the table tideline.positions',
-    (to) => `${creation} ${grantsOf(to)}`,
+    (to) => `${printed} ${grantsOf(to)}`,
   );
 };
 
@@ -135,14 +150,21 @@ const problemsOfTable = ({ target }: OutletTopic, table: CatalogTable, { role, m
   ].filter((problem) => problem !== false);
 
 /** Returns the SQL of a missing table. It has the rights on that table only for Tideline's own role. */
-const creationOf = ({ target, fields }: OutletTopic, { role, mayUseSchema }: Access): string => {
+const creationOf = async (
+  connection: PostgresConnection,
+  { target, fields }: OutletTopic,
+  { role, mayUseSchema }: Access,
+): Promise<string> => {
+  const [{ schema }, table] = [tableNameOf(target), quotedTable(target)];
   const columns = ['key text PRIMARY KEY', ...fields.map(definitionOf)].join(', ');
-  const ofSchema = [
-    `CREATE SCHEMA IF NOT EXISTS ${quotedName(tableNameOf(target).schema)};`,
-    schemaProblemOf(role, target).sql,
-  ];
-  const ofTable = [`CREATE TABLE ${quotedTable(target)} (${columns});`, writingProblemOf(role, target).sql];
-  return [...(mayUseSchema ? [] : ofSchema), ...ofTable].filter((sql) => sql !== null).join(' ');
+  const creation = `${mayUseSchema ? '' : `CREATE SCHEMA IF NOT EXISTS ${quotedName(schema)}; `}CREATE TABLE ${table} (${columns});`;
+  return [
+    await privateCreationOf(connection, { schema, table, creation }),
+    mayUseSchema ? null : schemaProblemOf(role, target).sql,
+    writingProblemOf(role, target).sql,
+  ]
+    .filter((sql) => sql !== null)
+    .join(' ');
 };
 
 export const outletShapeOf = async (connection: PostgresConnection, outlet: OutletTopic): Promise<OutletShape> => {
@@ -157,7 +179,7 @@ export const outletShapeOf = async (connection: PostgresConnection, outlet: Outl
   });
   if (table === null)
     return {
-      problems: [named({ detail: 'does not exist', sql: creationOf(outlet, access) })],
+      problems: [named({ detail: 'does not exist', sql: await creationOf(connection, outlet, access) })],
       columns: [],
       identity: null,
     };
@@ -192,4 +214,26 @@ export const outletProblemsOf = async (
       problems.push({ ...problem, topic: outlet.name });
   const positions = await positionsStateOf(connection);
   return positions === null || typeof positions === 'string' ? problems : [...problems, { ...positions, topic: null }];
+};
+
+/** Warns of each table that has rows although no outlet has written it. The outlets must have no problems. */
+export const outletWarningsOf = async (
+  connection: PostgresConnection,
+  outlets: readonly OutletTopic[],
+): Promise<OutletProblem[]> => {
+  const hasPositions = outlets.length > 0 && (await positionsStateOf(connection)) === null;
+  const filled = hasPositions ? await connection.rows('select distinct outlet from tideline.positions') : [];
+  const warnings: OutletProblem[] = [];
+  for (const { name, target } of outlets) {
+    if (filled.some(({ outlet }) => outlet === outletNameOf(target))) continue;
+    const detail = `table ${target} has rows that Tideline has not written. A node will delete or overwrite all of them`;
+    // A migration may have locked the table, and a warning is not worth waiting for its end.
+    await connection.rows("set lock_timeout = '1s'");
+    const rows = await connection.rows(`select from ${quotedTable(target)} limit 1`).catch((error: unknown) => {
+      if (sqlStateOf(error) !== LOCK_NOT_AVAILABLE) throw error;
+      return [];
+    });
+    if (rows.length > 0) warnings.push({ topic: name, detail, sql: null });
+  }
+  return warnings;
 };

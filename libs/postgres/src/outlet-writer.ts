@@ -1,8 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { TidelineError, type OutletChange, type OutletTopic, type OutletWriter, type TargetState } from '#kernel';
-import { quotedName, quotedTable, quotedText, sqlStateOf, tableNameOf, type PostgresConnection } from './connection.js';
+import { quotedName, quotedTable, quotedText, sqlStateOf, type PostgresConnection } from './connection.js';
 import { textOfProblem, textOfProblems } from './database-problem.js';
-import { outletShapeOf, positionsStateOf, type OutletColumn } from './outlet-checks.js';
+import { outletNameOf, outletShapeOf, positionsStateOf, type OutletColumn } from './outlet-checks.js';
 import { jsonOfRows, toColumnOf, type ToColumn } from './outlet-values.js';
 import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
 
@@ -93,8 +93,7 @@ export class PostgresOutletWriter implements OutletWriter {
     private readonly topic: OutletTopic,
     private readonly connect: () => PostgresConnection,
   ) {
-    const { schema, name } = tableNameOf(topic.target);
-    this.outlet = `${schema}.${name}`;
+    this.outlet = outletNameOf(topic.target);
     this.removalAdvice = `DELETE FROM tideline.positions WHERE outlet = ${quotedText(this.outlet)};`;
   }
 

@@ -1,7 +1,7 @@
 import type { ProblemCode } from '#kernel';
 import { quotedName, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './database-problem.js';
-import { IS_OWN_ROLE, missingRightOf } from './own-role.js';
+import { ROLE, missingRightOf, type Role } from './own-role.js';
 
 const VERSION_MIN = 140_000;
 /** The minor releases of May 2025, by major version. Before them, the stream could overlook a change of the catalog. */
@@ -22,8 +22,7 @@ export interface ServerProblem extends DatabaseProblem {
 
 const SERVER = `
   select current_setting('server_version_num') as version, current_setting('wal_level') wal_level, pg_is_in_recovery() is_standby,
-    current_setting('synchronous_standby_names') standbys, current_setting('max_slot_wal_keep_size', true) keep_size, current_user as role,
-    ${IS_OWN_ROLE} is_own_role,
+    current_setting('synchronous_standby_names') standbys, current_setting('max_slot_wal_keep_size', true) keep_size, ${ROLE} as role,
     (select rolreplication or rolsuper from pg_roles where rolname = current_user)
       or exists (select from pg_roles where rolname = 'rds_replication' and pg_has_role(oid, 'member')) may_replicate,
     has_database_privilege(current_database(), 'create') may_create,
@@ -61,7 +60,7 @@ export const serverProblemsOf = async (
   const [server] = await connection.rows(SERVER, [slot], 'server');
   const { service_role: service, encoding } = server;
   const version = Number(server['version']);
-  const role = { name: server['role']!, isOwn: server['is_own_role'] === 't' };
+  const role = JSON.parse(server['role']!) as Role;
   const major = Math.floor(version / 10_000);
   const stop = (detail: string): ServerProblem => ({ detail, sql: null, stops: true });
   const warning = (detail: string, sql: string | null = null): ServerProblem => ({ detail, sql, stops: false });

@@ -2,7 +2,7 @@ import type { FollowedField, FollowedTopic } from '#kernel';
 import { toJsonOf } from './column-json.js';
 import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './database-problem.js';
-import { IS_OWN_ROLE, missingRightOf, type Role } from './own-role.js';
+import { ROLE, missingRightOf, type Role } from './own-role.js';
 import { catalogTablesOf, type CatalogTable, type Column, type UniqueIndex } from './table-catalog.js';
 import { harmOf, keyIndexOf, keyProblemOf } from './replica-identity.js';
 import type { RowField } from './table-rows.js';
@@ -190,15 +190,14 @@ export const tableShapesOf = async (
   topics: readonly FollowedTopic[],
 ): Promise<TableShape[]> => {
   const ofTables = topics.filter(({ kind }) => kind !== 'messages');
-  const [{ name, is_own, may_publish, has_publication }] = await connection.rows(
-    `select current_user as name, ${IS_OWN_ROLE} is_own, exists (select from pg_publication where pubname = $1) has_publication,
+  const [{ described, may_publish, has_publication }] = await connection.rows(
+    `select ${ROLE} described, exists (select from pg_publication where pubname = $1) has_publication,
       coalesce((select pg_has_role(pubowner, 'usage') from pg_publication where pubname = $1),
       has_database_privilege(current_database(), 'create')) may_publish`,
     [publication],
   );
   const role = {
-    name: name!,
-    isOwn: is_own === 't',
+    ...(JSON.parse(described!) as Role),
     mayPublish: may_publish === 't',
     hasPublication: has_publication === 't',
   };

@@ -146,12 +146,16 @@ const billsOf = (fields: string): string => {
     const asShop = (sql: string) => server.sql(sql, undefined, urlOf('shop', url));
     await server.sql(`ALTER DATABASE ${new URL(url).pathname.slice(1)} OWNER TO shop`);
     await asShop(TENANTS_SQL);
-    await server.sql('CREATE TABLE salaries (id int PRIMARY KEY, cents int NOT NULL)', undefined, url);
+    const sql = (text: string) => server.sql(text, undefined, url);
+    await sql(`CREATE TABLE salaries (id int PRIMARY KEY, cents int NOT NULL); INSERT INTO totals VALUES ('old', 1);
+      ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO shop;
+      ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC; ALTER DEFAULT PRIVILEGES GRANT ALL ON SCHEMAS TO shop`);
     const views = viewsOf(
       "{ table: 'invoices' }",
       "{ into: 'totals' }",
       "{ into: 'reports.sums' }",
       "{ table: 'salaries' }",
+      "{ into: 'revenue' }",
     );
     const dryRunAs = (role: string) => dryRunWithoutNode(views, '--postgres', urlOf(role, url));
     const before = await asShop(ABILITIES);
@@ -159,16 +163,39 @@ const billsOf = (fields: string): string => {
 
     const { stdout } = await dryRunAs('shop');
     expect(stdout.match(/CREATE ROLE tideline/g)).toHaveLength(1);
-    expect(statementsOf(stdout).join()).not.toContain('shop');
+    expect(stdout.split('\n').slice(1, 4)).toEqual([
+      expect.stringMatching(/^-- The application may use the role shop too/),
+      expect.stringMatching(/^-- Create a role for Tideline alone/),
+      "--   CREATE ROLE tideline LOGIN PASSWORD '…';",
+    ]);
+    expect(
+      statementsOf(stdout)
+        .join()
+        .replaceAll(/REVOKE ALL ON [^;]*;/g, ''),
+    ).not.toContain('shop');
     await paste(stdout, url);
     expect(await asShop(ABILITIES)).toEqual(before);
 
     await server.sql('GRANT tideline TO shop');
-    expect(statementsOf((await dryRunAs('tideline')).stdout)).toEqual([]);
+    const ofShared = (await dryRunAs('tideline')).stdout;
+    expect(statementsOf(ofShared)).toEqual([]);
+    expect(ofShared).toContain('shares its rights with its members (shop)');
+    expect(ofShared).not.toContain('CREATE ROLE');
     await server.sql('REVOKE tideline FROM shop');
 
+    await sql('CREATE TABLE mine (); ALTER TABLE mine ENABLE ROW LEVEL SECURITY, OWNER TO tideline');
+    const ofOwner = (await dryRunAs('tideline')).stdout;
+    expect(statementsOf(ofOwner)).toEqual([]);
+    expect(ofOwner).toMatch(/owns the table mine, .*CREATE ROLE tideline_reader/s);
+    await sql("COMMENT ON ROLE tideline IS 'tideline'");
+    expect(statementsOf((await dryRunAs('tideline')).stdout)).toContain('ALTER ROLE "tideline" BYPASSRLS;');
+    await sql('COMMENT ON ROLE tideline IS NULL; DROP TABLE mine');
+
     await paste((await dryRunAs('tideline')).stdout, url);
-    expect(await dryRunAs('tideline')).toMatchObject({ code: 0, stdout: expect.stringMatching(/^.* is ready\n$/) });
+    expect(await dryRunAs('tideline')).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/^.* is ready\n-- warning: topic t1: table totals has rows .* delete .*\n$/),
+    });
     const given = { postgres: urlOf('tideline', url), views };
     const cluster = await startRealCluster({ nodes: 1, given });
     cleanups.push(() => cluster.stop());
@@ -180,6 +207,12 @@ const billsOf = (fields: string): string => {
     const filled = 'SELECT FROM totals JOIN reports.sums USING (key, cents)';
     await untilTrue('the filled tables', async () => (await server.sql(filled, undefined, url)).length === 1);
     expect(await asShop(ABILITIES)).toEqual(before);
+    expect((await dryRunAs('tideline')).stdout).not.toContain('has rows');
+
+    // A script that is run again, past its errors, leaves what the team has granted since.
+    await sql('GRANT SELECT ON revenue TO shop');
+    await paste(`\\set ON_ERROR_STOP off\n${stdout}`, url);
+    expect(await asShop('TABLE revenue')).toEqual([]);
 
     // The role owns the publication, so the node takes a table out of it before the application's updates fail for long.
     await asShop('ALTER TABLE invoices DROP CONSTRAINT invoices_pkey');
