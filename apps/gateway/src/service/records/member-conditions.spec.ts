@@ -55,5 +55,9 @@ test('many conditions on one long text or list are refused, and so are too many 
   expect(meetsConditions(value, parseConditions(anyOf(200)))).toBe(false);
   expect(() => meetsConditions(value, parseConditions(anyOf(300)))).toThrow('more than 268435456 characters');
   expect(() => parseConditions('a=1 '.repeat(100_001))).toThrow('at most 100000 conditions');
-  expect(() => parseConditions(`a="${'\\"'.repeat(20_000)}`)).toThrow('a quote without an end');
+});
+
+test('a quote without an end separates conditions, also in a long line', () => {
+  const conditions = parseConditions(`a="x y""${'b=\\"'.repeat(50_000)}`).flat();
+  expect([conditions.length, conditions[0].wanted, conditions.at(-1)!.wanted]).toEqual([50_001, 'x y', '\\']);
 });

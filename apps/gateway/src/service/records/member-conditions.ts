@@ -22,8 +22,6 @@ const CONDITIONS_MAX = 100_000;
 /** The characters that all conditions may compare in one value. A condition on a short text counts as a few. */
 const COMPARED_CHARS_MAX = 256 * 1024 * 1024;
 const COMPARED_CHARS_MIN = 16;
-/** In a longer line, an open quote is refused. The search for its end would begin again at each escaped quote behind it. */
-const LENIENT_CHARS_MAX = 32 * 1024;
 
 const OR = /^or$/i;
 const QUOTE_TO_ITS_END = /"(?:[^"\\]|\\.)*("?)/g;
@@ -60,14 +58,15 @@ const conditionOf = (part: string): MemberCondition => {
   };
 };
 
+/** A quote without an end separates like a space. If it stayed, the search for an end would begin again at each escaped quote behind it. */
+const withoutOpenQuotes = (line: string): string =>
+  line.replace(QUOTE_TO_ITS_END, (quoted, end: string) => (end === '' ? quoted.replaceAll('"', ' ') : quoted));
+
 /** Parses conditions separated by spaces or by `or`. Spaces within quotes do not separate. @throws TidelineError `bad-request` */
 export const parseConditions = (line: string): MemberConditions => {
-  if (line.length > LENIENT_CHARS_MAX)
-    for (const [, end] of line.matchAll(QUOTE_TO_ITS_END))
-      if (end === '') throw wrongWhere('has a quote without an end');
   const parts: string[] = [];
   let conditions = 0;
-  for (const [part] of line.matchAll(PART)) {
+  for (const [part] of withoutOpenQuotes(line).matchAll(PART)) {
     parts.push(part);
     if (!OR.test(part) || OR.test(parts.at(-2) ?? '')) conditions++;
     if (conditions > CONDITIONS_MAX) throw wrongWhere(`has at most ${CONDITIONS_MAX} conditions`);
