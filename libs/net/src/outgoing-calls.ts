@@ -116,9 +116,9 @@ export class OutgoingCalls {
     }
     const length = payloadLength(payload);
     if (!isPayloadTooLarge(length, limits)) return null;
-    return new TidelineError('request-too-large', `${length} bytes do not fit in a frame`, {
-      details: { limit: limits.frameBytesMax },
-    });
+    const limit = limits.frameBytesMax;
+    const message = `${length} bytes do not fit in a frame, the limit is ${limit} with its header: send less in one request`;
+    return new TidelineError('request-too-large', message, { details: { limit } });
   }
 
   private nextId(): number {

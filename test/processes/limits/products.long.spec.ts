@@ -44,6 +44,8 @@ beforeAll(async () => {
     'start',
     ...options,
     '--request-timeout-ms=60000',
+    '--request-bytes-max=12MiB',
+    '--memory-max=400MiB',
   ]);
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${node.basePort + 1}`], timeoutMs: 60_000 });
   redis = await RespClient.connect(node.basePort + 3);
@@ -78,6 +80,7 @@ describe('a query', () => {
       { where: { title: { startsWith: LONG }, or: times(20, (n) => ({ project: times(100, (i) => n * 100 + i) })) } },
       0,
     ],
+    ['dotted capitals', { where: { project, title: { contains: 'İ'.repeat(2_000_000), mode: 'insensitive' } } }, 0],
     ['contains', { where: { project, title: { contains: 'ä'.repeat(500_000), mode: 'insensitive' } } }, 0],
   ])('with a list and a long text in %s is answered', async (_, query, total) => {
     expect(await rest('/views/issues/find', { ...query, limit: 1 })).toMatchObject({ total });
@@ -97,6 +100,16 @@ describe('a query', () => {
       return total;
     });
     expect([found, await client.deleteMany('issues', { where })]).toEqual([0, { deleted: 0, dependents: [] }]);
+  });
+
+  test("that exceeds the limit of a request is refused on the client's protocol too", async () => {
+    const where = { title: MEGABYTE.repeat(13) };
+    const error = { code: 'request-too-large', details: { option: 'request-bytes-max', limit: 12 * 1024 * 1024 } };
+    await expect(client.find('issues', { where })).rejects.toMatchObject(error);
+    await expect(client.deleteMany('issues', { where })).rejects.toMatchObject(error);
+    await expect(client.find('issues', { where: { title: MEGABYTE.repeat(24) } })).rejects.toThrow(
+      /do not fit in a frame, the limit is \d+/,
+    );
   });
 
   test('whose copies for all partitions are too large is refused', async () => {

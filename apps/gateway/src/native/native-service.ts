@@ -1,12 +1,4 @@
-import {
-  LEVEL_OF,
-  NO_NODE,
-  asOffset,
-  isTidelineError,
-  toTidelineError,
-  disclosedError,
-  type TidelineError,
-} from '#kernel';
+import { LEVEL_OF, NO_NODE, asOffset, isTidelineError, toTidelineError, disclosedError, TidelineError } from '#kernel';
 import type { PagedEntry } from '#maps';
 import {
   parseAddress,
@@ -255,6 +247,16 @@ class UserResponder implements Responder {
   }
 }
 
+const QUERY_METHODS: ReadonlySet<number> = new Set([gatewayServiceV1.find.method, gatewayServiceV1.deleteMany.method]);
+
+/** Returns the error for a query that exceeds `--request-bytes-max`, or null. It is judged before it is parsed. */
+const queryRefusalOf = (method: number, payload: Buffer, limit: number): TidelineError | null =>
+  payload.length > limit && QUERY_METHODS.has(method)
+    ? new TidelineError('request-too-large', `the query has more than ${limit} bytes (--request-bytes-max)`, {
+        details: { option: 'request-bytes-max', limit },
+      })
+    : null;
+
 /** Answers the requests of native clients. A connection is a guest's until it has logged in. */
 export const serveGateway = (
   services: ProtocolServices,
@@ -295,6 +297,8 @@ export const serveGateway = (
     opened: (connection) => enter(connection, access.guest('native')),
     closed: (connection) => endings.get(connection)?.(),
     request(method, payload, responder, connection) {
+      const refusal = queryRefusalOf(method, payload, services.limits.requestBytesMax);
+      if (refusal !== null) return responder.fail(refusal);
       if (method !== gatewayLoginV1.method)
         return handlerOf(connection).request(
           method,
@@ -307,8 +311,11 @@ export const serveGateway = (
         (thrown: unknown) => responder.fail(toTidelineError(thrown)),
       );
     },
-    stream: (method, payload, producer, connection) =>
-      handlerOf(connection).stream(method, payload, producer, connection),
+    stream(method, payload, producer, connection) {
+      const refusal = queryRefusalOf(method, payload, services.limits.requestBytesMax);
+      if (refusal === null) handlerOf(connection).stream(method, payload, producer, connection);
+      else producer.end(refusal);
+    },
     post: () => undefined,
   };
 };
