@@ -53,6 +53,7 @@ export { CommandTable } from './types/command-table.js';
 export { conditionHolds, failedConditionText } from './types/conditions.js';
 export * from './types/data-type.js';
 export { elementAt, elementEnd, elementStart } from './types/elements.js';
+export { WorstCost, costOf, isCostlyCommand, sizedKeysOf, type Cost } from './types/command-costs.js';
 export { mayGrowView, paddedBytesOf } from './types/growth.js';
 export { depthOfText, isSafeMember, parseJson } from './types/json/json-text.js';
 export {

@@ -45,7 +45,7 @@ beforeAll(async () => {
     ...options,
     '--request-timeout-ms=60000',
     '--request-bytes-max=12MiB',
-    '--memory-max=400MiB',
+    '--memory-max=200MiB',
   ]);
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${node.basePort + 1}`], timeoutMs: 60_000 });
   redis = await RespClient.connect(node.basePort + 3);
@@ -159,6 +159,66 @@ describe('a command', () => {
       refusal("'7:a' overlaps with prefix '7:'"),
     );
     expect(await redis.ask(['CLIENT', 'TRACKING', 'OFF'])).toBe('OK');
+  });
+});
+
+describe('many commands on a large entry', () => {
+  const NO_ROOM = '(--memory-max): send fewer together';
+  const TOO_LONG = 'the limit is 8589934592';
+  const copies = (source: string): string[][] => times(1000, (n) => ['COPY', source, `copy${n}`]);
+
+  test.each<[string, string[][], string]>([
+    ['copies', copies('text'), NO_ROOM],
+    [
+      'copies of what it has written',
+      [['SET', 'new', MEGABYTE], ['RENAME', 'new', 'newer'], ...copies('newer')],
+      NO_ROOM,
+    ],
+    ['BITOP', times(1000, (n) => ['BITOP', 'NOT', `copy${n}`, 'text']), NO_ROOM],
+    ['paddings', times(100, (n) => ['SETRANGE', `copy${n}`, '8000000', 'x']), NO_ROOM],
+    ['APPEND', repeated(10_000, ['APPEND', 'text', 'x']), TOO_LONG],
+  ])('are refused in a MULTI with %s', async (_, commands, reason) => {
+    expect(await multi(commands)).toEqual(commands.map(() => refusal(reason)));
+    expect([await redis.ask(['EXISTS', 'copy0']), await redis.ask(['STRLEN', 'text'])]).toEqual([0, 1_000_000]);
+  });
+
+  test('are refused over REST and in the transactions of a client', async () => {
+    const records = repeated(200, { key: 'text', op: { name: 'json.set', args: ['/n', '1'] } });
+    expect(await rest('/topics/default/records', { records })).toMatchObject({
+      detail: expect.stringContaining(TOO_LONG),
+    });
+    for (const topics of [['default'], ['default', 'wide']]) {
+      const copying = client.transaction(async (tx) => {
+        for (const topic of topics) tx.set(topic, 'copied', 'yes');
+        for (let n = 0; n < 500; n++) tx.command('default', 'text', 'copy', [`copy${n}`]);
+      });
+      await expect(copying).rejects.toThrow(NO_ROOM);
+    }
+  });
+
+  test("keep their order in a client's batches, and are refused only if they must stay together", async () => {
+    const count = (key: string) => times(300, () => client.command('default', key, 'json.numincrby', ['/n', '1']));
+    await client.set('default', 'counted', '{"n":0}');
+    expect((await Promise.all(count('counted'))).map(({ result }) => Number(result))).toEqual(times(300, (n) => n + 1));
+    // The client divides a batch of independent commands that is refused, so each of these gets its own answer.
+    const ends = await Promise.allSettled(count('text'));
+    expect(ends).toEqual(repeated(300, { status: 'rejected', reason: refusal('no JSON document') }));
+    const op = { name: 'json.del', args: [Buffer.from('/n')] };
+    const commands = repeated(200, { key: 'text', op });
+    await expect(client.transaction('default', { commands })).rejects.toThrow(TOO_LONG);
+  });
+
+  test('are carried out if the entry is small', async () => {
+    await redis.ask(['SET', 'short', 'a']);
+    expect(await multi(copies('short'))).toEqual(repeated(1000, 1));
+  });
+
+  test('in a pipeline are carried out until the memory is full', async () => {
+    const keys = times(1000, (n) => `piped${n}`);
+    const commands = [...keys.map((key) => ['COPY', 'text', key]), ['DEL', 'short']];
+    const replies = await Promise.all(commands.map((command) => redis.ask(command)));
+    expect([replies[0], replies[999], replies[1000]]).toEqual([1, refusal('OOM'), 1]);
+    expect(await redis.ask(['DEL', ...keys])).toBeLessThan(250);
   });
 });
 

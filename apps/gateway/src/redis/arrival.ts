@@ -19,7 +19,7 @@ import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/writes/write-path.js';
 import type { EntryPlan, KeyCall } from './commands/command.js';
 import { replyOf, replyOfResult } from './errors.js';
-import { appendApart, readApart } from './parted-commands.js';
+import { appendApart, appendInPieces, readApart } from './parted-commands.js';
 import type { RedisSession } from './redis-session.js';
 import type { AppendedRange } from './tracking/tracking-client.js';
 import { PaddedEntries } from '../service/writes/padded-entries.js';
@@ -193,7 +193,7 @@ class PartitionCommands {
 
   /** The reply to every record if the append failed. */
   private appendError: Reply | null = null;
-  /** The replies to single records, if a split has parted them. */
+  /** The replies to single records, if they were not appended together. */
   private parted: readonly Reply[] | null = null;
   private results: readonly ApplyResult[] = [];
   private resultsError: Reply | null = null;
@@ -327,6 +327,17 @@ class PartitionCommands {
   /** Appends all records in one batch, or in several consecutive batches if they do not fit. */
   private async append(): Promise<AppendedTogether | null> {
     const { records, user, view, partition, wantsResults } = this;
+    const checking = this.services.admission.costs.check([{ topic: view, partition, records }]);
+    if (
+      checking !== null &&
+      (await checking.then(
+        () => false,
+        () => true,
+      ))
+    ) {
+      this.parted = await appendInPieces(this.services, { user, view, records, stepEnds: this.stepEnds }, partition);
+      return null;
+    }
     const results: ApplyResult[] = [];
     let last: AppendedTogether | null = null;
     for (let start = 0; start < records.length;) {

@@ -177,6 +177,8 @@ export class Transactor {
       return { topic, partition, records };
     });
     await system.groups.open();
+    const checking = admission.costs.check(targets);
+    if (checking !== null) await checking;
     return this.awaited.withRoom(targets, async () => {
       const request = { ...given, writes, ...retries };
       const outcome = await (commits.needRound(writes)

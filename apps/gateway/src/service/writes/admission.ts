@@ -10,6 +10,7 @@ import { DeclaredWrites } from './declared-writes.js';
 import type { HostMemory } from '../../cluster-views/host-memory.js';
 import type { MisplacedKeys } from './misplaced-keys.js';
 import * as rules from './record-rules.js';
+import { RequestCosts } from './request-costs.js';
 import type { WritePathParts } from './write-path.js';
 
 declare const passed: unique symbol;
@@ -74,11 +75,14 @@ interface AdmissionParts extends Omit<WritePathParts, 'admission' | 'producer' |
  * Both steps are synchronous, and so keep the order of writes. Where the client has chosen the partition, the placement is checked, too.
  */
 export class Admission {
+  /** The last rule, for a request with many commands. It may have to wait, so callers apply it to the admitted records. */
+  readonly costs: RequestCosts;
   private readonly schemas: DeclaredWrites;
   private readonly places: KeyPlaces;
 
   constructor(private readonly parts: AdmissionParts) {
     this.schemas = new DeclaredWrites(parts.declared, parts.topics);
+    this.costs = new RequestCosts(parts);
     this.places = new KeyPlaces(parts);
   }
 
@@ -146,7 +150,7 @@ export class Admission {
   async admitBatch(user: User, target: Target, batch: Buffer, needsView: boolean): Promise<Admitted<Buffer>> {
     const { topics, limits, misplacedKeys } = this.parts;
     const { topic: name, partition } = target;
-    rules.checkEncoded(user, name, batch, limits);
+    const isCostly = rules.checkEncoded(user, name, batch, limits);
     if (!user.mayWriteAnything(name)) this.allow(user, name, decodeRecords(batch), { reserved: false, schema: false });
     if (this.needsUnbound(name, NONE)) checkUnbound(name, topics.intakeOf(name));
     rules.checkNativeSender(batch);
@@ -159,6 +163,9 @@ export class Admission {
     // An external log decodes the batch anyway, and its refusal fails no other writer.
     const check = this.rulesOf(topic, partition, { view, external: false });
     if (check !== null) decodeRecords(batch).forEach(check);
+    const records = isCostly && topic.view.kind !== 'none' ? decodeRecords(batch) : [];
+    const checking = this.costs.checkInOrder({ topic: name, partition, records });
+    if (checking !== null) await checking;
     return batch as Admitted<Buffer>;
   }
 

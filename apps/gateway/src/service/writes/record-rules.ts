@@ -1,5 +1,5 @@
 import { TidelineError, isHiddenKey } from '#kernel';
-import { isErasureIn, otherKeysOf } from '#maps';
+import { isCostlyCommand, isErasureIn, otherKeysOf } from '#maps';
 import { discardIn } from '#views';
 import {
   GUARD,
@@ -115,25 +115,30 @@ export const checkNotReserved = (topic: string, records: readonly RecordInput[],
 
 /**
  * Validates the records of a batch. The log verifies the payload's checksum; the gateway does so only after a failure, to tell a damaged
- * batch from invalid records.
+ * batch from invalid records. Returns whether it has a command whose cost depends on the size of an entry.
  * @throws TidelineError `malformed-batch` · `key-too-large` …
  */
-export const checkEncoded = (user: User, topic: string, batch: Buffer, limits: RecordLimits): void => {
+export const checkEncoded = (user: User, topic: string, batch: Buffer, limits: RecordLimits): boolean => {
   user.allowSome('write', topic);
   checkBatchHeader(batch);
   let hasHiddenKeys = false;
+  let isCostly = false;
   const padded = new PaddedEntries();
   try {
     validateRecords(batch, limits, (cursor) => {
       user.checkSigned(cursor);
       checkNoRuleChange(cursor);
-      if (cursor.opStart >= 0) padded.add(cursor);
+      if (cursor.opStart >= 0 && isCostlyCommand(cursor.op!)) {
+        isCostly = true;
+        padded.add(cursor);
+      }
       if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
       else if (cursor.valueStart < 0) checkNoErasure(topic, cursor);
       hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
     });
     padded.check();
     if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
+    return isCostly;
   } catch (error) {
     checkBatch(batch);
     throw error;

@@ -217,6 +217,9 @@ export class WritePath {
       ...part,
       records: part.records.map(this.parts.admission.into(user, topic, part.partition)),
     }));
+    const targets = planned.map((part) => ({ topic: topic.name, ...part }));
+    const checking = topic.view.kind === 'none' ? null : this.parts.admission.costs.check(targets);
+    if (checking !== null) await checking;
     const plain = (): Promise<ProducedPart[]> =>
       idempotencyKey === null
         ? this.appends.inParts(topic.name, planned, acks)
@@ -240,12 +243,7 @@ export class WritePath {
       );
       return { partitions, results };
     };
-    return acks === 'applied'
-      ? this.awaited.withRoom(
-          planned.map((part) => ({ topic: topic.name, ...part })),
-          write,
-        )
-      : write();
+    return acks === 'applied' ? this.awaited.withRoom(targets, write) : write();
   }
 
   /** Sets an entry; with a condition the view decides when it applies the record. @throws (rejects) `condition-failed` … */
@@ -324,6 +322,8 @@ export class WritePath {
     const partition = partitionOfKeys(mayRepeat ? keyed.slice(0, 1) : keyed, topic.partitions);
     const admitted = allowed.map(admission.into(user, topic, partition, except));
     const target = { topic: topic.name, partition };
+    const checking = admission.costs.check([{ ...target, records }]);
+    if (checking !== null) await checking;
     const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
       const plain = (): Promise<ProducedRecords> =>
         this.appends.step(target, admitted, { acks: 'applied', idempotencyKey, usesReserve });
