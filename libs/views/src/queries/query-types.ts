@@ -122,6 +122,7 @@ type Condition<Value> = AnyOf<Value> | Operators<Value>;
  *
  * `$key` is the entry's key. `or` lists alternatives, of which one must hold; with values instead of objects, it is a field of that name.
  * A query has up to 32 different fields, 100 conditions, 16 of them with `contains`, 10,000 values and 4 levels of `or`.
+ * Its texts with `mode: 'insensitive'` have up to 2,000,000 characters together.
  */
 export type Where<Row> = {
   [Name in FieldOf<Row>]?:

@@ -40,6 +40,8 @@ test.each<[unknown, string]>([
   [{ where: { or: [{ or: [{ or: [{ or: [{ or: [{ a: 1 }] }] }] }] }] } }, 'at most 4 levels of or'],
   [{ where: { or: Array.from({ length: 101 }, () => ({ a: 1 })) } }, 'at most 100 conditions'],
   [{ where: { or: Array.from({ length: 17 }, () => ({ a: { contains: 'x' } })) } }, 'at most 16 conditions with'],
+  [{ where: { a: { contains: 'İ'.repeat(2_000_001), mode: 'insensitive' } } }, 'at most 2000000 characters with'],
+  [{ where: { a: { not: { all: ['İ'.repeat(2_000_000), 'a'] }, mode: 'insensitive' } } }, 'at most 2000000 characters'],
   [{ orderBy: ['priority', 'desc'] }, "as [['priority', 'desc'], 'due']"],
   [{ orderBy: [{ priority: 'desc' }] }, "as [['priority', 'desc'], 'due']"],
   [{ orderBy: ['a', ['a', 'desc']] }, 'names a field twice'],

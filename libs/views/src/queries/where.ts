@@ -4,8 +4,15 @@ import { isFieldName, type FieldValue } from './fields.js';
 export const KEY_FIELD = '$key';
 const OR = 'or';
 
-/** The limits of one `where`, with all its alternatives. A search for text reads a whole value, so there are fewer of those. */
-export const WHERE_LIMITS = { values: 10_000, fields: 32, conditions: 100, searches: 16, depth: 4 } as const;
+/** The limits of one `where`, with all its alternatives. A search for text reads a whole value, so there are fewer of those. Folding the case of a text is slow in some scripts. */
+export const WHERE_LIMITS = {
+  values: 10_000,
+  fields: 32,
+  conditions: 100,
+  searches: 16,
+  foldedChars: 2_000_000,
+  depth: 4,
+} as const;
 
 /** The checked operators on one field. `query-types.ts` explains each. */
 export interface CheckedOperators {
@@ -92,7 +99,7 @@ const misplacedText = (name: string): string | null => {
 
 /** Checks one `where`, and counts its parts against the limits. */
 class WhereCheck {
-  private readonly used = { values: 0, conditions: 0, searches: 0 };
+  private readonly used = { values: 0, conditions: 0, searches: 0, foldedChars: 0 };
   private readonly fields = new Set<string>();
 
   where(given: unknown, path: string, depth: number): CheckedWhere {
@@ -149,6 +156,10 @@ class WhereCheck {
     const negated = checked.not === undefined || isValueList(checked.not) ? {} : checked.not;
     if ([checked, negated].some((each) => COMPARISONS.some((name) => name in each)))
       wrong(`${path}.mode`, 'does not go with gt, gte, lt or lte, which compare texts by their bytes');
+    // A negation with a mode of its own has been counted already.
+    const operandsToFold = [checked, negated.mode === undefined ? negated : {}].flatMap(Object.values).flat();
+    for (const operand of operandsToFold)
+      if (typeof operand === 'string') this.use('foldedChars', operand.length, "characters with mode 'insensitive'");
     return { ...checked, mode: 'insensitive' };
   }
 
