@@ -1,4 +1,4 @@
-import { TidelineError, asOffset } from '#kernel';
+import { TidelineError, asOffset, isTidelineError } from '#kernel';
 import { comparePlaces, type RemovalPlace } from '#maps';
 import {
   STREAM_SIZES,
@@ -235,7 +235,13 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
         const failure = { error: typeof first === 'string' ? first : FAILED_ELSEWHERE, items: events[at++] };
         if (!isMarked) this.assertMayFail(failure);
         if (!isMarked && !(await writer.append([], failureMarkOf(place)))) break;
-        await this.report(failure, lane);
+        try {
+          await this.report(failure, lane);
+        } catch (error) {
+          // Another host is listing the same failure. As an error of the sender, that would pause the stream for up to seconds.
+          if (isTidelineError(error, 'condition-failed')) break;
+          throw error;
+        }
         // The mark of a next failure moves the bookmark past this event as well.
         if (typeof results[at] !== 'string' && !(await writer.append([], place))) break;
         continue;
