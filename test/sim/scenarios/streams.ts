@@ -128,8 +128,11 @@ export const STREAM_CLOCK_GAP: Script = {
   play(world) {
     const streams = world.streams!;
     Object.assign(STREAM_SIZES, REAL_SIZES);
+    streams.operator.waitsForHome = true;
     streams.settle();
-    const ahead = world.leader(until(world, ORDERS, 'known', () => true).partitions[0])!;
+    const [group] = until(world, ORDERS, 'known', () => true).partitions;
+    const ahead = world.leader(group)!;
+    must(ahead.group(group)!.configuration.voters.length === 1, 27, 'the orders have more voters than one');
     ahead.kill();
     ahead.wallOffsetMs += 600_000;
     ahead.start();

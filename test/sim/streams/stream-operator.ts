@@ -34,6 +34,8 @@ export interface Deployment {
 export class StreamOperator {
   /** Whether the logs get a short retention. A first version reads only the retained log, so the streams must have begun. */
   trims = false;
+  /** Whether the topics are created only once the cluster has a home. In a home of two nodes, each partition then gets a sole voter. */
+  waitsForHome = false;
   /** The versions that a node registers when it starts, ascending. */
   private versions: readonly number[] = [];
   private readonly started = new Map<Machine, readonly number[]>();
@@ -140,6 +142,7 @@ export class StreamOperator {
     const topics = machine?.controller?.metadata.topics;
     // The initial topics must be created first, since the checkers derive their group numbers from their order.
     if (topics?.has(EVENTS) !== true) return;
+    if (this.waitsForHome && machine!.controller!.metadata.members.cluster.home === null) return;
     const leader = machine!.leader!;
     for (const [name, partitions] of this.counts) {
       const topic = topics.get(name);
