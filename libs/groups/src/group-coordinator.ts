@@ -52,6 +52,8 @@ const notCoordinator = (): TidelineError =>
  */
 export class GroupCoordinator {
   private readonly groups = new Map<string, Promise<LiveGroup>>();
+  /** The last record with assignments of each group that has had one since `takeAssigned`. */
+  private assigned = new Map<string, GroupRecord>();
   /** The session clock; see `TICK_MS_MAX`. */
   private nowMs = 0;
   private lastTickMs: number;
@@ -142,6 +144,13 @@ export class GroupCoordinator {
     return (await this.groups.get(group))?.machine ?? null;
   }
 
+  /** Returns the last record with assignments of each group that has got some since the last call. Its members may have left again. */
+  takeAssigned(): ReadonlyMap<string, GroupRecord> {
+    const { assigned } = this;
+    this.assigned = new Map();
+    return assigned;
+  }
+
   close(): void {
     this.isClosed = true;
     this.cancelTick();
@@ -198,6 +207,7 @@ export class GroupCoordinator {
   private applyEffects(live: LiveGroup): void {
     const { record, answers } = live.machine.takeEffects();
     if (record) void this.storeNext(live, { record });
+    if (record?.assigned && record.members.length > 0) this.assigned.set(live.name, record);
     for (const answer of answers) {
       const waiting = live.waiting.get(answer.memberId);
       const call = waiting?.shift();
@@ -238,6 +248,7 @@ export class GroupCoordinator {
 
   private forgetAll(reason: TidelineError): void {
     this.hasTakenOver = false;
+    this.assigned.clear();
     for (const opened of this.groups.values()) {
       opened.then(
         (live) => this.forget(live, reason),

@@ -94,13 +94,20 @@ export class GroupWatch {
 
   private async look(): Promise<void> {
     const { groups, level } = this.parts;
+    const assigned = groups.coordinator?.takeAssigned();
     // These are read before the groups, so that what a new group has written is not taken for the rest of a deleted one.
     const [setbacks, replaying] = await Promise.all([groups.setbacks.list(), groups.replays.groupNames()]);
     this.known = await groups.describeAll(SYSTEM_USER, setbacks);
     if (!level.has(LEVEL_OF.groupFailures)) return;
     const byName = new Map(this.known.map((group) => [group.group, group]));
     const watched = new Map<string, Watched>();
-    for (const each of this.known) watched.set(each.group, await this.watch(each, setbacks));
+    for (const each of this.known) {
+      const { group } = each;
+      // A consumer that crashes at its first record holds its partitions only for a moment, so a look would hardly ever meet it there.
+      const record = each.state === 'stable' ? undefined : assigned?.get(group);
+      const { partitions } = record ? await groups.progress(SYSTEM_USER, { group, record }, setbacks) : each;
+      watched.set(group, await this.watch({ ...each, partitions }, setbacks));
+    }
     this.watched = watched;
     await groups.setbacks.remove(setbacks.filter((each) => !this.holds(each, byName.get(each.group))));
     for (const group of replaying) if (!byName.has(group)) await groups.replays.forget(group);

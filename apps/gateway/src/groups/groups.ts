@@ -220,7 +220,8 @@ export class Groups {
     throw new TidelineError('group-not-empty', `group ${group} has ${length} members: stop them first`);
   }
 
-  private async progress(
+  /** Describes a group as if its members were those of `record`. */
+  async progress(
     user: User,
     { group, record }: { readonly group: string; readonly record: GroupRecord },
     setbacks: readonly Setback[],

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { PartitionProgress } from '#api';
+import type { Cluster, PartitionProgress } from '#api';
+import { gatewayServiceV1 } from '#wire';
 import { untilTrue } from '../../../support/until-true.js';
 import { call } from '../rest-calls.js';
 import { onSeededNodes } from '../seeded-cluster.js';
@@ -43,5 +44,33 @@ test(
     await deliver('2');
     expect(staying.seen.toSorted()).toEqual(['a=2', 'b=2', 'c=2', 'd=2']);
     expect(leaving.seen).toEqual([]);
+  }),
+);
+
+test(
+  'a group is reported as stuck although its consumer leaves as soon as it has its partitions',
+  onSeededNodes(async (cluster) => {
+    const { node, client } = await startOneNode(cluster, { args: ['--topics=orders', '--group-stuck-after=4s'] });
+    await client.append('orders', { key: 'a', value: '1' });
+    const member = { group: 'stock', member: 'crashing' };
+    const timeouts = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 };
+    const joining = {
+      ...member,
+      ...timeouts,
+      clientId: '',
+      clientHost: '',
+      topics: ['orders'],
+      startsAtEnd: false,
+      effects: false,
+    };
+    // The coordinator looks once a second, so these nine seconds are enough unless a look has to meet the member.
+    for (let crashes = 0; crashes < 10; crashes++) {
+      await client['router'].ask(gatewayServiceV1.joinGroup, joining, null);
+      await client['router'].ask(gatewayServiceV1.leaveGroup, member, null);
+      await new Promise((resolve) => setTimeout(resolve, 900));
+    }
+    expect((await call<Cluster>(node, '/v1/cluster')).problems).toMatchObject([
+      { code: 'group-stuck', detail: expect.stringContaining('group stock is stuck in orders/0') },
+    ]);
   }),
 );
