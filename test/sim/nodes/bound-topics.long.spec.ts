@@ -278,7 +278,7 @@ test(
     const { first, client, status, run } = await begin(cluster, { args: [] });
     await client.set('orders', 'o', '{"cents":3}');
     expect(await revenueOf(first)).toEqual({ cents: 3 });
-    expect(await status()).toMatchObject({ problems: [] });
+    expect(await status()).toMatchObject({ problems: [{ code: 'postgres-missing', isWarning: true }] });
     expect([await run('intake list'), await run('intake remove --yes')]).toEqual(['(none)\n', 'no topic was bound\n']);
   }),
 );
