@@ -25,6 +25,15 @@ test('the description of a restored cluster is taken at once, although its offse
   expect((await time.until(client.describe())).topics).toEqual([]);
 });
 
+test('a node that has no address for clients yet does not make a second region', async () => {
+  const { time, cluster, client, one } = await setUp();
+  const description = cluster.describe(one.id);
+  const nodes = description.nodes.map((each) => (each.id === one.id ? { ...each, addresses: {} } : each));
+  cluster.describe = (node) => ({ ...description, node, nodes });
+  await time.until(client.describe());
+  expect(client['router'].hasSeveralRegions).toBe(false);
+});
+
 test('a topic that a description omits is written if the gateway finds it', async () => {
   const { time, cluster, client } = await setUp();
   const describe = cluster.describe.bind(cluster);
