@@ -18,7 +18,7 @@ test.each<[where: object, field: string, operator: string]>([
   [{ team: 'red', 'profile.nick': { not: '' } }, 'profile.nick', 'not'],
   [{ team: { not: '' }, 'profile.nick': null }, 'team', 'not'],
 ])('the lookup %j is refused', (where, field, operator) => {
-  expect(() => check(where)).toThrow(`where.${field} takes a value or equals, and not ${operator}, because`);
+  expect(() => check(where)).toThrow(`where.${field} takes a value or equals, and no "${operator}", because`);
 });
 
 test.each<[where: object, orderBy?: string]>([

@@ -29,7 +29,7 @@ export const lookupCheckOf = (query: { readonly where?: unknown; readonly orderB
     const operator = operators.get(field)!.slice(0, NAME_CHARS_MAX);
     throw new TidelineError(
       'bad-request',
-      `${parameter} takes a value or equals, and not ${operator}, because first looks up an entry of ${topic} by its unique fields. To search by other operators, give an orderBy or use find`,
+      `${parameter} takes a value or equals, and no "${operator}", because first looks up an entry of ${topic} by its unique fields. To search by other operators, give an orderBy or use find`,
       { details: { parameter } },
     );
   };

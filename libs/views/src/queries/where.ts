@@ -144,7 +144,7 @@ class WhereCheck {
     const members = Object.entries(operands).map(([name, operand]): [string, unknown] => {
       if (name === 'not' && isNegated) return wrong(path, 'cannot hold another not');
       if (OPERATORS.includes(name)) return [name, this.operand(name, operand, field, `${path}.${name}`)];
-      const hints = `A list means any of its values, and a nested field is written as '${field}.name'`;
+      const hints = `A list means any of its values, and a nested field is written as '${field}.${name.slice(0, 64)}'`;
       const unknown = `has no operator ${name.slice(0, 64)}; there are ${OPERATORS.join(', ')}. ${hints}`;
       return wrong(path, misplacedText(field) ?? unknown);
     });
