@@ -28,7 +28,8 @@ test.each<[string[], number]>([
   [['setbit large 1 1', 'setbit other 1 1'], 0],
   [['setbit large 1 1', 'setbit large 2 1', 'setbit large 3 1'], 2000],
   [['json.set large /a 1', 'json.get large'], 64_000],
-  [['lrem large 1 x', 'lrem large 1 x', 'bitcount other 0 1', 'bitcount other 0 1'], 0],
+  [['lrem large 1 x', 'lrem large 1 x', 'bitcount other 0 1', 'bitcount other 0 1'], 1500],
+  [['lpos large x', 'linsert large before x y', 'lpos large z'], 2000],
 ])('%j repeats the work of %d bytes', (lines, bytes) => {
   expect(costOf(recordsOf(lines), STORED).workBytes).toBe(bytes);
 });

@@ -18,7 +18,7 @@ interface CostlyCommand {
   readonly weight: number;
   /** Present if it stores an entry that it makes from others. Returns the most bytes of that entry. */
   readonly stores?: (sourceBytes: readonly number[]) => number;
-  /** Returns false if these arguments may let it end early. */
+  /** Returns false if these arguments may let it end early. It then has the least weight, so that a quick one is rarely refused. */
   readonly isWhole?: (args: readonly Buffer[]) => boolean;
 }
 
@@ -42,6 +42,12 @@ const COSTLY: ReadonlyMap<string, CostlyCommand> = new Map(
     setrange: { weight: 1 },
     setbit: { weight: 1 },
     bitfield: { weight: 1 },
+    // The next five mostly end early, and so have the least weight.
+    bitpos: { weight: 1 },
+    linsert: { weight: 1 },
+    lpos: { weight: 1 },
+    sintercard: { weight: 1 },
+    zintercard: { weight: 1 },
     bitcount: { weight: 8, isWhole: (args) => args.length === 0 },
     lrem: { weight: 8, isWhole: ([count]) => count?.toString() === '0' },
     ...Object.fromEntries(Object.keys(jsonType.commands).map((name) => [name, { weight: 64 }])),
@@ -119,8 +125,8 @@ export const costOf = (records: readonly RecordInput[], storedBytes: ReadonlyMap
     );
     originalBytes += sizeOf(own) - before;
     for (const other of others) sizes.set(other, Math.min(sizeOf(other) + sizeOf(own), originalBytes));
-    if (weight === 0 || isWhole?.(args) === false) continue;
-    if (passed.has(own)) workBytes += weight * sizeOf(own);
+    if (weight === 0) continue;
+    if (passed.has(own)) workBytes += (isWhole?.(args) === false ? 1 : weight) * sizeOf(own);
     else passed.add(own);
   }
   return { growthBytes, workBytes };
