@@ -44,7 +44,7 @@ const start = async ({ nodes = 1, split = false, dist = SERVERS }) => {
   const options = { views, 'log-level': 'warn', durability: 'os' };
   const launcher = new WorkerLauncher(
     { nodes, split, dataDir: folder, basePort: ports.basePort, options },
-    nodes === 1 ? [1] : [],
+    nodes === 1 ? [] : [1, 2, 3],
   );
   cleanups.push(
     () => rmSync(folder, { recursive: true, force: true }),
