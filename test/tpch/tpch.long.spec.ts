@@ -123,8 +123,9 @@ const hasTools = hasPostgres('TPC-H') && hasGenerator('TPC-H');
     // `npm run test:versions` leaves out the tests above.
     if (node === undefined) {
       await startNode();
+      results = await expectEqualResults();
       await random.round();
-      await expectEqualResults();
+      await expectChangedResults();
     }
     await client.close();
     await node.stop();
