@@ -4,6 +4,7 @@ import {
   KAFKA_INTAKE,
   ProblemLog,
   TidelineError,
+  nodeStopping,
   pause,
   retryDelayMs,
   toTidelineError,
@@ -269,6 +270,8 @@ export class Intake {
         if (error.code === 'not-ready' || attempts === 0) reason = error.message;
       }
       if (leftMs() === 0) throw new TidelineError('not-ready', reason);
+      // A node that has stopped never learns of another runner, and its retries would keep the process alive.
+      if (this.subscription.closed) throw nodeStopping();
       await pause(scheduler, Math.min(leftMs(), retryDelayMs(attempts, RETRY)));
     }
   }
