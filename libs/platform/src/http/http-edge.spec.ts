@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { gzipSync } from 'node:zlib';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
@@ -293,19 +293,23 @@ describe('the HTTP edge', () => {
     });
 
     test('pause the socket when many are queued', async () => {
-      const accepted = once(app.getHttpServer(), 'connection') as Promise<[Socket]>;
+      const accepted = on(app.getHttpServer(), 'connection') as AsyncIterable<[Socket]>;
       const socket = connected();
-      const [serverSide] = await accepted;
+      await once(socket, 'connect');
+      let serverSide!: Socket;
+      // `fetch` may open a connection of its own at any time.
+      for await ([serverSide] of accepted) if (serverSide.remotePort === socket.localPort) break;
       const paused = once(serverSide, 'pause');
       const count = 2_000;
       socket.write(get('turns/a') + get(`things/b?${'x'.repeat(500)}`).repeat(count));
       await paused;
       expect(serverSide.bytesRead).toBeLessThan(256 * 1024);
-      let left = count;
+      // A chunk may end within an answer's key, so the keys are counted in the whole text.
+      let answers = '';
       const done = new Promise<void>((resolve) => {
         socket.on('data', (data) => {
-          left -= data.toString().split('"b"').length - 1;
-          if (left <= 0) resolve();
+          answers += data.toString();
+          if (answers.split('"b"').length > count) resolve();
         });
       });
       held.end('a');
