@@ -1,7 +1,7 @@
 /* Default privileges can give the application a new table or schema. The SQL that we print takes those rights back as it creates them. */
 import { quotedName, type PostgresConnection } from './connection.js';
 
-/** Nobody knows yet which administrator will run the SQL, so the defaults of all roles count. A null stands for PUBLIC. */
+/** Any administrator may run the SQL, so the defaults of all roles count. A null stands for PUBLIC. */
 const DEFAULT_GRANTEES = `
   select distinct defaclobjtype = 'n' is_of_schema, rolname
   from pg_default_acl cross join aclexplode(defaclacl) left join pg_roles on pg_roles.oid = grantee

@@ -39,7 +39,7 @@ interface PendingCommand {
 const WRITTEN_BYTES_MAX = 1024 * 1024;
 const RECORDS_MAX = 16_384;
 const LONG_RESULTS_MAX = 64;
-/** The same holds for the zeros that commands such as SETRANGE add, so that the next arrival is refused if they have filled the memory. */
+/** A new arrival also begins once commands such as SETRANGE have added this many zeros, so that it is refused if they have filled the memory. */
 const PADDED_BYTES_MAX = 32 * 1024 * 1024;
 /** A command whose records have more bytes is appended in several batches. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX;

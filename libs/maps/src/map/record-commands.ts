@@ -48,7 +48,7 @@ import { scanWork } from '../types/scan-work.js';
 /** Bytes of results in one answer. Commands beyond the limit are rejected, except for the first, and must be sent again. */
 const RESULTS_TOGETHER_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The same holds once the commands have gone through this many bytes of entries, which takes about a second. See scan-work.ts. */
+/** Further commands are also rejected once the earlier ones have gone through this many bytes of entries, which takes about a second. See scan-work.ts. */
 const SCANNED_TOGETHER_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface RecordCommandsOptions {

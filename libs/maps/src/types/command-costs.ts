@@ -4,7 +4,7 @@ import { COLLECTION_BYTES_MAX } from './data-type.js';
 import { paddedBytesOf } from './growth.js';
 import { jsonType } from './json/json.js';
 
-/** What commands cost a view that applies them. */
+/** The memory and the time that a view needs to apply some commands. */
 export interface Cost {
   /** The bytes that they add to entries. */
   readonly growthBytes: number;
