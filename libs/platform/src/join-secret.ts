@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join as inDirectory } from 'node:path';
 import { TidelineError } from '#kernel';
 import { createPath, namesIfFolder, nodeFileSystem } from '#storage';
@@ -19,7 +19,7 @@ const NODE_FILE = /^(node\.meta|catalog\.sqlite|snapshots|group-[\d-]+)$/;
 export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
   const { joinSecretFile: file, insecure, bind, adminPasswordFile, dataDir, join } = options;
   if (insecure) return null;
-  if (!existsSync(file)) {
+  if (!nodeFileSystem.existsSync(file)) {
     const isFirst = join.length === 0 && !namesIfFolder(nodeFileSystem, dataDir)?.some((name) => NODE_FILE.test(name));
     if (isFirst && (!isLoopback(bind) || adminPasswordFile !== null)) makeJoinSecret(file);
     else if (isLoopback(bind) && file === inDirectory(dataDir, 'join-secret')) return null;
@@ -41,7 +41,7 @@ export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
 
 /** Returns the secret that a joining node needs, or null if nodes authenticate by certificates or not at all. */
 export const joinSecretOf = ({ joinSecretFile: file, peerCa, insecure }: TidelineOptions): string | null =>
-  peerCa !== null || insecure || !existsSync(file) ? null : readSecret(file);
+  peerCa !== null || insecure || !nodeFileSystem.existsSync(file) ? null : readSecret(file);
 
 /** Creates the secret file durably. A launcher calls this in advance for nodes that start at the same time. */
 export const makeJoinSecret = (file: string): void => {

@@ -48,6 +48,7 @@ export interface OpenOptions {
 
 export interface FileSystem {
   openSync(path: string, options: OpenOptions): DiskFile;
+  /** Returns false only if the path is known to be missing. Unlike Node's function, it throws if the disk cannot tell, as with `EIO`. */
   existsSync(path: string): boolean;
   mkdirSync(path: string): void;
   /** Removes an empty folder. */

@@ -14,12 +14,15 @@ export const namesWithoutStrays = (fs: FileSystem, folder: string): string[] =>
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
 
+/** Whether an error proves that a path is not there. Any other error may pass, and says nothing about the path. */
+export const isMissing = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(codeOf(error));
+
 /** Returns all names in a folder, or null if the path is missing or is a file. */
 export const namesIfFolder = (fs: FileSystem, path: string): string[] | null => {
   try {
     return fs.readdirSync(path);
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(codeOf(error))) return null;
+    if (isMissing(error)) return null;
     throw error;
   }
 };

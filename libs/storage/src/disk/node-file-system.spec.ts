@@ -64,6 +64,15 @@ describe.each([
     expect(system.trace).toEqual(['folder sync', 'folder sync', ...durably, 'folder sync']);
   });
 
+  test('a path counts as missing only if the system says that it is not there', () => {
+    writeFileSync(path, '');
+    expect([path, `${path}2`, `${path}/below`].map((each) => fs.existsSync(each))).toEqual([true, false, false]);
+    for (const code of ['EIO', 'EACCES', 'ENOMEM']) {
+      system.failures.statSync = Array<string>(100).fill(code);
+      expect(() => fs.existsSync(path)).toThrow(code);
+    }
+  });
+
   test('the durability os syncs nothing', () => {
     writeWholeSync(unsyncedFileSystem(fs), path, BYTES);
     expect(system.trace).toEqual(['write']);
@@ -137,6 +146,7 @@ describe.each([
 
 describe.each([
   ['openSync', () => fs.openSync(`${path}2`, { create: true }).closeSync(), ['empty', 'file', 'file2']],
+  ['statSync', () => fs.existsSync(path), ['empty', 'file']],
   ['mkdirSync', () => fs.mkdirSync(`${path}2`), ['empty', 'file', 'file2']],
   ['renameSync', () => fs.renameSync(path, `${path}2`), ['empty', 'file2']],
   ['unlinkSync', () => fs.unlinkSync(path), ['empty']],

@@ -1,6 +1,7 @@
 import { lockDirectorySync } from './directory-lock.js';
 import { withDescriptor } from './file-shortage.js';
 import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from './file-system.js';
+import { isMissing } from './folders.js';
 import { DIRECT_BLOCK_BYTES, StagingMemory, pageAlignedMemory } from './aligned-buffers.js';
 import { systemCalls, type SystemCalls } from './system-calls.js';
 import { windowsFileSystem } from './windows-file-system.js';
@@ -143,7 +144,14 @@ export const fileSystemOf = (system: SystemCalls): FileSystem => {
   const isWindows = system.platform === 'win32';
   const disk: FileSystem = {
     openSync: (path, options) => withDescriptor(() => openNodeFileSync(system, path, options)),
-    existsSync: fs.existsSync,
+    existsSync: (path) => {
+      try {
+        return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
+      } catch (error) {
+        if (isMissing(error)) return false;
+        throw error;
+      }
+    },
     mkdirSync: (path) => {
       fs.mkdirSync(path, { mode: DIRECTORY_MODE });
     },

@@ -36,6 +36,7 @@ export const windowsFileSystem = (disk: FileSystem, system: SystemCalls): FileSy
   return {
     ...disk,
     openSync: (path, options) => retrying(() => disk.openSync(path, options)),
+    existsSync: (path) => retrying(() => disk.existsSync(path)),
     mkdirSync: (path) => retrying(() => disk.mkdirSync(path)),
     readdirSync: (path) => retrying(() => disk.readdirSync(path)),
     renameSync: (from, to) => retrying(() => disk.renameSync(from, to)),

@@ -59,6 +59,7 @@ export class ImitatedSystem implements SystemCalls {
           this.sync(fd);
           done(null);
         }),
+      statSync: fs.statSync,
       mkdirSync: fs.mkdirSync,
       rmdirSync: fs.rmdirSync,
       unlinkSync: fs.unlinkSync,
