@@ -21,7 +21,8 @@ const table = {
   'view-files': ['kernel', 'views'],
   'view-reads': ['kernel', 'wire', 'maps', 'views', 'command-log'],
   catalog: ['kernel', 'sqlite'],
-  backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
+  snapshots: ['kernel', 'storage', 'maps'],
+  backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog', 'snapshots'],
   client: ['kernel', 'wire', 'net', 'maps', 'views'],
   platform: ['kernel', 'net', 'storage', 'catalog'],
 };

@@ -172,7 +172,6 @@ export class SalvagedNode {
     return salvageDirectory({
       ...this.beginLife(),
       dataDir: DATA,
-      openCatalog: () => Promise.resolve({ snapshots: this.catalog, close: () => Promise.resolve() }),
       confirm: async (survey) => surveyed(survey),
     });
   }

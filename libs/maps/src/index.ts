@@ -27,6 +27,7 @@ export { comparePlaces, type RemovalPlace } from './removal/removal-place.js';
 export { CACHE_BLOCK_BYTES, FrameReader, blocksOfFrames } from './snapshots/cache-frames.js';
 export { DIGEST_MARK_RECORDS, type DigestMark } from './snapshots/digest-marks.js';
 export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js';
+export { SnapshotChecksums, summarizeSnapshot, type SnapshotSummary } from './snapshots/snapshot-summary.js';
 export { decodeSnapshotTable } from './snapshots/snapshot-v2.js';
 export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';

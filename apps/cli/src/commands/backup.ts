@@ -5,7 +5,7 @@ import type { RestoreResult, Survey, SurveyedPartition } from '#backup';
 import { GROUPS_TOPIC, INTAKE_TOPIC, parseByteSize, systemClock, systemRng, systemScheduler } from '#kernel';
 import { confirmClusterId } from '../confirmation.js';
 import { credentials } from '../credentials.js';
-import { ExitCode, UsageError } from '../exit-code.js';
+import { ExitCode } from '../exit-code.js';
 import { countText, printObject, printRows, sizeText, timeText } from '../output.js';
 import {
   INTAKE_TEXT,
@@ -194,9 +194,6 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
   const format = formatOf(command);
   const { salvageDirectory } = await import('#backup');
   const site = await siteOf(options);
-  const has = (name: string): boolean => existsSync(join(site.dataDir, name));
-  if (!options.catalogUrl && has('snapshots') && !has('catalog.sqlite'))
-    throw new UsageError(`${site.dataDir} has snapshots and no catalog.sqlite: name the node's --catalog-url`);
   let surveyed: Survey | null = null;
   const confirm = async (survey: Survey): Promise<void> => {
     surveyed = survey;

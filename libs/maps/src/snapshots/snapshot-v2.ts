@@ -12,6 +12,7 @@ import {
   writeU32,
 } from '#kernel';
 import { continuedCrc } from '#wire';
+import { digestText } from '../state/view-state.js';
 
 /**
  * Snapshot of one partition of a map view, version 2. Little endian. A sequence of sections without gaps, and a footer:
@@ -32,8 +33,8 @@ import { continuedCrc } from '#wire';
  *                varint count × (u8 slot · u64 position · u64 bytes · u32 (0) · varint entries · u32 × 2 digest)
  *     footer     u64 position of the table section · u32 its bytes · u32 CRC-32 of these twelve bytes · u32 magic "TLVE"
  *
- * The fields that are 0 hold checksums in snapshots of 0.1.0; no version reads them. This version reads only the slot and entry counts
- * from the table, to check that none is missing; 0.1.0 reads all of it.
+ * The fields that are 0 hold checksums in snapshots of 0.1.0; no version reads them. This version reads only the counts and digests
+ * from the table; 0.1.0 reads all of it.
  *
  * A snapshot is read sequentially (SnapshotReader). An entries section is copied as an arena chunk, so only the index is built.
  */
@@ -60,6 +61,8 @@ export interface SnapshotTotals {
   /** Number of slots that have ever been used. */
   readonly slots: number;
   readonly entries: number;
+  /** The digest of the whole view, which is the sum of its slots' digests. */
+  readonly digest: string;
 }
 
 export const SECTION_HEAD_BYTES = 5;
@@ -86,6 +89,8 @@ export const readTable = (reader: ByteReader): SnapshotTotals => {
   const slots = reader.varint();
   if (slots > SLOTS || slots * SLOT_PLACE_BYTES_MIN > reader.remaining) damaged('its table does not fit');
   let entries = 0;
+  let digestA = 0;
+  let digestB = 0;
   for (let left = slots; left > 0; left--) {
     // The slot's number, position and length are skipped.
     reader.u8();
@@ -93,14 +98,13 @@ export const readTable = (reader: ByteReader): SnapshotTotals => {
     reader.u64();
     reader.u32();
     entries += reader.varint();
-    // The digest is skipped, since the slot section has it too.
-    reader.u32();
-    reader.u32();
+    digestA = (digestA + reader.u32()) | 0;
+    digestB = (digestB + reader.u32()) | 0;
   }
-  return { slots, entries };
+  return { slots, entries, digest: digestText(digestA, digestB) };
 };
 
-/** Writes table and footer after `position` bytes of the snapshot. Returns a copy of the table, for a catalog. */
+/** Writes table and footer after `position` bytes of the snapshot. Returns a copy of the table. */
 export const writeEnd = (
   out: ByteWriter,
   position: number,
@@ -125,7 +129,7 @@ export const checkFooter = (footer: Buffer, fileBytes: number): void => {
     damaged('its end is not where it says');
 };
 
-/** Reads the copy of a table that a catalog has. @throws TidelineError `storage-damaged` */
+/** Reads a table's whole section. @throws TidelineError `storage-damaged` */
 export const decodeSnapshotTable = (section: Buffer): SnapshotTotals =>
   asDamage(() => {
     let totals: SnapshotTotals | null = null;

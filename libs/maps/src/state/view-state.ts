@@ -35,6 +35,9 @@ export const blocksOf = (entry: Entry): BlockedValue | undefined => blocksOfEntr
 
 const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, '0');
 
+/** Returns the two halves of a view's digest as the text that nodes compare. */
+export const digestText = (a: number, b: number): string => hex32(a) + hex32(b);
+
 export interface ViewStateOptions {
   /** The count of partitions that the topic was created with. Default 1. */
   readonly partitions?: number;
@@ -118,7 +121,7 @@ export class ViewState implements SlotContext {
       a = (a + slot.digestA) | 0;
       b = (b + slot.digestB) | 0;
     }
-    return hex32(a) + hex32(b);
+    return digestText(a, b);
   }
 
   /** Returns the entry that is live at `time`, in the scratch. It is valid until any slot loads another entry. */

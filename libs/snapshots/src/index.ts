@@ -1,0 +1,3 @@
+export * from './snapshot-check.js';
+export * from './snapshot-folders.js';
+export * from './snapshot-note.js';
