@@ -11,6 +11,7 @@ import {
   type ViewDefinition,
 } from '#views';
 import { noteCodeKeys } from './code-keys/code-keys.js';
+import { watchPackageReads } from './code-keys/package-reads.js';
 import { defect, shown, type ViewCode } from './view-code.js';
 import { ViewModules, type ViewModule } from './view-modules.js';
 
@@ -35,16 +36,24 @@ export interface LoadedDeclarations extends Declarations {
 export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<LoadedDeclarations> =>
   new Promise((resolve, reject) => {
     const modules = new ViewModules(code);
+    const endWatch = watchPackageReads();
     const cancel = (loading.scheduler ?? systemScheduler).after(LOAD_MS_MAX, () => {
       const why = `a top-level await has not ended within ${LOAD_MS_MAX / 1000} s`;
+      endWatch();
       reject(defect(modules.unfinished ?? loading.path, null, why));
     });
-    collect(code, modules, loading)
+    collect(code, modules, loading, endWatch)
+      .finally(endWatch)
       .finally(cancel)
       .then((found) => resolve({ ...found, codeHash: modules.hash }), reject);
   });
 
-const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): Promise<Declarations> => {
+const collect = async (
+  code: ViewCode,
+  modules: ViewModules,
+  loading: Loading,
+  onLoaded: () => void,
+): Promise<Declarations> => {
   const environment = { ...process.env };
   const views = new Map<ViewDeclaration, ViewDefinition>();
   const exporters = new Map<string, string>();
@@ -77,6 +86,7 @@ const collect = async (code: ViewCode, modules: ViewModules, loading: Loading): 
       for (const declared of own.topics) topics.add(declared);
     }
   }
+  onLoaded();
   noteCodeKeys({ code, modules: modules.all, views, topics: [...topics], environment });
   if (views.size > 0 || topics.size > 0) return all();
   throw new TidelineError(

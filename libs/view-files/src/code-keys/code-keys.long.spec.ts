@@ -1,5 +1,6 @@
-import { readFileSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import fs, { readFileSync, symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join, relative } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { DerivedDefinition, codeKeyOf, topicsOf, type CodeKey } from '#views';
 import { bundleViews } from '../bundling/bundling.js';
@@ -139,6 +140,71 @@ test.each([
   const views = `import p from 'p'; import other from '${specifier}'; ${a('p.rate')} ${b('other')}`;
   const own = { 'node_modules/p/package.json': '{}', 'node_modules/p/index.js': '' };
   expect(await changesIn(views, { ...own, ...others })).toEqual(['the package p']);
+});
+
+describe('the files that a package reads outside its folder', () => {
+  const VIEWS = `import p from 'p'; ${a('p.rate')}`;
+  const READS = `exports.rate = require('fs').readFileSync(root + '/rates/LU.json', 'utf8');`;
+  /** The package finds the application by the variable, as others do by the working directory. */
+  const withPackage = (code: string, files: Files = {}): Files => ({
+    'node_modules/p/index.js': `const fs = require('fs'), root = process.env.KEYS_RATE; ${code}`,
+    'rates/LU.json': '16',
+    ...files,
+  });
+
+  /** Node loads a package once, so each start gets its own copy of the code, beside the same folder of rates. */
+  const changesAfter = async (change: Files, files: Files, views = VIEWS, isBundled = false) => {
+    const site = released('', files);
+    process.env['KEYS_RATE'] = site.root;
+    const start = async (): Promise<CodeKey> => {
+      const repository = released(views, files);
+      const [path, out] = [repository.path('views.ts'), repository.path('out')];
+      if (isBundled) await bundleViews({ views: path, out, include: [], warn: () => undefined });
+      return keyIn(isBundled ? out : path);
+    };
+    const before = await start();
+    site.write(change);
+    const changes = changesOf(before, await start());
+    const inSite = (part: string): string => part.replace(relative('.', site.root), '').replaceAll('\\', '/');
+    return typeof changes === 'string' ? changes : changes.map(inSite);
+  };
+  const LU = ['/rates/LU.json, which the package p reads,'];
+
+  // prettier-ignore
+  test.each<[string, Files, Files, string[], string?]>([
+    ['a changed file', { 'rates/LU.json': '17' }, withPackage(READS), LU],
+    ['a file that a top-level call reads', { 'rates/LU.json': '17' }, withPackage(`exports.load = () => fs.promises.readFile(root + '/rates/LU.json');`), LU, `import p from 'p'; const R = await p.load(); ${a('R')}`],
+    ['a file that was missing', { 'rates/local.json': '17' }, withPackage(`try { fs.readFileSync(root + '/rates/local.json'); } catch {}`), ['/rates/local.json, which the package p reads,']],
+    ['a file that only has to exist', { 'rates/on': '' }, withPackage(`exports.rate = fs.existsSync(root + '/rates/on');`), ['/rates/on, which the package p reads,']],
+    ['a new file in a listed folder', { 'rates/DE.json': '19' }, withPackage(`exports.rate = fs.readdirSync(root + '/rates');`), ['/rates, which the package p reads,']],
+    ['a file that a dependency reads', { 'rates/LU.json': '17' }, withPackage(`module.exports = require('q');`, { 'node_modules/q/index.js': `const root = process.env.KEYS_RATE; ${READS}` }), ['/rates/LU.json, which the package q reads,']],
+    ['no file that nothing reads', { 'rates/DE.json': '19' }, withPackage(READS), []],
+    ['no file that the package only writes', { log: 'more' }, withPackage(`fs.closeSync(fs.openSync(root + '/log', 'a'));`), []],
+    ["no file of another view's package", { 'rates/LU.json': '17' }, withPackage(READS), [], `import p from 'p'; ${a('1')} ${b('p.rate')}`],
+  ])('the key has %s', async (...[, change, files, parts, views]) => {
+    expect(await changesAfter(change, files, views)).toEqual(parts);
+  });
+
+  test('the key of a bundle has them too', async () => {
+    expect(await changesAfter({ 'rates/LU.json': '17' }, withPackage(READS), VIEWS, true)).toEqual(LU);
+  });
+
+  test('the key has a JSON file that is required by a computed name, and the functions of fs are put back', async () => {
+    const { readFileSync: before } = fs;
+    const files = withPackage(`try { exports.rate = require(root + '/rates/local'); } catch {}`);
+    const changes = await changesAfter({ 'rates/local.json': '17' }, files);
+    expect(changes).toContain('/rates/local.json, which the package p reads,');
+    expect(fs.readFileSync).toBe(before);
+  });
+
+  test('a view has no key if the application has loaded such a package before', async () => {
+    const repository = released(VIEWS, withPackage(READS));
+    process.env['KEYS_RATE'] = repository.root;
+    createRequire(repository.path('main.js'))('p');
+    expect(await keyIn(repository.path('views.ts'))).toEqual({
+      whyNone: expect.stringMatching(/the package p .* had loaded it before the views/),
+    });
+  });
 });
 
 describe('a changed variable of the environment changes the key', () => {

@@ -13,7 +13,7 @@ import { shown, type ViewCode } from '../view-code.js';
 import type { ViewModule } from '../view-modules.js';
 import { Influences, type Influence } from './influences.js';
 import { LinkedCode, isStatement, type Piece } from './linked-code.js';
-import { mayExtend, packageContentsOf } from './package-contents.js';
+import { filesReadBy, mayExtend, packageContentsOf } from './package-contents.js';
 import { hashOf } from './statements.js';
 
 export interface LoadedCode {
@@ -126,11 +126,13 @@ const partsOf = (
     const file = piece.name;
     const contents = packageContentsOf(file);
     const part = `the package ${contents.name}`;
-    const extensions = extendersOf(file).map((each) => packageContentsOf(each).hash);
-    parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash} ${extensions.join()}`);
-    variables.push(...contents.variables);
+    const extensions = extendersOf(file).map(packageContentsOf);
     // A bare call of dotenv only sets variables, and those count by their names where they are read.
-    if (contents.readsAnyVariable && (contents.name !== 'dotenv' || forValues.has(piece)))
+    const givesValues = contents.name !== 'dotenv' || forValues.has(piece);
+    if (givesValues) for (const each of [contents, ...extensions]) Object.assign(parts, filesReadBy(each));
+    parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash} ${extensions.map((each) => each.hash).join()}`);
+    variables.push(...contents.variables);
+    if (contents.readsAnyVariable && givesValues)
       parts[`the environment, all of which ${contents.name} can read,`] = hashOf(
         JSON.stringify(Object.entries(process.env).sort()),
       );

@@ -3,7 +3,8 @@ import { createRequire } from 'node:module';
 import { sep } from 'node:path';
 import { dependenciesOf, nameOfPackage, packageOf } from '../bundling/package-copies.js';
 import { isBundle, portablePath } from '../view-bundle.js';
-import { isInstalled, isTypeScript, shown } from '../view-code.js';
+import { isInstalled, isModuleFile, isTypeScript, shown } from '../view-code.js';
+import { readsOfPackage, unwatchedFiles } from './package-reads.js';
 import { hashOf } from './statements.js';
 
 /** Reading a larger package would take too long for a start. */
@@ -13,7 +14,8 @@ const UNREAD = /\.(d\.[cm]?ts|map|md|tsbuildinfo)$/;
 const VARIABLE = /\bprocess\.env(?:\??\.|\[['"])(\w+)/g;
 /** A use of the environment that names no variable, as in Nest's `ConfigService`. */
 const ANY_VARIABLE = /\bprocess\.env\s*(?:[,);}]|\[[^'"])/;
-/** These packages read variables only for their own settings. */
+const FILE_SYSTEM = /['"](node:)?fs(\/promises)?['"]/;
+/** These packages read variables and files only for their own settings. */
 const GIVES_NO_VARIABLE = /^(typeorm|tideline|@nestjs\/(?!config$).+)$/;
 
 export interface PackageContents {
@@ -23,11 +25,17 @@ export interface PackageContents {
   readonly variables: readonly string[];
   /** Whether the package's own files can read any variable for their caller. */
   readonly readsAnyVariable: boolean;
+  /** The folders of the package and of all packages that it depends on or has required. */
+  readonly folders: readonly string[];
+}
+
+interface FolderContents extends Omit<PackageContents, 'name' | 'folders'> {
+  readonly importsFileSystem: boolean;
 }
 
 /** Node keeps a package that it has loaded, so a reload of the views must keep the hash of that time too. */
 const byFile = new Map<string, PackageContents>();
-const byFolder = new Map<string, Omit<PackageContents, 'name'>>();
+const byFolder = new Map<string, FolderContents>();
 
 /** Covers the package of an imported file, and all packages that it depends on or has required. @throws Error that says why it cannot */
 export const packageContentsOf = (file: string): PackageContents => {
@@ -38,7 +46,11 @@ export const packageContentsOf = (file: string): PackageContents => {
   const folders = new Set([home]);
   const parts: unknown[] = [portablePath(home, file)];
   const variables = new Set<string>();
-  const files = [...loaded].flatMap((module) => module?.filename ?? []);
+  const required = [...loaded].flatMap((module) => module?.filename ?? []);
+  // A JSON file of the application counts by itself, since the application's folder may also have the node's data.
+  const isOwnJson = (each: string): boolean => each.endsWith('.json') && !isInstalled(each);
+  parts.push(required.filter(isOwnJson).map((each) => hashOf(readFileSync(each))));
+  const files = required.filter((each) => !isOwnJson(each));
   for (const folder of folders) {
     const dependencies = dependenciesOf(folder);
     for (const [, installed] of dependencies) folders.add(installed);
@@ -54,8 +66,28 @@ export const packageContentsOf = (file: string): PackageContents => {
   }
   const name = nameOfPackage(home);
   const readsAnyVariable = byFolder.get(home)!.readsAnyVariable && !GIVES_NO_VARIABLE.test(name);
-  byFile.set(file, { name, hash: hashOf(JSON.stringify(parts)), variables: [...variables], readsAnyVariable });
+  const hash = hashOf(JSON.stringify(parts));
+  byFile.set(file, { name, hash, variables: [...variables], readsAnyVariable, folders: [...folders] });
   return byFile.get(file)!;
+};
+
+/** Returns the parts of a key for the files outside these packages that they have read. @throws Error if those are not known */
+export const filesReadBy = ({ name, folders }: PackageContents): Record<string, string> => {
+  const parts: Record<string, string> = {};
+  for (const folder of folders) {
+    const reader = nameOfPackage(folder);
+    const mayRead = byFolder.get(folder)!.importsFileSystem && ![name, reader].some((n) => GIVES_NO_VARIABLE.test(n));
+    const reads = readsOfPackage(folder);
+    const problem =
+      mayRead && [...unwatchedFiles].some((file) => isPartOf(file, folder))
+        ? 'the application had loaded it before the views'
+        : reads?.problem;
+    if (problem) throw new Error(`the node cannot tell what the package ${reader} has read from files: ${problem}`);
+    for (const [path, states] of reads?.found ?? [])
+      if (!folders.some((each) => isPartOf(path, each)))
+        parts[`${shown(path)}, which the package ${reader} reads,`] = hashOf([...states].join());
+  }
+  return parts;
 };
 
 /** Whether loading the one file may change the package of the other, as a locale or a plugin does. */
@@ -78,11 +110,13 @@ const folderOf = (file: string): string => {
   return realpathSync(folder);
 };
 
-const contentsIn = (root: string): Omit<PackageContents, 'name'> => {
+const contentsIn = (root: string): FolderContents => {
   const hashes: string[] = [];
   const variables = new Set<string>();
   const folders = [root];
-  let [bytes, readsAnyVariable] = [0, false];
+  let bytes = 0;
+  let readsAnyVariable = false;
+  let importsFileSystem = false;
   for (const folder of folders) {
     for (const entry of readdirSync(folder, { withFileTypes: true }).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
       if (entry.name === 'node_modules' || entry.name === '.git' || entry.name === '.turbo') continue;
@@ -97,10 +131,11 @@ const contentsIn = (root: string): Omit<PackageContents, 'name'> => {
         const text = content.includes('process.env') ? content.toString('latin1') : '';
         for (const [, name] of text.matchAll(VARIABLE)) variables.add(name);
         readsAnyVariable ||= ANY_VARIABLE.test(text);
+        importsFileSystem ||= isModuleFile(path) && FILE_SYSTEM.test(content.toString('latin1'));
       }
       if (hashes.length / 2 + folders.length > PACKAGE_FILES_MAX || bytes > PACKAGE_BYTES_MAX)
         throw new Error(`the package in ${shown(root)} is too large to be read at each start`);
     }
   }
-  return { hash: hashOf(JSON.stringify(hashes)), variables: [...variables], readsAnyVariable };
+  return { hash: hashOf(JSON.stringify(hashes)), variables: [...variables], readsAnyVariable, importsFileSystem };
 };
