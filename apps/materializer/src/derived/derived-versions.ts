@@ -233,7 +233,8 @@ export class DerivedVersions implements ServedView {
     if (view === this.older) return this.promote();
     this.newest = null;
     this.halt = { id: view.id, placement: view.placement, reason };
-    view.stored.discard();
+    // A view that has only run out of memory can still be resumed by a start with more memory.
+    if (view.failure !== null) view.stored.discard();
     view.close(haltOf(this.name, reason));
   }
 

@@ -374,6 +374,18 @@ describe('the indexes of a topic', () => {
   });
 });
 
+/** Lets each cache file be opened for reading only so many times. */
+const failingOpenings = ({ disk }: Node, error: Error, goodOpenings: number) => {
+  const open = disk.openSync.bind(disk);
+  const opened: string[] = [];
+  return jest.spyOn(disk, 'openSync').mockImplementation((path, options) => {
+    if (!path.startsWith('/cache/') || !options.readOnly) return open(path, options);
+    if (opened.filter((each) => each === path).length >= goodOpenings) throw error;
+    opened.push(path);
+    return open(path, options);
+  });
+};
+
 describe('the cache', () => {
   test('has no deleted value once all snapshots lack it', async () => {
     const node = await filled([totalBy()], 1000, ordersWith('none'));
@@ -405,6 +417,64 @@ describe('the cache', () => {
     await node.start([]);
     expect(node.folder.problem).toContain('.view cannot be deleted: it is read-only. The file may hold erased values');
     unlink.mockRestore();
+    await node.time.advance(5000);
+    expect([node.folder.problem, node.files]).toEqual([null, []]);
+  });
+
+  describe.each([
+    ['EIO', Object.assign(new Error('EIO: i/o error'), { code: 'EIO' })],
+    ['EACCES', Object.assign(new Error('EACCES: permission denied'), { code: 'EACCES' })],
+    ['EMFILE', Object.assign(new Error('EMFILE: too many open files'), { code: 'EMFILE' })],
+    ['a lack of memory', new RangeError('Array buffer allocation failed')],
+  ])('keeps its files through %s', (_name, error) => {
+    // A start opens each file once for its head, and once more for its state.
+    test.each([
+      ['heads', 0],
+      ['states', 1],
+    ])('while their %s are read, and the next start resumes from them', async (_what, goodOpenings) => {
+      const node = await (await filled([totalBy()], 10, ordersWith('none'))).stop();
+      // At this level no file is written, so the last start can only have read the first ones.
+      node.level = LEVEL_OF.viewCache - 1;
+      const openings = failingOpenings(node, error, goodOpenings);
+      await node.start([totalBy()], ordersWith('none'));
+      const built = expect.stringContaining(`built, because its file cannot be read: ${error.message}`);
+      expect([node.said, await node.get()]).toMatchObject([[built, built, built], { rows: 10 }]);
+      openings.mockRestore();
+      await node.kill().start([totalBy()], ordersWith('none'));
+      expect(node.said).toEqual([`orders: ${RESUMED}`, `orders: ${RESUMED}`, `total: ${RESUMED}`]);
+    });
+  });
+
+  test('keeps the file of a view that halts for a lack of memory', async () => {
+    const node = await (await filled([totalBy()], 5000)).stop();
+    await node.start([totalBy()]);
+    node.memoryBytes = node.host.memory.bytes / 2;
+    await node.kill().start([totalBy()]);
+    expect(await node.get()).toContain('halted');
+    node.memoryBytes = Infinity;
+    await node.kill().start([totalBy()]);
+    expect(node.said).toEqual([`total: ${RESUMED}`]);
+  });
+
+  test('replaces a file whose state it could not read, although its sources are idle', async () => {
+    const node = await (await filled([totalBy()], 10)).stop();
+    const openings = failingOpenings(node, new Error('EIO'), 1);
+    const rename = jest.spyOn(node.disk, 'renameSync');
+    await node.start([totalBy()]);
+    expect(rename.mock.calls.map(([, to]) => to)).toContain(node.files[0]);
+    for (const spy of [openings, rename]) spy.mockRestore();
+  });
+
+  test('reports a file whose head it cannot read, and deletes it once that shows it to be outdated', async () => {
+    const node = await (await filled([], 10, ordersWith('none'))).stop();
+    const before = node.files;
+    const openings = failingOpenings(node, new Error('EIO'), 0);
+    await node.start([]);
+    for (let round = 0; round < 2; round++)
+      await (await node.append(range(10).map((n) => recordOf(n)))).time.advance(ROUND_MS);
+    expect(node.folder.problem).toContain('.indexes cannot be read: EIO. The file may hold erased values');
+    expect(node.files).toEqual(before);
+    openings.mockRestore();
     await node.time.advance(5000);
     expect([node.folder.problem, node.files]).toEqual([null, []]);
   });

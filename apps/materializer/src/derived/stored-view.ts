@@ -75,7 +75,7 @@ export class StoredView {
   /** The state that is being frozen or written. */
   private frozen: FrozenState | null = null;
 
-  /** It must be made before the view's feeds are read. With `whyBuilt`, the file is not trusted, and is removed. */
+  /** It must be made before the view's feeds are read. With `whyBuilt`, a file that has loaded is not trusted, and is removed. */
   constructor(
     private readonly view: StorableView,
     private readonly host: PartitionHost,
@@ -85,7 +85,8 @@ export class StoredView {
     const key = cache === null ? CACHE_IS_OFF : keyOf(view, cache);
     this.name = fileOfView(view.dataflow.plan.definition.id);
     if (typeof key !== 'string') this.storing = { cache: cache!, key };
-    if (whyBuilt !== null || typeof key === 'string') cache?.folder.remove(this.name);
+    const isDistrusted = whyBuilt !== null && cache?.folder.headOf(this.name) !== null;
+    if (isDistrusted || typeof key === 'string') cache?.folder.remove(this.name);
     const head = whyBuilt ?? (typeof key === 'string' ? key : cache!.find(this.name, key));
     this.whyBuilt = typeof head === 'string' ? head : null;
     if (typeof head !== 'string') void this.read(head, cache!);
@@ -136,8 +137,10 @@ export class StoredView {
     const difference = 'its code gives a row another result than its file has';
     try {
       if (!(yield* this.view.dataflow.probe())) this.failure = difference;
-    } catch {
-      this.failure = difference;
+    } catch (error) {
+      // A failed allocation throws a RangeError, and says nothing about the file.
+      this.failure = error instanceof RangeError ? `its file cannot be checked: ${error.message}` : difference;
+      if (error instanceof RangeError) this.storing!.cache.folder.passOver(this.name, this.failure);
     }
     if (this.failure === null) this.resuming = null;
   }
@@ -214,7 +217,7 @@ export class StoredView {
     cache.viewWritten.next();
   }
 
-  /** Removes the file of a view that has halted, has moved, or was replaced. */
+  /** Removes the file of a view that has failed, has moved, or was replaced. */
   discard(): void {
     this.storing?.cache.folder.remove(this.name);
   }

@@ -62,11 +62,20 @@ export const fileOfIndexes = ({ topicId, view, partition }: SnapshotSource, offs
  * A file exists only while this host has the snapshots that lead to it: that of its offset for indexes, and one at or before its offset in
  * each source for a view. It is useless without them. And since retention replaces the snapshots that have an erased value, this rule also
  * removes every file that has the value.
+ *
+ * A failed read deletes a file only if its bytes are wrong. After any other error, such as EIO or a lack of memory, the file stays until
+ * a newer one replaces it, so that the next start can try again.
  */
 export class CacheFolder {
   private readonly heads = new Map<string, CacheHead>();
   /** Why a file that the start has found is gone. */
   private readonly losses = new Map<string, string>();
+  /** The files whose heads are not known, with the error of the last attempt. Each sweep tries them again. */
+  private readonly unknown = new Map<string, string>();
+  /** The files that have failed to load although they may be intact. They count as missing, so that they are written again. */
+  private readonly passedOver = new Set<string>();
+  /** The temporary files of the writes that are running. */
+  private readonly writing = new Set<string>();
   /** The files that are to be deleted. A failed deletion is tried again at the next sweep. */
   private readonly unwanted = new Set<string>();
   /** Why each of those could not be deleted at the last attempt. */
@@ -74,29 +83,23 @@ export class CacheFolder {
   private deleting: Promise<void> = Promise.resolve();
 
   constructor(private readonly options: CacheFolderOptions) {
-    try {
-      for (const name of namesIfFolder(options.fileSystem, options.directory) ?? [])
-        if (OWN_FILE.test(name)) this.readHead(name);
-    } catch (error) {
-      options.report(`the cache cannot be listed: ${toTidelineError(error).message}`);
-    }
     this.sweep();
   }
 
   get names(): string[] {
-    return [...this.heads.keys()];
+    return [...this.heads.keys(), ...this.unknown.keys()];
   }
 
-  /** Describes a file that should be gone, for the cluster's status; null if there is none. */
+  /** Describes a file that should be gone, or may have to be, for the cluster's status; null if there is none. */
   get problem(): string | null {
-    const [line] = this.undeletable.values();
+    const [line] = [...this.undeletable.values(), ...this.unknown.values()];
     return line === undefined
       ? null
-      : `${line}. The file may hold erased values, so delete it, or let the node write to that folder`;
+      : `${line}. The file may hold erased values, so delete it, or let the node read and write that folder`;
   }
 
   headOf(name: string): CacheHead | null {
-    return this.heads.get(name) ?? null;
+    return this.passedOver.has(name) ? null : (this.heads.get(name) ?? null);
   }
 
   /** Returns the end of "it is built, because …" for a file that is not there. */
@@ -105,6 +108,7 @@ export class CacheFolder {
   }
 
   private readHead(name: string): void {
+    this.unknown.delete(name);
     if (name.endsWith('.tmp')) return void this.unwanted.add(name);
     try {
       const file = this.options.fileSystem.openSync(this.pathOf(name), { readOnly: true });
@@ -122,8 +126,16 @@ export class CacheFolder {
       }
     } catch (error) {
       this.losses.set(name, unreadable(error));
-      this.unwanted.add(name);
+      if (isDamage(error)) this.unwanted.add(name);
+      else this.unknown.set(name, `${this.pathOf(name)} cannot be read: ${toTidelineError(error).message}`);
     }
+  }
+
+  /** Keeps a file that has failed to load for a reason that may pass. */
+  passOver(name: string, why: string): void {
+    if (!this.heads.has(name)) return;
+    this.passedOver.add(name);
+    this.losses.set(name, why);
   }
 
   /** Gives the frames after the head to `loading`. Returns null, or the end of "it is built, because …". Never rejects. */
@@ -147,7 +159,8 @@ export class CacheFolder {
       if (step?.done !== true) throw endsEarly();
       return null;
     } catch (error) {
-      this.remove(name);
+      if (isDamage(error)) this.remove(name);
+      else this.passOver(name, unreadable(error));
       return unreadable(error);
     } finally {
       file?.closeSync();
@@ -163,6 +176,7 @@ export class CacheFolder {
     if (!fileSystem.existsSync(directory)) fileSystem.mkdirSync(directory);
     if (this.isDiskShort(head.bytes)) throw new TidelineError('not-ready', 'the disk is nearly full');
     let isRenamed = false;
+    this.writing.add(temporary);
     try {
       const file = LargeFileWriter.createSync(fileSystem, this.pathOf(temporary));
       try {
@@ -186,6 +200,7 @@ export class CacheFolder {
       this.undeletable.delete(name);
       return file.bytes;
     } finally {
+      this.writing.delete(temporary);
       if (!isRenamed) this.delete(temporary);
     }
   }
@@ -212,11 +227,14 @@ export class CacheFolder {
 
   /** Removes the files that have lost their snapshots, and all files if the disk is nearly full. Never throws. */
   sweep(): void {
-    for (const name of this.unwanted) this.delete(name);
     try {
+      const present = new Set(namesIfFolder(this.options.fileSystem, this.options.directory));
       // Somebody may have deleted files, which is allowed at any time. They are then written again.
-      for (const name of this.names)
-        if (!this.options.fileSystem.existsSync(this.pathOf(name))) this.heads.delete(name);
+      for (const name of this.names) if (!present.has(name)) this.forget(name);
+      for (const name of present) {
+        const isKnown = this.heads.has(name) || this.unwanted.has(name) || this.writing.has(name);
+        if (OWN_FILE.test(name) && !isKnown) this.readHead(name);
+      }
       const isShort = this.heads.size > 0 && this.isDiskShort(0);
       for (const [name, head] of this.heads)
         if (isShort) this.remove(name, 'the disk is nearly full, so the cache was emptied');
@@ -224,12 +242,20 @@ export class CacheFolder {
     } catch (error) {
       this.options.report(`the cache cannot be checked: ${toTidelineError(error).message}`);
     }
+    for (const name of this.unwanted) this.delete(name);
   }
 
   remove(name: string, why?: string): void {
-    if (!this.heads.delete(name)) return;
+    if (!this.forget(name)) return;
     if (why !== undefined && name.endsWith('.view')) this.losses.set(name, why);
     this.delete(name);
+  }
+
+  /** Returns whether the file was known to be there. */
+  private forget(name: string): boolean {
+    this.passedOver.delete(name);
+    if (!name.endsWith('.view')) this.losses.delete(name);
+    return this.heads.delete(name) || this.unknown.delete(name);
   }
 
   private delete(name: string): void {
@@ -262,5 +288,7 @@ export class CacheFolder {
 }
 
 const endsEarly = (): TidelineError => new TidelineError('storage-damaged', 'it ends too early');
+
+const isDamage = (error: unknown): boolean => error instanceof TidelineError && error.code === 'storage-damaged';
 
 const unreadable = (error: unknown): string => `its file cannot be read: ${toTidelineError(error).message}`;

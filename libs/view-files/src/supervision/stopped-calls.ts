@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { Overrun, type ViewBoundary } from '#views';
 
 /**
@@ -28,21 +28,43 @@ export const storedCallsOf = ({ code, views }: CallMemory): StoredCalls => ({
   ),
 });
 
+/** A write that fails leaves the earlier file as it was. */
 export const saveStoppedCalls = (memory: CallMemory): void => {
   const stored = storedCallsOf(memory);
-  if (stored.calls.length > 0) writeFileSync(memory.file, JSON.stringify(stored), { flush: true });
+  if (stored.calls.length === 0) return;
+  writeFileSync(`${memory.file}.tmp`, JSON.stringify(stored), { flush: true });
+  renameSync(`${memory.file}.tmp`, memory.file);
 };
 
-/** Removes the file if it is damaged, of other code, or to be used only once. */
+/**
+ * Adds the file's calls to those that the views know. Removes the file if it is damaged, of other code, or to be used only once.
+ * @throws Node's error if the disk fails. The file then stays, so the call can be repeated.
+ */
 export const recallStoppedCalls = ({ file, code, views }: CallMemory, { once }: { readonly once: boolean }): void => {
-  if (!existsSync(file)) return;
+  let text: string;
   try {
-    const stored = JSON.parse(readFileSync(file, 'utf8')) as StoredCalls;
-    if (stored.code !== code) return rmSync(file);
-    for (const [view, call, message, place] of stored.calls)
-      views.find(({ id }) => id === view)?.boundary.overruns.set(call, new Overrun(message, place));
-    if (once) rmSync(file);
-  } catch {
-    rmSync(file, { force: true });
+    text = readFileSync(file, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
+    throw error;
+  }
+  const stored = storedCallsIn(text);
+  if (stored?.code !== code) return rmSync(file, { force: true });
+  // If the file has a call twice, the later entry is the one with the place.
+  for (const [view, call, message, place] of stored.calls.toReversed()) {
+    const overruns = views.find(({ id }) => id === view)?.boundary.overruns;
+    if (overruns?.has(call) === false) overruns.set(call, new Overrun(message, place));
+  }
+  if (once) rmSync(file, { force: true });
+};
+
+/** Returns null if the text is damaged. */
+const storedCallsIn = (text: string): StoredCalls | null => {
+  try {
+    const stored = JSON.parse(text) as StoredCalls | null;
+    return Array.isArray(stored?.calls) && stored.calls.every(Array.isArray) ? stored : null;
+  } catch (error) {
+    if (error instanceof SyntaxError) return null;
+    throw error;
   }
 };

@@ -40,6 +40,8 @@ export class Supervisor {
   /** An error that belongs to no call may quote any source. */
   private readonly ofFiles = new Boundary({ kind: 'files', name: '', declaredAt: null }, ['*']);
   private readonly logged = new WeakSet<Mistake>();
+  /** Why the file of stopped calls could not be read; null once it has been. */
+  private recallProblem: string | null = null;
   private stopWatching: (() => void) | null = null;
   private cancelLog: (() => void) | null = null;
 
@@ -50,19 +52,38 @@ export class Supervisor {
     this.code = code;
     this.others.clear();
     this.ofFiles.mistakes.clear();
-    const { options, machine, logger, errorClaims } = this.node;
+    const { machine, errorClaims } = this.node;
     if (this.cancelLog === null) {
       this.log();
       errorClaims?.add(followStrays((thrown, call) => this.stray(thrown, call), this.ofFiles));
     }
     if (!machine.hasThreads) return;
+    this.recall();
+    this.watch();
+  }
+
+  /** Returns whether the views now know all calls of the file. */
+  private recall(): boolean {
     const { memory } = this;
-    // A correction of the application's own code cannot be told, so its calls are refused only until the next restart.
-    if (memory !== undefined) recallStoppedCalls(memory, { once: code.hash === null });
+    try {
+      // A correction of the application's own code cannot be told, so its calls are refused only until the next restart.
+      if (memory !== undefined) recallStoppedCalls(memory, { once: this.code.hash === null });
+      this.recallProblem = null;
+    } catch (error) {
+      const problem = `${STOPPED_CALLS_FILE} cannot be read: ${(error as Error).message}`;
+      if (this.recallProblem === null)
+        this.node.logger.warn(`${problem}. The node keeps trying, and meanwhile may repeat calls that it has stopped`);
+      this.recallProblem = problem;
+    }
+    return this.recallProblem === null;
+  }
+
+  private watch(): void {
+    const { options, logger } = this.node;
     this.stopWatching?.();
     this.stopWatching = watchCalls({
       timeMaxMs: options.viewTimeMax,
-      memory,
+      memory: this.memory,
       stopped: (call, overrun, canBeStopped) => this.stopped(call, overrun, canBeStopped),
       warn: (message) => logger.warn(message),
     });
@@ -88,6 +109,8 @@ export class Supervisor {
       this.note(boundary, 'stopped', { key: subject.key, ...failure });
     else logger.error(`${boundary.title}: ${textOfFailure(boundary.sources, subject.key, failure)}`);
     try {
+      // Saving would replace the calls that are still unread. Only a call that ends the process is worth that, or it would end every start.
+      if (this.recallProblem !== null && !this.recall() && canBeStopped) throw new Error(this.recallProblem);
       if (memory !== undefined && (this.code.hash !== null || !canBeStopped)) saveStoppedCalls(memory);
     } catch (error) {
       logger.warn(`a restart will run that call again: ${(error as Error).message}`);
@@ -122,6 +145,8 @@ export class Supervisor {
 
   private log(): void {
     this.cancelLog = this.node.machine.scheduler.after(LOG_EVERY_MS, () => this.log());
+    // The watchdog has its own copy of the calls, so it must get the recalled ones too.
+    if (this.recallProblem !== null && this.recall()) this.watch();
     for (const boundary of this.boundaries) {
       for (const [kind, mistake] of boundary.mistakes) {
         if (!this.logged.has(mistake)) this.node.logger.warn(textOfMistake(boundary, kind));

@@ -11,7 +11,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { write } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import type { Session } from 'node:inspector';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -125,8 +125,10 @@ const isRunning = (call: number): boolean => Atomics.load(cells, cell.call) === 
 
 const saveCall = async (call: StoredCalls['calls'][number]): Promise<void> => {
   // The call comes first, so that an entry which the node has made of it, with its place, prevails.
-  for (const { file, stored } of files)
-    await writeFile(file, JSON.stringify({ ...stored, calls: [call, ...stored.calls] }), { flush: true });
+  for (const { file, stored } of files) {
+    await writeFile(`${file}.tmp`, JSON.stringify({ ...stored, calls: [call, ...stored.calls] }), { flush: true });
+    await rename(`${file}.tmp`, file);
+  }
 };
 
 const bounded = (writing: Promise<unknown>): Promise<unknown> =>
