@@ -18,6 +18,7 @@ export * from './hidden-keys.js';
 export * from './intake-source.js';
 export type * from './outlet-sink.js';
 export * from './json-value.js';
+export * from './kept-bytes.js';
 export * from './key-hash.js';
 export * from './level.js';
 export * from './limits.js';

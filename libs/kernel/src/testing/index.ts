@@ -12,3 +12,4 @@ export {
 } from './memory-database.js';
 export { MemorySource } from './memory-source.js';
 export { MemorySink, MemoryTables, type MemoryTable } from './memory-sink.js';
+export { allocateElsewhere, heldBytes } from './held-bytes.js';

@@ -1,4 +1,4 @@
-import { hashKey, type LogTime } from '#kernel';
+import { QueueMemory, hashKey, type LogTime } from '#kernel';
 import type { EntryToArchive } from '#wire';
 import type { Entry } from '../state/entries.js';
 import { EVICTION_RANK_MIN, comparePlaces, type RemovalPlace } from './removal-place.js';
@@ -12,12 +12,12 @@ export interface Eviction {
 /** About how many bytes an entry takes in the queue besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
-/** Copies key and value, so that a small entry does not retain a whole arena chunk. */
-export const copyOfEntry = (entry: Entry): EntryToArchive => ({
+/** Copies key and value, so that a small entry does not retain a whole arena chunk. A copy that may wait for long needs `memory`. */
+export const copyOfEntry = (entry: Entry, memory?: QueueMemory): EntryToArchive => ({
   evicted: false,
   ...entry,
-  key: Buffer.from(entry.key),
-  value: Buffer.from(entry.value),
+  key: memory?.copy(entry.key) ?? Buffer.from(entry.key),
+  value: memory?.copy(entry.value) ?? Buffer.from(entry.value),
 });
 
 export const sizeOfEntry = (entry: Entry): number => entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
@@ -42,6 +42,7 @@ export class ArchiveQueue {
   private firstNumber = 0;
   /** Number of the newest entry for each key hash. */
   private readonly last = new Map<number, number>();
+  private readonly memory = new QueueMemory();
 
   get length(): number {
     return this.waiting.length - this.head;
@@ -49,7 +50,7 @@ export class ArchiveQueue {
 
   /** Adds a copy of the entry. `eviction` is given for an entry that was evicted while alive. */
   push(removed: Entry, eviction?: Eviction): void {
-    const copy = copyOfEntry(removed);
+    const copy = copyOfEntry(removed, this.memory);
     const entry = eviction === undefined ? copy : { ...copy, evicted: true, expiresAt: eviction.at };
     const rank = eviction === undefined ? entry.offset : EVICTION_RANK_MIN + eviction.usedAt;
     const hash = hashKey(entry.key);

@@ -11,6 +11,7 @@ import {
   type NodeId,
   type Offset,
   type Term,
+  detached,
 } from '#kernel';
 import {
   RaftCore,
@@ -444,7 +445,9 @@ export class Group extends GroupListeners {
   }
 
   /** Proposes batches and stamps them with their offsets, term and log time. */
-  propose(batches: readonly Buffer[], logTime: LogTime): ProposeResult {
+  propose(given: readonly Buffer[], logTime: LogTime): ProposeResult {
+    // The core's cache keeps the batches after their commit, and its limit counts only their lengths.
+    const batches = given.map(detached);
     const stall = this.outages.takeStall();
     if (stall !== null) this.propose([this.controlBatch(ControlKind.TimeRecord, stall)], logTime);
     const proposed = this.core.proposeTogether(

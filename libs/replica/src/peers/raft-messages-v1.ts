@@ -15,6 +15,7 @@ import {
   type NodeId,
   type Offset,
   type Term,
+  holdsMuchMore,
 } from '#kernel';
 import { decodeConfiguration, encodeConfiguration, type Entry, type Message } from '#raft';
 import {
@@ -415,13 +416,13 @@ const readBatches = (reader: ByteReader, group: GroupId, firstOffset: number | n
     batches.push(batch);
     next = batchFirstOffset(batch) + batchRecordCount(batch);
   }
-  return good ? detached(batches) : null;
+  return good ? detachedTogether(batches) : null;
 };
 
-/** Copies batches that fill less than half of their frame's buffer, so that they do not keep other groups' batches in memory. */
-const detached = (batches: Buffer[]): Buffer[] => {
+/** Copies batches that are only a part of their frame's buffer, so that they do not keep other groups' batches in memory. */
+const detachedTogether = (batches: Buffer[]): Buffer[] => {
   const length = batches.reduce((sum, batch) => sum + batch.length, 0);
-  if (batches.length === 0 || length * 2 >= batches[0].buffer.byteLength) return batches;
+  if (batches.length === 0 || !holdsMuchMore(batches[0].buffer, length)) return batches;
   const memory = Buffer.allocUnsafeSlow(length);
   let end = 0;
   return batches.map((batch) => {

@@ -1,7 +1,8 @@
-import { assert, partitionOf, type Offset } from '#kernel';
+import { QueueMemory, assert, partitionOf, type Offset } from '#kernel';
 import { comparePlaces, type RemovalPlace } from '#maps';
+import { ONLY_JSON } from '../projection/view-event.js';
 import type { Output } from './stream-chain.js';
-import { bytesOfRecord } from './stream-output.js';
+import { bytesOfRecord, type StreamRecord } from './stream-output.js';
 
 /**
  * The records of a stream have *places*, which follow from the source's log alone and never go back. All records of one event or timer have
@@ -32,6 +33,19 @@ export const STREAM_SIZES = {
 /** About how many bytes a record takes beside its key, value and headers, and by which factor a waiting one is larger. */
 const ITEM_OVERHEAD_BYTES = 400;
 const WAITING_FACTOR = 4;
+/** Records beyond so many bytes may have to wait for long, so they are copied out of the buffers that they share with other events. */
+const UNCOPIED_BYTES_MAX = 256 * 1024;
+
+const copyOf = (record: StreamRecord, memory: QueueMemory): StreamRecord => {
+  const { key, value, headers } = record;
+  return {
+    ...record,
+    key: key && memory.copy(key),
+    value: value && memory.copy(value),
+    headers:
+      headers === ONLY_JSON ? headers : headers.map((each) => ({ name: each.name, value: memory.copy(each.value) })),
+  };
+};
 
 /** The event or timer that has made some records. */
 export interface Origin {
@@ -86,6 +100,7 @@ export class StreamOutbox {
   added = 0;
   released = 0;
   private items: OutboxItem[] = [];
+  private readonly memory = new QueueMemory();
   /** The last place that was given out. */
   last: RemovalPlace = { time: 0, rank: 0 };
 
@@ -122,7 +137,8 @@ export class StreamOutbox {
 
   add(outputs: readonly Output[], { time, rank }: RemovalPlace, { offset, unsentFrom, sendTime }: Origin): void {
     for (const output of outputs) {
-      this.items.push({ record: output.record, waiting: output.waiting, time, rank, offset, unsentFrom, sendTime });
+      const record = this.bytes > UNCOPIED_BYTES_MAX ? copyOf(output.record, this.memory) : output.record;
+      this.items.push({ record, waiting: output.waiting, time, rank, offset, unsentFrom, sendTime });
       this.bytes += sizeOf(output);
     }
     this.added += outputs.length;

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { detached } from '#kernel';
 import type { Script } from '#redis';
 
 const SCRIPTS_MAX = 10_000;
@@ -18,7 +19,7 @@ export class KnownScripts {
     const known = this.find(digest);
     if (known !== undefined) return known;
     // The text is copied, because an argument is a slice of the socket's buffer.
-    const script = { digest, source: Buffer.from(text) };
+    const script = { digest, source: detached(Buffer.from(text)) };
     this.scripts.set(digest, script);
     this.bytes += text.length;
     for (const [oldest, { source }] of this.scripts) {
