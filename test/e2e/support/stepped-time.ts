@@ -16,6 +16,10 @@ export class SteppedTime implements GatewayTime {
     after: (delayMs, task) => this.time.after(delayMs, task),
   };
 
+  get pendingTimers(): number {
+    return this.time.pendingTimers;
+  }
+
   /** Lets time pass, step by step, until the condition holds. */
   async passUntil(condition: () => Promise<boolean>, stepMs: number): Promise<void> {
     while (!(await condition())) {

@@ -19,6 +19,8 @@ export const countBody =
     // The body's parser begins to listen within `done`.
     done();
     if (headers['transfer-encoding'] === undefined && !(Number(headers['content-length']) > SMALL_BYTES_MAX)) return;
+    // The caller may have left while its password was checked, and no further `close` would end the counting.
+    if (reply.raw.destroyed) return;
     const sender = {
       requestBytes: 0,
       answerBytes: () => 0,

@@ -58,8 +58,12 @@ export const registerStreamRoutes = (fastify: RestServer, services: ProtocolServ
       });
     const stream = await startInTime();
     reply.hijack();
+    // A response that has closed meanwhile emits no further event, so nothing would ever end its heartbeat.
+    if (raw.destroyed) {
+      stream.end(null);
+      return reply;
+    }
     raw.once('close', () => stream.end(null));
-    if (raw.destroyed) stream.end(null);
     const source = {
       eventOf,
       get positionText() {

@@ -41,11 +41,12 @@ export class ResponseStream {
   }
 
   run(result: unknown): void {
-    if (this.isDone) return;
     if (isAsyncIterable(result)) {
       this.iterator = result[Symbol.asyncIterator]();
-      this.pull();
-    } else this.deliver(result, true);
+      // The caller may have left while the handler was opening the stream.
+      if (this.isDone) this.releaseIterator();
+      else this.pull();
+    } else if (!this.isDone) this.deliver(result, true);
   }
 
   fail(error: unknown): void {
@@ -63,9 +64,13 @@ export class ResponseStream {
     if (this.isDone) return;
     this.isDone = true;
     this.waiting = null;
+    this.releaseIterator();
+    this.finished();
+  }
+
+  private releaseIterator(): void {
     // A generator that is awaiting something handles `return` afterwards. Its errors no longer matter.
     void this.iterator?.return?.()?.then(undefined, () => undefined);
-    this.finished();
   }
 
   private deliver(value: unknown, last: boolean): void {
