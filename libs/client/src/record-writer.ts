@@ -83,8 +83,16 @@ class SeenOffsets {
     const group = this.router.topicIfKnown(topic)?.partitions[0].group;
     if (group === undefined) return;
     let seen = this.topics.get(topic);
+    if (seen === undefined) this.forgetDeletedTopics();
     if (seen?.group !== group) this.topics.set(topic, (seen = { group, offsets: [] }));
     if (!(seen.offsets[partition] >= offset)) seen.offsets[partition] = offset;
+  }
+
+  /** The map is searched only when it has doubled, so that adding a topic stays cheap. */
+  private forgetDeletedTopics(): void {
+    if (!Number.isInteger(Math.log2(this.topics.size))) return;
+    for (const topic of this.topics.keys())
+      if (this.router.topicIfKnown(topic) === undefined) this.topics.delete(topic);
   }
 
   of(topic: string): readonly { readonly partition: number; readonly offset: number }[] {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TidelineError, asOffset } from '#kernel';
+import { TidelineError, asGroupId, asOffset } from '#kernel';
 import { gatewayServiceV1 } from '#wire';
 import { errorOf, setUp } from '../testing/connected-client.js';
 
@@ -74,4 +74,18 @@ test('after one append has shown an election, a silent former leader delays no o
   const beganMs = time.monotonicMs();
   await write('wide');
   expect(time.monotonicMs() - beganMs).toBeLessThan(100);
+});
+
+test('a topic that is deleted and created again does not keep its former leader', async () => {
+  const { time, cluster, client, one, two } = await setUp();
+  const first = cluster.describe(one.id);
+  cluster.elect(two.id);
+  await time.until(client.describe());
+  const topics = first.topics.map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((each) => ({ ...each, group: asGroupId(each.group + 100) })),
+  }));
+  cluster.describe = (node) => ({ ...first, node, topics });
+  await time.until(client.describe());
+  expect(client['router'].leaderOf({ topic: 'orders', partition: 0 })).toBe(one.id);
 });

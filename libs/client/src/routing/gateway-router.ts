@@ -147,6 +147,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     this.known = description;
     this.options.pool.learn(description, from);
     this.learnRegion(description, from);
+    this.forgetDeletedTopics(description);
     this.topics.clear();
     for (const topic of description.topics) {
       this.topics.set(topic.name, topic);
@@ -156,6 +157,14 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     }
     this.described.next();
     return description;
+  }
+
+  /** A new topic with a deleted one's name begins with lower terms, so the old leaders would otherwise win over its own. */
+  private forgetDeletedTopics({ topics }: GatewayDescription): void {
+    const groups = new Map(topics.map(({ name, partitions }) => [name, partitions[0]?.group]));
+    for (const name of this.leaders.keys())
+      if (!groups.has(name) || groups.get(name) !== this.topics.get(name)?.partitions[0]?.group)
+        this.leaders.delete(name);
   }
 
   /** The client's own region is the region of the first seed address that describes the cluster. */

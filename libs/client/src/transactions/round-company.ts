@@ -29,12 +29,13 @@ export class RoundCompany {
   /** Sends a request, and tells `send` whether to ask for a round. Those that have joined do not count, so they keep no rounds going. */
   async send<Answer>(places: Places, send: (joinsRound: boolean) => Promise<Answer>): Promise<Answer> {
     const sentMs = this.clock.monotonicMs();
-    const touched = [...places].map(([topic, partitions]) => ({ traffic: this.trafficOf(topic), partitions }));
-    if (touched.length === 1 && touched[0].partitions.size === 1) {
-      const [{ traffic, partitions }] = touched;
-      const [partition] = partitions;
-      return send(sentMs < (traffic.expectedUntilMs[partition] ?? 0));
+    const [first] = places;
+    if (places.size === 1 && first[1].size === 1) {
+      const [topic, [partition]] = first;
+      return send(sentMs < (this.byTopic.get(topic)?.expectedUntilMs[partition] ?? 0));
     }
+    this.forgetIdleTopics(sentMs);
+    const touched = [...places].map(([topic, partitions]) => ({ traffic: this.trafficOf(topic), partitions }));
     for (const { traffic } of touched) traffic.underWay++;
     try {
       const answer = await send(false);
@@ -48,6 +49,11 @@ export class RoundCompany {
     } finally {
       for (const { traffic } of touched) traffic.underWay--;
     }
+  }
+
+  private forgetIdleTopics(nowMs: number): void {
+    for (const [topic, { underWay, expectedUntilMs }] of this.byTopic)
+      if (underWay === 0 && expectedUntilMs.every((untilMs) => untilMs <= nowMs)) this.byTopic.delete(topic);
   }
 
   private trafficOf(topic: string): Traffic {

@@ -105,7 +105,11 @@ export class GatewayProducer {
 
   /** Asks that the next batches of the topic be stored compressed. */
   packNext({ topic }: Target): void {
-    this.packed.set(topic, this.time.clock.monotonicMs() + PACKING_MS);
+    const nowMs = this.time.clock.monotonicMs();
+    // A topic that was deleted gets no further batch that would remove it.
+    if (!this.packed.has(topic))
+      for (const [each, untilMs] of this.packed) if (untilMs < nowMs) this.packed.delete(each);
+    this.packed.set(topic, nowMs + PACKING_MS);
   }
 
   private packs({ topic }: Target): boolean {
