@@ -30,6 +30,7 @@ import { RestChaosClient } from './rest-client.js';
 import { UPGRADE, buildRelease, checkPrograms, upgradeNode } from './release.js';
 import { Schedule } from './schedule.js';
 import { Sleeper } from './sleeper.js';
+import { runSoak } from './soak/run.js';
 import { SplitLoad } from './split-load.js';
 import { StallWatch } from './stall-watch.js';
 import { Statistics } from './statistics.js';
@@ -40,6 +41,7 @@ const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPE
        [--upgrade-from COMMIT|FOLDER]
 npm run chaos -- --groups [--minutes M] [--seed S]
 npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--quick] [--keep]
+npm run chaos -- --soak [--minutes M] [--seed S] [--base-port P] [--keep]
 
 Runs that many operating system processes as one cluster, does bad things to them under load for M minutes (default 5), and
 checks what clients saw, the logs and the views. --quick: short faults, one minute. --only: faults whose names contain the words.
@@ -50,6 +52,9 @@ Exits 1 if anything is wrong.
 --life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores.
 With --quick, the application writes less often.
 
+--soak: three nodes under a light load with constant data, for an hour by default. It fails if their memory, timers, files or metrics keep growing.
+With --keep, each node also writes a heap snapshot at half time and at the end.
+
 --regions 3: the nodes are in three regions, 40 to 75 ms apart, and each topic is spread over them.
 
 --upgrade-from: the nodes begin with the version of that commit of this repository and are exchanged for today's, one by one; there are no other faults.
@@ -59,6 +64,7 @@ Faults: ${FAULTS.map(({ kind }) => kind).join(' · ')}
 Chores: ${Object.keys(CHORES).join(' · ')}`;
 
 const MINUTES_MAX = 120;
+const SOAK_MINUTES = 60;
 const RATE_MAX = 2000;
 const NODES_MAX = 7;
 /** The share of appended records among all operations. */
@@ -95,6 +101,8 @@ interface ChaosOptions {
   readonly keep: boolean;
   readonly groups: boolean;
   readonly life: boolean;
+  readonly soak: boolean;
+  readonly basePort: number | undefined;
   /** 1 or 3. */
   readonly regions: number;
   /** Empty: all nodes run today's version all the time. */
@@ -113,6 +121,8 @@ const parseOptions = () =>
       keep: { type: 'boolean', default: false },
       groups: { type: 'boolean', default: false },
       life: { type: 'boolean', default: false },
+      soak: { type: 'boolean', default: false },
+      'base-port': { type: 'string' },
       regions: { type: 'string', default: '1' },
       'upgrade-from': { type: 'string', default: '' },
     },
@@ -126,8 +136,9 @@ const readOptions = (): ChaosOptions | string => {
     return (error as Error).message;
   }
   const { values } = parsed;
-  const { only, quick, keep, groups, life } = values;
-  const minutes = Number(values.minutes ?? (quick ? 1 : 5));
+  const { only, quick, keep, groups, life, soak } = values;
+  const minutes = Number(values.minutes ?? (soak ? SOAK_MINUTES : quick ? 1 : 5));
+  const basePort = values['base-port'] === undefined ? undefined : Number(values['base-port']);
   const seed = values.seed === undefined ? randomInt(2 ** 32) : Number(values.seed);
   const nodes = Number(values.nodes);
   const rate = Number(values.rate);
@@ -136,10 +147,26 @@ const readOptions = (): ChaosOptions | string => {
   if (!Number.isInteger(seed) || seed < 0) return '--seed is a whole number';
   if (!(Number.isInteger(nodes) && nodes >= 3 && nodes <= NODES_MAX)) return `--nodes is 3 to ${NODES_MAX}`;
   if (regions !== 1 && regions !== REGIONS.length) return `--regions is 1 or ${REGIONS.length}`;
+  if (basePort !== undefined && !(soak && Number.isInteger(basePort) && basePort > 0))
+    return '--base-port is a port, and only for --soak';
   if (!(rate >= 1 && rate <= RATE_MAX)) return `--rate is 1 to ${RATE_MAX}`;
   const names = life ? Object.keys(CHORES) : FAULTS.map(({ kind }) => kind);
   if (!names.some((name) => name.includes(only))) return `--only ${only}: no ${life ? 'chore' : 'fault'} is called so`;
-  return { minutes, seed, nodes, rate, only, quick, keep, regions, groups, life, upgradeFrom: values['upgrade-from'] };
+  return {
+    minutes,
+    seed,
+    nodes,
+    rate,
+    only,
+    quick,
+    keep,
+    regions,
+    groups,
+    life,
+    soak,
+    basePort,
+    upgradeFrom: values['upgrade-from'],
+  };
 };
 
 const alterTopic = async (node: ChaosNode, topic: string, changes: object): Promise<void> => {
@@ -408,8 +435,19 @@ by faults   ${durations(statistics.pauses)}
   }
 }
 
-const replayCommand = ({ regions, minutes, seed, nodes, rate, only, quick, life, upgradeFrom }: ChaosOptions): string =>
-  `npm run chaos -- --minutes ${minutes} --seed ${seed} ${life ? '--life' : `--nodes ${nodes} --rate ${rate}`}` +
+const replayCommand = ({
+  regions,
+  minutes,
+  seed,
+  nodes,
+  rate,
+  only,
+  quick,
+  life,
+  soak,
+  upgradeFrom,
+}: ChaosOptions): string =>
+  `npm run chaos -- --minutes ${minutes} --seed ${seed} ${soak ? '--soak' : life ? '--life' : `--nodes ${nodes} --rate ${rate}`}` +
   `${only === '' ? '' : ` --only '${only}'`}${quick ? ' --quick' : ''}${regions === 1 ? '' : ` --regions ${regions}`}${upgradeFrom === '' ? '' : ` --upgrade-from ${upgradeFrom}`}`;
 
 /** Prints the last line, and returns the exit code. */
@@ -434,10 +472,10 @@ const main = async (): Promise<number> => {
     return problems > 0 ? 1 : 0;
   }
   const sleeper = new Sleeper();
-  if (options.life) {
+  if (options.life || options.soak) {
     sleeper.stopOnSignals(say);
     const stallWatch = new StallWatch(clock, say);
-    const problems = await runLife(options, sleeper, say);
+    const problems = await (options.soak ? runSoak : runLife)(options, sleeper, say);
     stallWatch.close();
     return conclude(problems, options, sleeper);
   }

@@ -8,6 +8,9 @@ interface AnnouncedError {
   is(error: TidelineError, call: string): boolean;
 }
 
+/** The chore that lasts for a whole soak, during which the machine may stall. */
+export const SOAK = 'soak';
+
 /** Every other error that the application gets fails the run. */
 const ANNOUNCED: readonly AnnouncedError[] = [
   {
@@ -20,6 +23,7 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     chore: 'burst of bad events',
     is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
   },
+  { manual: 'operations.md#failures-and-maintenance', chore: SOAK, is: ({ code }) => code === 'timeout' },
   // The following chores are done only on seeded nodes.
   {
     manual: 'operations.md#failures-and-maintenance',

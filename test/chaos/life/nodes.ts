@@ -1,7 +1,8 @@
 import type { Journal } from './journal.js';
 import type { NodeProcess, Site } from './site.js';
 
-const [NATIVE_PORT, REDIS_PORT, KAFKA_PORT, LOG_PORT] = [1, 3, 5, 10];
+/** The distance of each port from a node's base port. */
+export const PORTS = { http: 0, native: 1, nest: 2, redis: 3, grpc: 4, kafka: 5, log: 10 } as const;
 const PROBE_MS_MAX = 5_000;
 
 export interface NodeSettings {
@@ -30,22 +31,22 @@ export class LifeNode {
   }
 
   get httpAddress(): string {
-    return this.addressAt(0);
+    return this.addressAt(PORTS.http);
   }
 
   get nativeAddress(): string {
-    return this.addressAt(NATIVE_PORT);
+    return this.addressAt(PORTS.native);
   }
 
   get redisAddress(): { readonly host: string; readonly port: number } {
-    return { host: '127.0.0.1', port: this.basePort + REDIS_PORT };
+    return { host: '127.0.0.1', port: this.basePort + PORTS.redis };
   }
 
   get kafkaAddress(): string {
-    return this.addressAt(KAFKA_PORT);
+    return this.addressAt(PORTS.kafka);
   }
 
-  private addressAt(port: number): string {
+  addressAt(port: number): string {
     return `127.0.0.1:${this.basePort + port}`;
   }
 
@@ -55,7 +56,7 @@ export class LifeNode {
       `--base-port=${basePort}`,
       `--data-dir=${this.dataDir}`,
       `--memory-max=${settings.memoryBytesMax}`,
-      ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(LOG_PORT)).join()}`] : []),
+      ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(PORTS.log)).join()}`] : []),
     ];
     this.isEndExpected = false;
     this.process = this.site.launch({ name, basePort, args, views: settings.views });
