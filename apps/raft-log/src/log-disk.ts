@@ -1,7 +1,15 @@
 import { mostToFree, type TopicEntry } from '#cluster';
 import { LEVEL_OF, type Clock, type Scheduler } from '#kernel';
 import type { ReplicaNode } from '#replica';
-import { DiskReserve, Journal, replayJournal, type DataDirectory, type FileSystem, type JournalLimits } from '#storage';
+import {
+  DiskReserve,
+  Journal,
+  LogEnds,
+  replayJournal,
+  type DataDirectory,
+  type FileSystem,
+  type JournalLimits,
+} from '#storage';
 
 /** The advice is cached for this long: log sizes change slowly, and many writes may be rejected at once. */
 const ADVICE_MS = 1000;
@@ -22,6 +30,8 @@ export interface LogDiskOptions {
   readonly sayError: (message: string) => void;
   readonly onFatal: (error: Error) => void;
   readonly hasJournal: boolean;
+  /** False with `--durability os`. */
+  readonly isSynced: boolean;
   readonly journalLimits?: Partial<JournalLimits> | undefined;
   readonly reserveBytes?: number;
   readonly keptBelowBytes?: number;
@@ -30,6 +40,7 @@ export interface LogDiskOptions {
 /** The disk that a node's logs share, with their journal. It says when it becomes full, and what to do about it. */
 export class LogDisk {
   readonly journal: Journal;
+  readonly ends: LogEnds;
   private readonly reserve: DiskReserve;
   private lastAdvice = '';
   private reported = '';
@@ -38,6 +49,8 @@ export class LogDisk {
   constructor(private readonly options: LogDiskOptions) {
     this.reserve = new DiskReserve({ ...options, onChange: () => this.report() });
     const { directory, scheduler, log, hasJournal, onFatal } = options;
+    this.ends = new LogEnds(this.fileSystem, directory, log.directory);
+    if (options.isSynced) this.ends.startRecording(scheduler);
     this.journal = new Journal({
       fs: this.fileSystem,
       directory,
@@ -92,6 +105,7 @@ export class LogDisk {
   /** The logs must have been closed. */
   async close(): Promise<void> {
     await new Promise<void>((resolve) => this.journal.close(resolve));
+    await new Promise<void>((resolve) => this.ends.close(resolve));
     this.reserve.close();
   }
 }

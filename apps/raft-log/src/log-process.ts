@@ -107,7 +107,8 @@ export interface LogProcessOptions {
     | 'readMode'
     | 'replaceAfter'
     | 'moveRate'
-  > & { readonly topics: readonly TopicSpec[] };
+  > &
+    Partial<Pick<TidelineOptions, 'durability'>> & { readonly topics: readonly TopicSpec[] };
   /** The data directory of a node that belongs to a cluster. */
   readonly directory: DataDirectory;
   /** The advertised addresses of this process's services, by name. */
@@ -184,6 +185,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.directory = parts.directory;
     this.membership = parts.directory.membership!;
     const { nodeId, clusterId } = this.membership;
+    const isSynced = options.durability !== 'os';
     this.disk = new LogDisk({
       fs,
       directory: options.dataDir,
@@ -195,6 +197,7 @@ export class LogProcess implements LogCopies, LogNodes {
       onFatal: parts.onFatal,
       hasJournal: options.journal,
       journalLimits: scale.journal,
+      isSynced,
       ...scale.reserve,
     });
     const hello = { nodeId, clusterId, software: SOFTWARE, addresses, directory: this.directory.directoryId };
@@ -223,7 +226,7 @@ export class LogProcess implements LogCopies, LogNodes {
       scheduler,
       rng,
       network: this.network,
-      openLog: (group, directory) =>
+      openLog: (group, directory, name) =>
         openLog({
           fs: this.disk.fileSystem,
           directory,
@@ -232,6 +235,7 @@ export class LogProcess implements LogCopies, LogNodes {
           options: { segmentBytes: options.segmentBytes, ...scale.log },
           // The metadata stay outside, so that a damaged journal costs at most replicas, and never the node.
           journal: group === META_GROUP ? undefined : this.disk.journal,
+          witness: this.disk.ends.witnessOf({ group, name }),
         }),
       onFatal: (group, error) =>
         parts.onFatal(
@@ -462,6 +466,7 @@ export class LogProcess implements LogCopies, LogNodes {
     });
     // The refresh lets views open and close as soon as the metadata changes.
     follower.onChange(() => void this.commandLog.refresh());
+    follower.onChange((metadata) => this.disk.ends.keepOnly((copy) => metadata.keeps(copy)));
     follower.onProgress(() => this.followMembers(follower));
     this.local.leader = new MetadataLeader(follower, {
       settings: isFounder

@@ -1,9 +1,7 @@
 import {
-  META_GROUP,
   NO_NODE,
   NO_OFFSET,
   TidelineError,
-  additionOfCopy,
   asNodeId,
   nodeOfCopy,
   type Clock,
@@ -174,16 +172,8 @@ export class HostedCopies {
   private removeFolders(): void {
     const { directory } = this.parts;
     if (this.closed) return;
-    for (const copy of directory.copies()) if (!this.isKept(copy)) directory.removeCopy(copy);
-  }
-
-  /** A folder is also kept if its group or name has not been assigned yet: its record is still to come in the log of group 0. */
-  private isKept({ group, name }: CopyFolder): boolean {
-    const { metadata } = this;
-    if (group === META_GROUP || group >= metadata.nextGroup || this.closing.get(group) === name) return true;
-    const place = metadata.places.get(group);
-    if (place === undefined) return metadata.hasGroup(group);
-    return keptCopies(place).includes(name) || additionOfCopy(name) > place.added;
+    for (const copy of directory.copies())
+      if (!this.metadata.keeps(copy) && this.closing.get(copy.group) !== copy.name) directory.removeCopy(copy);
   }
 
   private open({ group: id, name, first }: Opening): void {

@@ -1,7 +1,9 @@
 import { Users } from '#access';
 import {
   FIRST_PROGRAM,
+  META_GROUP,
   NO_OFFSET,
+  additionOfCopy,
   asGroupId,
   asOffset,
   type GroupId,
@@ -126,6 +128,14 @@ export class ClusterMetadata {
   /** Offset of the first record that named this copy. */
   copyNamedAt(group: GroupId, name: NodeId): Offset | undefined {
     return this.namings.get(group)?.get(name);
+  }
+
+  /** Whether a node keeps the folder of this copy. It also does if the group or name is not assigned yet, since that record is still to come. */
+  keeps({ group, name }: { readonly group: GroupId; readonly name: NodeId }): boolean {
+    if (group === META_GROUP || group >= this.nextGroup) return true;
+    const place = this.placed.get(group);
+    if (place === undefined) return this.hasGroup(group);
+    return keptCopies(place).includes(name) || additionOfCopy(name) > place.added;
   }
 
   /** The group of the next partition. No group is used again, not even one of a deleted topic. */

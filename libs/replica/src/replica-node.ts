@@ -49,7 +49,7 @@ export interface ReplicaNodeOptions {
   readonly rng: Rng;
   readonly network: PeerNetwork;
   /** Opens or creates the log of a group in its folder; throws what the storage throws. */
-  readonly openLog: (group: GroupId, directory: string) => PartitionLog;
+  readonly openLog: (group: GroupId, directory: string, name: NodeId) => PartitionLog;
   /** Called when a log cannot be written any more. The process must end, since the group's state can no longer be trusted. */
   readonly onFatal: (group: GroupId, error: Error) => void;
   /** Without it no disk is ever full. */
@@ -225,7 +225,7 @@ export class ReplicaNode {
     if (this.groups.size + this.repairs.size >= GROUPS_MAX) {
       throw new TidelineError('bad-option', `a node has at most ${GROUPS_MAX} partitions`);
     }
-    const log = this.options.openLog(group, directory);
+    const log = this.options.openLog(group, directory, name);
     return this.openOrRepair(log, { ...start, name });
   }
 

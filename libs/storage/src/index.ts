@@ -13,6 +13,7 @@ export {
 } from './directory/data-directory.js';
 export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory } from './directory/directory-runs.js';
 export { replayJournal, salvageJournal } from './directory/journal-replay.js';
+export { LogEnds } from './directory/log-ends.js';
 export { DiskReserve, isNoSpace, type DiskReserveOptions } from './disk/disk-reserve.js';
 export { whenShortOfFiles } from './disk/file-shortage.js';
 export type * from './disk/file-system.js';

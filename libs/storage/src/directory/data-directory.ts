@@ -35,6 +35,7 @@ import { DirectoryRuns } from './directory-runs.js';
  *     node.meta            the identity of the node
  *     lock, lock.sqlite    the process that uses the directory (see directory-lock.ts)
  *     runs                 tells the directory from an older copy of it (see directory-runs.ts)
+ *     log-ends             tells each log from an older copy of it (see log-ends.ts)
  *     unfinished           present while a restore or a salvage changes the directory; it names that command
  *     journal/             the newest appends of busy logs, which their segments may lack (see journal/journal.ts)
  *     group-%010d/         this node's first copy of a partition's log, by Raft group

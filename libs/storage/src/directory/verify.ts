@@ -8,6 +8,7 @@ import {
   listCheckpointsSync,
   readCheckpointSync,
 } from '../log/checkpoint-file.js';
+import { adviceOnOlder, type LogEnd } from '../log/log-end.js';
 import { NEW_NODE, adviceOnLost, adviceWithoutPeers } from '../log/lost-log.js';
 import type { RecoveryFinding } from '../log/partition-log.js';
 import { recoverPartition, type Found } from '../log/recovery.js';
@@ -16,6 +17,7 @@ import { OffsetIndex, indexPath } from '../segment/offset-index.js';
 import type { Segment } from '../segment/segment.js';
 import { META_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
 import { JournalReplay, ignoreJournal, runsWithoutJournal } from './journal-replay.js';
+import { LogEnds } from './log-ends.js';
 
 /** `damage`: data has changed, and the node must not be trusted with it. `warning`: the next start resolves the problem. */
 export type ProblemSeverity = 'damage' | 'warning';
@@ -84,11 +86,13 @@ export const verifyDataDirectory = (fs: FileSystem, directory: string): Director
     const meta = verifyMeta(fs, directory, problems);
     const journal = lock === null ? null : verifyJournal(fs, directory, problems);
     const pastRuns = lock === null ? runsWithoutJournal(fs, directory) : [];
+    const ends = meta && new LogEnds(fs, directory, meta);
     const groups: GroupReport[] = [];
     for (const name of fs.readdirSync(directory)) {
-      const group = parseGroupDirectoryName(name, NO_NODE)?.group;
-      if (group === undefined) continue;
-      groups.push(new GroupVerifier(fs, `${directory}/${name}`, group, problems).run(journal, pastRuns));
+      const copy = parseGroupDirectoryName(name, meta?.membership?.nodeId ?? NO_NODE);
+      if (copy === null) continue;
+      const verifier = new GroupVerifier(fs, `${directory}/${name}`, copy.group, problems);
+      groups.push(verifier.run(journal, pastRuns, ends?.endOf(copy) ?? null));
     }
     return {
       directory,
@@ -166,7 +170,7 @@ class GroupVerifier {
   }
 
   /** Without a journal, only the segments are checked, unless the log still lacks the journal of one of `pastRuns`. */
-  run(journal: JournalReplay | null, pastRuns: readonly number[]): GroupReport {
+  run(journal: JournalReplay | null, pastRuns: readonly number[], knownEnd: LogEnd | null): GroupReport {
     const { overlay: fs, group, directory } = this;
     this.verifyState();
     const from = this.state?.journalFrom;
@@ -175,7 +179,9 @@ class GroupVerifier {
       journal.into({ fs, directory, group });
       this.state = readStateSync(fs, directory, group);
     } else if (journal === null && this.state !== null && !lacksJournal) ignoreJournal({ fs, directory, group });
-    const segments = this.recover();
+    // The segments of a running node lack what is only in its journal.
+    const isComplete = this.state !== null && (journal !== null || !from);
+    const segments = this.recover(isComplete ? knownEnd : null);
     this.verifyIndexes(segments);
     const checkpoints = this.verifyCheckpoints();
     this.verifyLeftovers();
@@ -228,12 +234,12 @@ class GroupVerifier {
     StateFile.createSync(this.overlay, this.directory, this.group).closeSync();
   }
 
-  private recover(): readonly Segment[] {
+  private recover(knownEnd: LogEnd | null): readonly Segment[] {
     const { overlay: fs, directory, group } = this;
     const found: Found = { segments: [], findings: [] };
     try {
       const place = { fs, directory, group, indexIntervalBytes: INDEX_INTERVAL_BYTES, validate: 'all' } as const;
-      recoverPartition(place, found).stateFile.closeSync();
+      recoverPartition({ ...place, knownEnd }, found).stateFile.closeSync();
     } catch (error) {
       if (!(error instanceof TidelineError)) throw error;
       // Lost data is already among the findings.
@@ -247,6 +253,8 @@ class GroupVerifier {
     if (finding.kind === 'index-rebuilt') return;
     const name = finding.file.slice(this.directory.length + 1);
     if (finding.kind === 'metadata-rebuilt') return this.report('warning', name, finding.reason);
+    if (finding.kind === 'older')
+      return this.report('damage', name, finding.reason, { advice: adviceOnOlder(this.group) });
     const { position, fromOffset: from } = finding;
     if (finding.kind === 'torn-tail') {
       const what = `a write that a crash cut short (${finding.bytes} bytes); it was never acknowledged`;

@@ -62,6 +62,8 @@ export type RecoveryFinding =
       readonly toOffset: Offset;
       readonly reason: string;
     }
+  /** The log is behind an end that it once had (log-end.ts), so it is not opened. */
+  | { readonly kind: 'older'; readonly file: string; readonly reason: string }
   /** The log may have lost entries that it acknowledged, so it is not opened. */
   | {
       readonly kind: 'loss';

@@ -1,9 +1,19 @@
-import { otherVersion, asOffset, readU32, type GroupId, type LogTime, type Offset, type Term } from '#kernel';
+import {
+  TidelineError,
+  otherVersion,
+  asOffset,
+  readU32,
+  type GroupId,
+  type LogTime,
+  type Offset,
+  type Term,
+} from '#kernel';
 import { batchFirstOffset, batchLastOffset, batchLogTime } from '#wire';
 import { listCheckpointsSync } from './checkpoint-file.js';
 import type { DiskFile, FileSystem } from '../disk/file-system.js';
 import { createPath, namesWithoutStrays } from '../disk/folders.js';
 import { OffsetIndex, indexPath, timeIndexPath } from '../segment/offset-index.js';
+import { adviceOnOlder, shortfallOf, type LogEnd } from './log-end.js';
 import { lostLog } from './lost-log.js';
 import type { RecoveryFinding } from './partition-log.js';
 import {
@@ -37,6 +47,8 @@ export interface RecoveryPlace {
   readonly indexIntervalBytes: number;
   /** `tail`: sealed segments by their footer, the last one in full. `all`: everything in full. */
   readonly validate: 'tail' | 'all';
+  /** The end that the log is known to have reached, from a record outside its folder. */
+  readonly knownEnd?: LogEnd | null | undefined;
 }
 
 export interface DamagedRange {
@@ -71,7 +83,7 @@ interface Candidate {
  *   5. a gap between files is damage, too
  *
  * A log is lost if its end is damaged, if it is shorter than the durable watermark, or if it still needs the journal, which has been replayed
- * by now (directory/journal-replay.ts). What this node acknowledged is then unknown.
+ * by now (directory/journal-replay.ts). So is one that is behind `knownEnd`. What this node acknowledged is then unknown.
  *
  * Recovery is idempotent: after a crash in the middle, it simply runs again.
  *
@@ -81,6 +93,8 @@ interface Candidate {
  */
 export const recoverPartition = (place: RecoveryPlace, found: Found = { segments: [], findings: [] }): RecoveredLog => {
   const { fs, directory, group } = place;
+  if (place.knownEnd && !fs.existsSync(`${directory}/${STATE_FILE}`))
+    throw lostLog(group, directory, `${directory}/${STATE_FILE} is missing, but this node has had that log`);
   const isNew = !fs.existsSync(directory);
   if (isNew) createPath(fs, directory);
   for (const name of namesWithoutStrays(fs, directory))
@@ -154,7 +168,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
   }
 
   const last = segments.at(-1);
-  const lastOffset = Math.max(last?.lastOffset ?? 0, record.baseOffset);
+  const lastOffset = asOffset(Math.max(last?.lastOffset ?? 0, record.baseOffset));
   if (lastOffset < record.durable) {
     corruption(last?.path ?? directory, {
       position: last?.dataEnd ?? 0,
@@ -163,12 +177,20 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
       reason: `it was durable up to ${record.durable}${record.mayLackChunks ? ", and the node's journal lacks the rest too" : ''}`,
     });
   }
+  const shortfall = place.knownEnd && shortfallOf({ ...record, offset: lastOffset }, place.knownEnd);
+  if (shortfall) {
+    const reason = `the log is older than the rest of the data directory: ${shortfall}`;
+    findings.push({ kind: 'older', file: directory, reason });
+    stateFile.closeSync();
+    const message = `In ${directory}, ${reason}. The node does not use this replica, which may lack acknowledged writes: ${adviceOnOlder(group)}`;
+    throw new TidelineError('storage-damaged', message, { details: { group, directory } });
+  }
   if (record.truncateAfter !== null) {
     record.truncateAfter = null;
     stateFile.saveSync();
   }
   // The records that were found have been made durable, and may be saved as committed.
-  record.durable = asOffset(lastOffset);
+  record.durable = lastOffset;
   // Directory entries, too, may not be durable yet. That of a new state file already is.
   if (!isNew) fs.syncDirectorySync(directory);
   return { stateFile, segments, findings, damaged };

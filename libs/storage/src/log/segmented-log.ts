@@ -18,6 +18,7 @@ import { Damage } from './damage.js';
 import type { DiskCallback, FileSystem } from '../disk/file-system.js';
 import type { Journal } from '../journal/journal.js';
 import { JournalMembership } from './journal-membership.js';
+import type { EndWitness } from './log-end.js';
 import { LogReader, type ReadCallback } from './log-reader.js';
 import {
   PARTITION_LOG_DEFAULTS,
@@ -49,6 +50,8 @@ export interface OpenPartitionLog {
   readonly options?: Partial<PartitionLogOptions>;
   /** The node's journal. Without it, every append is a synced write of the segment. */
   readonly journal?: Journal | undefined;
+  /** Without it, an older copy of the folder is taken for the log. */
+  readonly witness?: EndWitness | undefined;
 }
 
 /**
@@ -97,6 +100,7 @@ export class SegmentedLog implements PartitionLog {
   private readonly reader: LogReader;
   readonly appender: SegmentAppender;
   readonly membership: JournalMembership | null;
+  private readonly witness: EndWitness | undefined;
   private current: DurableState;
   private persisting: Persisting | null = null;
   /** True within a call of `persist`. */
@@ -109,7 +113,7 @@ export class SegmentedLog implements PartitionLog {
   private closing = false;
   private cancelWatermark: (() => void) | null = null;
 
-  constructor({ fs, directory, group, scheduler, options, journal }: OpenPartitionLog) {
+  constructor({ fs, directory, group, scheduler, options, journal, witness }: OpenPartitionLog) {
     this.fs = fs;
     this.directory = directory;
     this.group = group;
@@ -117,7 +121,7 @@ export class SegmentedLog implements PartitionLog {
     this.options = { ...PARTITION_LOG_DEFAULTS, ...options };
     assert(this.options.segmentBytes <= SEGMENT_BYTES_LIMIT, 'positions in a segment are 32-bit numbers');
     const place = { fs, directory, group, ...this.options };
-    const { stateFile, findings, damaged, segments } = recoverPartition(place);
+    const { stateFile, findings, damaged, segments } = recoverPartition({ ...place, knownEnd: witness?.end });
     this.stateFile = stateFile;
     this.damage = new Damage(group, findings, damaged);
     this.segments = new SegmentList(place, this.damage, segments);
@@ -129,6 +133,15 @@ export class SegmentedLog implements PartitionLog {
     this.reader = new LogReader(this);
     this.appender = new SegmentAppender(this);
     this.membership = journal ? new JournalMembership(this, journal) : null;
+    this.witness = witness;
+    this.noteEnd();
+  }
+
+  /** Tells the witness how far the log is durable. The term's leader may still replace uncommitted batches of earlier terms. */
+  private noteEnd(): void {
+    const { term, vote, commit } = this.stateFile.record;
+    const offset = this.lastTerm === term ? this.lastOffset : asOffset(Math.min(commit, this.lastOffset));
+    this.witness?.note({ term, vote, offset });
   }
 
   /* ---- state ---- */
@@ -281,6 +294,7 @@ export class SegmentedLog implements PartitionLog {
     if (!this.persisting) return;
     const { done } = this.persisting;
     this.persisting = null;
+    if (this.failure === null) this.noteEnd();
     for (const waiting of this.idleWaiters.splice(0)) waiting();
     done(this.failure);
   }
