@@ -53,7 +53,7 @@ export class DerivedViews {
     this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
     this.heldBytesMax = Math.min(this.feedMemory.bytesMax, options.memory.bytesAt('heldRows'));
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
-    this.subscription.add(options.rounds?.ended.subscribe(() => storeDue(this.running, 'round')));
+    this.subscription.add(options.rounds?.ended.subscribe((occasion) => storeDue(this.running, occasion)));
   }
 
   /** Replaces all registered views. A served version continues until its successor is live. */

@@ -400,6 +400,18 @@ describe('the cache', () => {
     expect([holders(), node.files.length]).toEqual([[], 4]);
   });
 
+  test('delays a round of snapshots by half a minute at most', async () => {
+    const node = await filled([totalBy()], 10);
+    node.folder.write = () => new Promise(() => undefined);
+    await node.time.advance(ROUND_MS);
+    const { source } = node.host.hosted.partition('orders', 0);
+    const before = node.folder.newestSnapshotOf(source);
+    await (await node.append(range(10).map((n) => recordOf(n)))).time.advance(ROUND_MS + 20_000);
+    expect(node.folder.newestSnapshotOf(source)).toBe(before);
+    await node.time.advance(10_000);
+    expect(node.folder.newestSnapshotOf(source)).toBeGreaterThan(before);
+  });
+
   test('is written again after it was deleted under a running node', async () => {
     const node = await filled();
     await node.time.advance(ROUND_MS);

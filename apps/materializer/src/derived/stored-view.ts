@@ -14,8 +14,8 @@ const ROWS_PER_DUE_RECORD = 64;
 /** Such writes keep to this rate, which takes about a fiftieth of a core however short the interval of snapshots is. */
 const REWRITTEN_BYTES_PER_MS = 2048;
 
-/** A view is written when it has become live, after a round of snapshots, and at a stop. */
-export type Occasion = 'start' | 'round' | 'stop';
+/** A view is written when it has become live, after a round of snapshots or those of a retention, and at a stop. */
+export type Occasion = 'start' | 'round' | 'retention' | 'stop';
 
 /** The part of a RunningView that its file works with. */
 export interface StorableView {
@@ -71,7 +71,8 @@ export class StoredView {
   /** Null if the view is never stored. */
   private readonly storing: { readonly cache: ViewCache; readonly key: CacheHead['key'] } | null = null;
   private isWanted = false;
-  private frozenAtMs = -Infinity;
+  /** The monotonic time from which a further write keeps to REWRITTEN_BYTES_PER_MS. */
+  private restedAtMs = -Infinity;
   /** The state that is being frozen or written. */
   private frozen: FrozenState | null = null;
 
@@ -149,6 +150,9 @@ export class StoredView {
 
   /** Whether the view's file should be replaced. */
   isDue(occasion: Occasion): boolean {
+    const hasRested = this.host.clock.monotonicMs() >= this.restedAtMs;
+    // A small source with a short retention gets a snapshot every few seconds, however large the view is.
+    if (occasion === 'retention' && !hasRested) return false;
     const head = this.storing?.cache.folder.headOf(this.name) ?? null;
     if (head === null) return this.storing !== null;
     let records = 0;
@@ -159,7 +163,6 @@ export class StoredView {
       if (hosted!.backlog.recordsOffset > offset) records += hosted!.view.offset - offset;
     }
     if (records === 0 || occasion === 'start') return false;
-    const hasRested = (this.host.clock.monotonicMs() - this.frozenAtMs) * REWRITTEN_BYTES_PER_MS >= head.bytes;
     return occasion === 'stop' || (hasRested && records * ROWS_PER_DUE_RECORD >= head.rows);
   }
 
@@ -193,7 +196,7 @@ export class StoredView {
     const subject = { view: dataflow.plan.definition.name, part: 'view' } as const;
     const state = (this.frozen = new FrozenState());
     this.want(false);
-    this.frozenAtMs = this.host.clock.monotonicMs();
+    this.restedAtMs = this.host.clock.monotonicMs() + bytes / REWRITTEN_BYTES_PER_MS;
     cache.isWritingView = true;
     try {
       yield* dataflow.freeze(state);

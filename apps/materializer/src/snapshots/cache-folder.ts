@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { isDiskNearlyFull } from '#cluster';
 import { TidelineError, toTidelineError, type Offset } from '#kernel';
 import { CACHE_BLOCK_BYTES, FrameReader, blocksOfFrames, type Loading } from '#maps';
-import { LargeFileReader, LargeFileWriter, namesIfFolder, type FileSystem } from '#storage';
+import { LargeFileReader, LargeFileWriter, createPath, namesIfFolder, type FileSystem } from '#storage';
 import type { SnapshotPace } from './snapshot-pace.js';
 import { diskCall, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
 
@@ -36,6 +36,8 @@ export interface CacheRequest {
   /** Called between two blocks. It returns false to give up. */
   goesOn(): boolean;
   readonly pace?: SnapshotPace | undefined;
+  /** Whether a written file must outlast a power failure. */
+  readonly isDurable?: boolean;
 }
 
 export interface CacheFolderOptions {
@@ -56,7 +58,7 @@ export const fileOfIndexes = ({ topicId, view, partition }: SnapshotSource, offs
   `${stemOf(`${view}-${partition}`, `${topicId}/${view}`)}.${offset}.indexes`;
 
 /**
- * The files in `DATA_DIR/cache`, in the format of cache-frames.ts in libs/maps. They are not synced, backed up or sent to other hosts,
+ * The files in `DATA_DIR/cache`, in the format of cache-frames.ts in libs/maps. They are not backed up or sent to other hosts,
  * and anything may happen to them, since a file that does not read back is only a reason to build.
  *
  * A file exists only while this host has the snapshots that lead to it: that of its offset for indexes, and one at or before its offset in
@@ -173,7 +175,7 @@ export class CacheFolder {
     const temporary = `${name}.tmp`;
     const goesOn = (): boolean => request.goesOn() && this.hasSnapshotsFor(name, head);
     await this.deleting;
-    if (!fileSystem.existsSync(directory)) fileSystem.mkdirSync(directory);
+    createPath(fileSystem, directory);
     if (this.isDiskShort(head.bytes)) throw new TidelineError('not-ready', 'the disk is nearly full');
     let isRenamed = false;
     this.writing.add(temporary);
@@ -186,9 +188,11 @@ export class CacheFolder {
           await request.pace?.rest();
           if (!goesOn()) return null;
         }
+        if (request.isDurable) await diskCall((callback) => file.sync(callback));
       } finally {
         file.closeSync();
       }
+      if (!goesOn()) return null;
       // A rename over a large file would free its blocks in this turn of the event loop.
       this.remove(name);
       await this.deleting;
@@ -198,6 +202,7 @@ export class CacheFolder {
       this.heads.set(name, head);
       this.unwanted.delete(name);
       this.undeletable.delete(name);
+      if (request.isDurable) fileSystem.syncDirectorySync(directory);
       return file.bytes;
     } finally {
       this.writing.delete(temporary);

@@ -4,8 +4,8 @@
  *     file     frame … · u32 0xffffffff · u32 CRC-32
  *     frame    u32 length · u32 CRC-32 · bytes
  *
- * Each CRC-32 continues the one before. The files are not synced, so after a power failure one may have blocks of an earlier file, whose
- * frames would pass a checksum of their own.
+ * Each CRC-32 continues the one before. The files of a stop are not synced, so after a power failure one may have blocks of an earlier file,
+ * whose frames would pass a checksum of their own.
  */
 import { ByteWriter, TidelineError } from '#kernel';
 import { continuedCrc } from '#wire';

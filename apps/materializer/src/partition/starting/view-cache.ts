@@ -150,8 +150,10 @@ export class ViewCache {
       memory.check();
       return this.frozen.has(state) && this.takesWrites && isWanted();
     };
+    // A stop has little time, and the system writes the files back by itself afterwards.
+    const request = { goesOn, pace, isDurable: !this.isStopping };
     try {
-      const bytes = await this.folder.write(name, { ...head, release: this.release }, state.frames(), { goesOn, pace });
+      const bytes = await this.folder.write(name, { ...head, release: this.release }, state.frames(), request);
       if (bytes !== null) events.next({ type: 'cache-written', ...subject, bytes });
       else if (!this.frozen.has(state)) this.refuse(subject, 'its copies would have exceeded --memory');
       else if (!this.takesWrites) this.refuse(subject, 'the stop has left no time: raise --shutdown-timeout-ms');
