@@ -84,7 +84,13 @@ export const listCheckpointsSync = (fs: FileSystem, directory: string): Offset[]
     .filter((offset) => offset !== null)
     .toReversed();
 
-/** Writes a checkpoint atomically and durably, then removes the older ones beyond CHECKPOINTS_KEPT. */
+/** Removes the checkpoints before `newest` beyond CHECKPOINTS_KEPT. The caller must know that the log can be opened with `newest`. */
+export const pruneCheckpointsSync = (fs: FileSystem, directory: string, newest: Offset): void => {
+  const older = listCheckpointsSync(fs, directory).filter((offset) => offset <= newest);
+  for (const offset of older.slice(CHECKPOINTS_KEPT)) fs.unlinkSync(`${directory}/${checkpointFileName(offset)}`);
+};
+
+/** Writes a checkpoint atomically and durably. */
 export const writeCheckpoint = (
   fs: FileSystem,
   directory: string,
@@ -102,8 +108,6 @@ export const writeCheckpoint = (
       try {
         fs.renameSync(`${path}.tmp`, path);
         fs.syncDirectorySync(directory);
-        const older = listCheckpointsSync(fs, directory).filter((offset) => offset <= checkpoint.offset);
-        for (const offset of older.slice(CHECKPOINTS_KEPT)) fs.unlinkSync(`${directory}/${checkpointFileName(offset)}`);
       } catch (failure) {
         return done(failure as Error);
       }

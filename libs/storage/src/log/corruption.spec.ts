@@ -1,8 +1,8 @@
-import { beforeEach, describe, expect, test } from '@jest/globals';
+import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { SeededRng, asGroupId, asLogTime, asNodeId, asOffset, asTerm, randomBelow } from '#kernel';
 import { batchFirstOffset, forEachBatch } from '#wire';
 import type { PartitionLog, PartitionLogOptions, PersistRequest } from './partition-log.js';
-import { openPartitionLog } from './segmented-log.js';
+import { openPartitionLog, type SegmentedLog } from './segmented-log.js';
 import { sampleBatch, sampleBatches } from '../testing/sample-batch.js';
 import { SimulatedDisk } from '../testing/simulated-disk.js';
 import { VirtualTime } from '../../../kernel/src/testing/index.js';
@@ -549,6 +549,21 @@ describe('damage at rest', () => {
       expect(log.checkpoints).toEqual([]);
       persist({ batches: [sampleBatch({ group: GROUP, firstOffset: 21 })] });
       wait((done) => log.saveCheckpoint(checkpoint, done));
+      expect(log.checkpoints).toEqual([checkpoint]);
+    });
+
+    test('installs that fail before their state is saved leave the checkpoint that the log is opened with', () => {
+      const checkpoint = { offset: asOffset(10), term: asTerm(1), bytes: Buffer.from('state 10') };
+      wait((done) => log.saveCheckpoint(checkpoint, done));
+      for (const offset of [100, 200].map(asOffset)) {
+        const install = { offset, term: asTerm(1), logTime: asLogTime(5000), keepSuffix: false, state: Buffer.alloc(1) };
+        const saving = jest.spyOn((log as SegmentedLog).stateFile, 'save');
+        saving.mockImplementation((done) => done(new Error('EIO')));
+        expect(() => persist({ install, batches: [] })).toThrow('EIO');
+        saving.mockRestore();
+        kill();
+        open();
+      }
       expect(log.checkpoints).toEqual([checkpoint]);
     });
 

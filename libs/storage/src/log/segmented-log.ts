@@ -13,7 +13,7 @@ import {
   type TermStart,
 } from '#kernel';
 import { batchFirstOffset, batchGroup, batchLastOffset, batchLength } from '#wire';
-import { listCheckpointsSync, readCheckpointSync, writeCheckpoint } from './checkpoint-file.js';
+import { listCheckpointsSync, pruneCheckpointsSync, readCheckpointSync, writeCheckpoint } from './checkpoint-file.js';
 import { Damage } from './damage.js';
 import type { DiskCallback, FileSystem } from '../disk/file-system.js';
 import type { Journal } from '../journal/journal.js';
@@ -341,6 +341,8 @@ export class SegmentedLog implements PartitionLog {
       damage.clear();
     }
     segments.removeFiles(gone);
+    // Until the new base was durable, a start would have needed the older checkpoints.
+    pruneCheckpointsSync(this.fs, this.directory, baseOffset);
     then();
   }
 
@@ -507,9 +509,17 @@ export class SegmentedLog implements PartitionLog {
       const { failure } = this;
       return this.scheduler.defer(() => done(failure));
     }
+    const written = (error: Error | null): void => {
+      try {
+        if (!error) pruneCheckpointsSync(this.fs, this.directory, checkpoint.offset);
+      } catch (failure) {
+        return done(failure as Error);
+      }
+      done(error);
+    };
     // No checkpoint is ahead of the segments, so that a salvage can use them without the journal.
     this.appender.writeBacklog((error) =>
-      error ? done(error) : writeCheckpoint(this.fs, this.directory, this.group, checkpoint, done),
+      error ? done(error) : writeCheckpoint(this.fs, this.directory, this.group, checkpoint, written),
     );
   }
 
