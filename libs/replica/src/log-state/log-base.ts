@@ -122,7 +122,7 @@ const startOf = (
 ): { state: LogState; base: LogBase } => {
   let cause: unknown;
   for (const checkpoint of log.checkpoints) {
-    if (checkpoint.offset < log.baseOffset) continue;
+    if (checkpoint.offset < log.baseOffset || !belongsTo(log, checkpoint)) continue;
     try {
       return readCheckpoint(log, checkpoint, options.sessions);
     } catch (error) {
@@ -140,6 +140,13 @@ const startOf = (
   const state = LogState.initial(options.bootstrapVoters, options.sessions);
   return { state, base: baseOf(state) };
 };
+
+/**
+ * An interrupted install leaves the checkpoint of a peer's snapshot beside the log that it was to replace. If that log has another term at
+ * the checkpoint's offset, the checkpoint would make records count as committed that never were.
+ */
+const belongsTo = (log: PartitionLog, { offset, term }: Checkpoint): boolean =>
+  offset === log.baseOffset || log.termStarts.findLast(({ firstOffset }) => firstOffset <= offset)?.term === term;
 
 const readCheckpoint = (
   log: PartitionLog,
