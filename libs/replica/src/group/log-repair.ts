@@ -22,6 +22,9 @@ export interface LogRepairOptions {
   readonly failed: (error: Error) => void;
 }
 
+/** An error of the system says nothing about the batch that was to be read. The repair then begins again at a later tick. */
+const mayPass = (error: Error | null): boolean => error !== null && !(error instanceof TidelineError);
+
 /**
  * Replaces the damaged ranges of a log by committed batches of its peers, one range after the other, each peer asked in turn.
  *
@@ -116,6 +119,7 @@ export class LogRepair {
     this.log.read({ from: offset, to: this.log.lastOffset, bytesMax: 1 }, (error, ours) => {
       if (this.ended) return;
       this.writing = false;
+      if (mayPass(error)) return;
       this.install(snapshot, error !== null || batchTerm(ours) === term);
     });
   }
@@ -152,6 +156,7 @@ export class LogRepair {
     this.log.read({ from: offset, to: this.log.lastOffset, bytesMax: 1 }, (error, ours) => {
       if (this.ended) return;
       this.writing = false;
+      if (mayPass(error)) return;
       // If the next batch here is damaged too, there is nothing to compare, and the peer's batches are trusted.
       if (error !== null) this.repair();
       else if (batchFirstOffset(ours) === offset && (batchTerm(ours) as Term) === batchTerm(theirs)) this.repair();
