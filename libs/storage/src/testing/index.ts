@@ -4,3 +4,4 @@ export { DiskDown, NO_FAULTS, SimulatedDisk, type DiskFaults, type DiskSnapshot 
 export { sampleBatch, sampleBatches, type SampleBatch } from './sample-batch.js';
 export { parseGroupDirectoryName } from '../directory/data-directory.js';
 export { addStrayFiles } from './stray-files.js';
+export { FailingOperations, passingErrors, type PassingError } from './passing-error.js';
