@@ -236,13 +236,13 @@ test.each(Object.keys(STORIES))('a node has lost nothing after any passing error
   const { acknowledged } = node;
   const before = disk.snapshot();
 
-  const attempt = async (error: PassingError | null): Promise<{ count: number; wrong: string[] }> => {
+  const attempt = async (fault: PassingError | null): Promise<{ count: number; wrong: string[] }> => {
     disk.putBack(before);
     node.acknowledged = new Map(acknowledged);
     if (work) await node.start();
-    operations.begin(error);
+    operations.begin(fault);
     await (work ? work(node) : node.start()).catch((thrown: Error) => {
-      if (error === null) throw thrown;
+      if (fault === null) throw thrown;
     });
     const { count, failed } = operations;
     node.kill();
@@ -253,7 +253,7 @@ test.each(Object.keys(STORIES))('a node has lost nothing after any passing error
     );
     node.kill();
     const wrong = [...complaints.splice(0), ...missing];
-    return { count, wrong: wrong.map((each) => `${JSON.stringify(error)}, ${failed}: ${each}`) };
+    return { count, wrong: wrong.map((each) => `${JSON.stringify(fault)}, ${failed}: ${each}`) };
   };
 
   const healthy = await attempt(null);

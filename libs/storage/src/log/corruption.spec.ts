@@ -556,7 +556,13 @@ describe('damage at rest', () => {
       const checkpoint = { offset: asOffset(10), term: asTerm(1), bytes: Buffer.from('state 10') };
       wait((done) => log.saveCheckpoint(checkpoint, done));
       for (const offset of [100, 200].map(asOffset)) {
-        const install = { offset, term: asTerm(1), logTime: asLogTime(5000), keepSuffix: false, state: Buffer.alloc(1) };
+        const install = {
+          offset,
+          term: asTerm(1),
+          logTime: asLogTime(5000),
+          keepSuffix: false,
+          state: Buffer.alloc(1),
+        };
         const saving = jest.spyOn((log as SegmentedLog).stateFile, 'save');
         saving.mockImplementation((done) => done(new Error('EIO')));
         expect(() => persist({ install, batches: [] })).toThrow('EIO');
