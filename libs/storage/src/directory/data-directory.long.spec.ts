@@ -214,6 +214,12 @@ describe('the lock of a folder on the real disk', () => {
     nodeFileSystem.lockSync(directory).release();
   });
 
+  test('is not given without its file in a folder that can be written', () => {
+    // SQLite reports a folder in the file's place as it reports EIO or EMFILE.
+    nodeFileSystem.mkdirSync(`${directory}/lock.sqlite`);
+    expect(() => nodeFileSystem.lockSync(directory)).toThrow('lock.sqlite cannot be locked');
+  });
+
   test('ignores a stale lock file', () => {
     writeFileSync(`${directory}/lock`, `${process.pid}\nsome-other-start\nhere\n`);
     const lock = nodeFileSystem.lockSync(directory);

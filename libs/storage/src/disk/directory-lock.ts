@@ -16,14 +16,15 @@ import { SqliteDatabase } from '#sqlite';
  */
 export const lockDirectorySync = (path: string): { release(): void } => {
   const info = `${path}/${OWNER_FILE}`;
-  const database = lockFile(`${path}/${LOCK_FILE}`);
+  const database = lockFile(path);
   if (database === 'taken') throw locked(path, describeOwner(info));
   const server = process.platform === 'linux' ? bindName(nameOf(path)) : 'unsupported';
   if (server === 'taken') {
     unlockFile(database);
     throw locked(path, describeOwner(info));
   }
-  writeOwnerFile(info);
+  // The second line is empty: release 0.1.0 has the start time of the process there.
+  tryWrite(info, `${process.pid}\n\n${hostname()}\n`, 'w');
   return {
     release: () => {
       try {
@@ -47,8 +48,12 @@ interface Owner {
   readonly host: string;
 }
 
-/** Returns null if the lock file cannot be opened for writing; a folder that this user cannot write needs no lock. */
-const lockFile = (path: string): SqliteDatabase | 'taken' | null => {
+/**
+ * Returns null if this user may not write the lock file, since a reader needs no lock. SQLite reports any other failure to open the file in
+ * the same way. That one is thrown, because a second node without the lock would replay and delete the journal of the first.
+ */
+const lockFile = (folder: string): SqliteDatabase | 'taken' | null => {
+  const path = `${folder}/${LOCK_FILE}`;
   let database: SqliteDatabase | null = null;
   try {
     database = new SqliteDatabase(path);
@@ -60,8 +65,9 @@ const lockFile = (path: string): SqliteDatabase | 'taken' | null => {
     database?.close();
     const { code = '' } = error as { code?: string };
     if (code.startsWith('SQLITE_BUSY')) return 'taken';
-    if (code.startsWith('SQLITE_CANTOPEN') || code.startsWith('SQLITE_READONLY')) return null;
-    throw error;
+    if (code.startsWith('SQLITE_READONLY')) return null;
+    if (code.startsWith('SQLITE_CANTOPEN') && !tryWrite(`${folder}/${OWNER_FILE}`, '', 'a')) return null;
+    throw new Error(`${path} cannot be locked: ${(error as Error).message}`, { cause: error });
   }
 };
 
@@ -98,13 +104,15 @@ const canBindAnyName = (): boolean => {
   return listening;
 };
 
-/** The second line is empty: release 0.1.0 has the start time of the process there. */
-const writeOwnerFile = (path: string): void => {
+/** Returns false if the folder takes no writes of this user. */
+const tryWrite = (path: string, text: string, flag: 'w' | 'a'): boolean => {
   try {
-    writeFileSync(path, `${process.pid}\n\n${hostname()}\n`, { mode: 0o640 });
+    writeFileSync(path, text, { mode: 0o640, flag });
+    return true;
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (!['EROFS', 'EACCES', 'EPERM', 'EBUSY', 'ENOSPC'].includes(code)) throw error;
+    return false;
   }
 };
 
