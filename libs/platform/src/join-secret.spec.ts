@@ -1,7 +1,8 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { nodeFileSystem } from '#storage';
 import { joinKeyOf } from './join-secret.js';
 import { loadOptions, type TidelineOptions } from './options/options.js';
 import { POSIX, runsOn } from '../../kernel/src/testing/index.js';
@@ -26,6 +27,16 @@ test('on loopback without users, and in a trusted network, nodes need no secret'
   expect(joinKeyOf(optionsOf('a'))).toBeNull();
   expect(joinKeyOf(optionsOf('a', '--bind=10.0.0.1', '--insecure'))).toBeNull();
   expect(existsSync(join(folder, 'a'))).toBe(false);
+});
+
+test('a secret that could not be saved leaves no file, and is made at the next start', () => {
+  const renaming = jest.spyOn(nodeFileSystem, 'renameSync').mockImplementation(() => {
+    throw new Error('EIO');
+  });
+  expect(() => joinKeyOf(optionsOf('a', ...ON_NETWORK))).toThrow('EIO');
+  renaming.mockRestore();
+  expect(nodeFileSystem.readdirSync(join(folder, 'a'))).toEqual([]);
+  expect(joinKeyOf(optionsOf('a', ...ON_NETWORK))).toHaveLength(32);
 });
 
 const hasModes = runsOn(POSIX, "the check of the join secret's file mode");

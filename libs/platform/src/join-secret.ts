@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join as inDirectory } from 'node:path';
 import { TidelineError } from '#kernel';
 import { createPath, namesIfFolder, nodeFileSystem } from '#storage';
@@ -46,11 +46,15 @@ export const joinSecretOf = ({ joinSecretFile: file, peerCa, insecure }: Tidelin
 /** Creates the secret file durably. A launcher calls this in advance for nodes that start at the same time. */
 export const makeJoinSecret = (file: string): void => {
   createPath(nodeFileSystem, dirname(file));
-  writeFileSync(file, Buffer.from(`${randomBytes(SECRET_BYTES).toString('hex')}\n`), {
-    mode: 0o600,
-    flag: 'wx',
-    flush: true,
-  });
+  // A failed write must not leave the file without its secret, since every later start would refuse it.
+  const aside = `${file}.${process.pid}.tmp`;
+  try {
+    writeFileSync(aside, `${randomBytes(SECRET_BYTES).toString('hex')}\n`, { mode: 0o600, flush: true });
+    // Another process may have made the file meanwhile.
+    if (!nodeFileSystem.existsSync(file)) nodeFileSystem.renameSync(aside, file);
+  } finally {
+    rmSync(aside, { force: true });
+  }
   nodeFileSystem.syncDirectorySync(dirname(file));
 };
 
