@@ -8,9 +8,6 @@ interface Conflict {
   readonly message: string;
 }
 
-/** A segment holds a batch, which is at most a request and this much framing. */
-const SEGMENT_SPARE_BYTES = 128 * 1024;
-
 /** Finds values that are each allowed, but conflict with each other. */
 export function checkTogether(options: TidelineOptions): Conflict[] {
   const conflicts: Conflict[] = [];
@@ -105,11 +102,5 @@ function checkSizes(options: TidelineOptions, reject: (option: OptionName, messa
   }
   if (options.headerBytesMax > options.recordBytesMax) {
     reject('header-bytes-max', `${options.headerBytesMax} is more than record-bytes-max (${options.recordBytesMax})`);
-  }
-  if (options.segmentBytes < options.requestBytesMax + SEGMENT_SPARE_BYTES) {
-    reject(
-      'segment-bytes',
-      `${options.segmentBytes} does not hold the largest request (${options.requestBytesMax} + ${SEGMENT_SPARE_BYTES}): raise it, or lower --request-bytes-max`,
-    );
   }
 }

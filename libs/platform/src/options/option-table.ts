@@ -361,7 +361,7 @@ export const OPTION_TABLE = {
     LOG,
     kind.byteSize({ min: 1024 * 1024, max: 1024 ** 3, multipleOf: 4096 }),
     64 * 1024 * 1024,
-    'maximum size of a log segment file; short logs use smaller segments, down to 16 MiB',
+    'maximum size of a log segment file; a larger batch gets a segment to itself, and short logs use smaller segments, down to 16 MiB',
   ),
 
   'memory-max': view(

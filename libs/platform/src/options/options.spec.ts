@@ -115,7 +115,7 @@ describe('spellings and precedence', () => {
     const samples: Partial<Record<string, string>> = {
       'log-level': 'debug',
       'heartbeat-ms': '50ms',
-      'segment-bytes': '128MiB',
+      'segment-bytes': '1MiB',
       topics: 'a,b:8,c+archive,d:2+archive+ttl=30s+maxIdle=10m+maxEntries=1000000+maxBytes=1gb',
       insecure: 'true',
       join: 'localhost:7410,[::1]:7410',
@@ -267,7 +267,6 @@ describe('option errors', () => {
     ['a number in another notation', ['--snapshots-kept=1e3'], 'whole number'],
     ['a duration that is too short', ['--heartbeat-ms=1ms'], '10ms to 20s'],
     ['a segment that is no multiple of a block', ['--segment-bytes=64000001'], 'a multiple of 4KiB'],
-    ['a segment that cannot hold a request', ['--segment-bytes=8MiB'], 'largest request'],
     [
       'a record that exceeds the request',
       ['--request-bytes-max=64KiB', '--record-bytes-max=1MiB'],
