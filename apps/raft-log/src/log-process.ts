@@ -45,6 +45,7 @@ import { ReplicaNode, SCRUB_PACE, TcpPeerNetwork, type DamageState, type Group, 
 import {
   lostLog,
   openPartitionLog,
+  unsyncedFileSystem,
   type DataDirectory,
   type FileSystem,
   type JournalLimits,
@@ -195,11 +196,13 @@ export class LogProcess implements LogCopies, LogNodes {
       say: parts.say,
       sayError: parts.sayError ?? parts.say,
       onFatal: parts.onFatal,
-      hasJournal: options.journal,
+      // Without syncs there are none to share.
+      hasJournal: options.journal && isSynced,
       journalLimits: scale.journal,
       isSynced,
       ...scale.reserve,
     });
+    const partitionsFs = isSynced ? this.disk.fileSystem : unsyncedFileSystem(this.disk.fileSystem);
     const hello = { nodeId, clusterId, software: SOFTWARE, addresses, directory: this.directory.directoryId };
     this.hello = hello;
     this.known = new KnownNodes({
@@ -228,7 +231,8 @@ export class LogProcess implements LogCopies, LogNodes {
       network: this.network,
       openLog: (group, directory, name) =>
         openLog({
-          fs: this.disk.fileSystem,
+          // The metadata are always synced, because a node does not start without them.
+          fs: group === META_GROUP ? this.disk.fileSystem : partitionsFs,
           directory,
           group,
           scheduler,

@@ -1,7 +1,7 @@
 import { THIS_PROGRAM } from '#kernel';
 import type { Transport } from '#net';
 import { formatAddress, type TidelineOptions, type Machine, type Platform } from '#platform';
-import { openDataDirectory, unsyncedFileSystem, type DataDirectory, type FileSystem } from '#storage';
+import { openDataDirectory, type DataDirectory } from '#storage';
 import { enterCluster } from './enter-cluster.js';
 
 /** The advertised addresses of the process's services, by name. */
@@ -38,12 +38,10 @@ export const openNode = async (
   { options, machine }: Platform,
   transport: Transport,
   say: (message: string) => void,
-): Promise<{ readonly fs: FileSystem; readonly directory: DataDirectory }> => {
+): Promise<DataDirectory> => {
   const { region, zone, join } = options;
-  const fs = options.durability === 'os' ? unsyncedFileSystem(machine.fs) : machine.fs;
-  // The identity of the node is synced, so that it outlives a power failure also where records may not.
   const directory = openDataDirectory({ fs: machine.fs, rng: machine.ids, directory: options.dataDir });
-  if (directory.membership !== null) return { fs, directory };
+  if (directory.membership !== null) return directory;
   try {
     await enterCluster({
       ...machine,
@@ -73,7 +71,7 @@ export const openNode = async (
       ? `founded cluster ${clusterId}, this is node ${nodeId}`
       : `joined cluster ${clusterId} as node ${nodeId}; which replicas it gets: tideline cluster status`,
   );
-  return { fs, directory };
+  return directory;
 };
 
 /** Whether a name resolves to several hosts. One host may have both an IPv4 and an IPv6 address. */

@@ -60,14 +60,14 @@ class SoleNode {
     return this.log.topics.flatMap(({ partitions }) => partitions.flatMap((id) => this.log.node.group(id) ?? []));
   }
 
-  async start(): Promise<void> {
+  async start(durability: 'sync' | 'os' = 'sync'): Promise<void> {
     const { time, rng, disk: fs, complaints } = this;
     if (fs.isDown) fs.restart();
     const machine = { clock: time, scheduler: time, rng, ids: rng, fs };
     this.log = new LogProcess(
       { ...machine, transport: new MemoryNetwork(machine).transport('host') },
       {
-        options: OPTIONS,
+        options: { ...OPTIONS, durability },
         directory: openMemberDirectory({ fs, directory: 'data', nodeId: 1, level: THIS_PROGRAM.level, rng }),
         addresses: { log: 'host:7410', peer: 'host:7411' },
         holds: ['log'],
@@ -260,4 +260,18 @@ test.each(Object.keys(STORIES))('a node has lost nothing after any passing error
   const { wrong } = healthy;
   for (const error of passingErrors(healthy.count)) wrong.push(...(await attempt(error)).wrong);
   expect(wrong).toEqual([]);
+});
+
+test('with the durability os, a power failure may cost partitions, but the node starts and knows its topics', async () => {
+  const node = new SoleNode();
+  await node.start('os');
+  await node.finish(node.log.local.leader!.createTopic({ name: 'later' }));
+  await node.append(3);
+  const { disk } = node;
+  const unsynced = disk.files('.log').filter((path) => disk.durableBytes(path)?.equals(disk.contents(path)) !== true);
+  expect(unsynced.map((path) => path.split('/')[1])).toEqual(expect.arrayContaining(['group-0000000001']));
+  disk.crash();
+  node.kill();
+  await node.start('os');
+  expect(node.log.topics.map(({ name }) => name)).toEqual(['orders', 'later']);
 });

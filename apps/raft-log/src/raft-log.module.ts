@@ -25,17 +25,16 @@ export class RaftLogModule {
           provide: LogProcess,
           useFactory: async () => {
             const say = (message: string): void => logger.log(message);
-            const { fs, directory } = await openNode(platform, transport, say);
+            const directory = await openNode(platform, transport, say);
             const { nodeId } = directory.membership!;
             logger.setNode(nodeId);
             metrics.setNode(nodeId);
             const seconds = metrics.histogram('tideline_storage_sync_seconds');
             const labels = new WeakMap<object, { observe(value: number): void }>();
             const filesMax = machine.files.max;
-            const environment = { ...machine, fs, transport, ...(filesMax < Infinity && { filesMax }) };
+            const environment = { ...machine, transport, ...(filesMax < Infinity && { filesMax }) };
             const log: LogProcess = new LogProcess(environment, {
-              // Without syncs there are none to share.
-              options: { ...options, journal: options.journal && options.durability === 'sync' },
+              options,
               directory,
               addresses: addressesOf(options),
               holds: partsOf(options),

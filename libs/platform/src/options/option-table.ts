@@ -330,7 +330,8 @@ export const OPTION_TABLE = {
     LOG,
     kind.choice('sync', 'os'),
     'sync',
-    'sync: a write is synced to disk before it is acknowledged; os: the operating system flushes it later, so a power failure can lose it',
+    'sync: a write is synced to disk before it is acknowledged; os: the operating system flushes it later. ' +
+      'A power failure can then lose acknowledged writes and whole partitions, so use os only for data that you can load again',
   ),
   journal: log(
     LOG,
