@@ -45,7 +45,7 @@ export class RaftLogModule {
               },
               say,
               sayError: (message) => logger.error(message),
-              onFatal: machine.fatal,
+              onFatal: (error) => machine.fatal(error, logger),
               // A node whose removal is complete finishes its requests. Any other that is refused must not acknowledge anything more.
               onRefused: async (refusal) => {
                 if (log.record?.leaving === 'removed' && 'removed' in refusal.details) await platform.stop.run();

@@ -16,6 +16,7 @@ import { tcpTransportWith, type Transport, type TransportTls } from '#net';
 import { nodeFileSystem, type FileSystem } from '#storage';
 import { oldSpaceBytesMax, systemHeap, type Heap } from './heap.js';
 import { joinKeyOf, joinSecretOf } from './join-secret.js';
+import type { TidelineLogger } from './logger.js';
 import { machineMemory, residentBytes } from './machine-room.js';
 import { systemOpenFiles, type OpenFiles } from './open-files.js';
 import { exitRejected, fatal } from './process-end.js';
@@ -48,7 +49,7 @@ export interface Machine {
   /** Hashes passwords in another thread. */
   readonly pbkdf2: typeof pbkdf2;
   /** These two end the process. */
-  readonly fatal: (error: Error) => void;
+  readonly fatal: (error: Error, logger: TidelineLogger) => void;
   readonly exitRejected: (error: Error) => void;
 }
 
@@ -68,6 +69,6 @@ export const systemMachine: Machine = {
   joinKeyOf,
   joinSecretOf,
   pbkdf2,
-  fatal,
+  fatal: (error, logger) => fatal(error, undefined, logger),
   exitRejected,
 };

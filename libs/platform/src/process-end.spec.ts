@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, test } from '@jest/globals';
 import { TidelineError, type Scheduler } from '#kernel';
+import { TidelineLogger } from './logger.js';
 import { closeOnSignal, endOnUncaughtErrors, fatal, runMain, startupMessage, type ProcessPort } from './process-end.js';
 
 class FakeProcess extends EventEmitter {
@@ -125,6 +126,7 @@ describe('a start', () => {
     [{ code: 'EADDRNOTAVAIL', address: '10.9.9.9' }, '10.9.9.9 is not an address of this machine'],
     [{ code: 'EACCES', path: '/root/x' }, 'no permission to use /root/x'],
     [{ code: 'EACCES', address: '127.0.0.1', port: 80 }, 'choose ports above 1023'],
+    [{ code: 'EIO', path: 'data/runs' }, 'raw. Check the disk'],
     [{ code: 'ERR_DLOPEN_FAILED' }, 'npm rebuild'],
   ])('that fails with %j gets an explanation', (fields, message) => {
     expect(startupMessage(Object.assign(new Error('raw'), fields))).toContain(message);
@@ -138,6 +140,33 @@ describe('fatal errors', () => {
     fatal(new TidelineError('internal', 'sync failed', { cause: new Error('EIO') }), process.port);
     expect(process.exits).toEqual([1]);
     expect(process.text).toMatch(/^fatal: sync failed: EIO\n\s+at /);
+  });
+
+  const noInode = Object.assign(new Error("ENOSPC: no space left on device, open 'data/runs'"), {
+    code: 'ENOSPC',
+    path: 'data/runs',
+  });
+
+  test.each([
+    [new Error('the log cannot be written', { cause: noInode }), /written: ENOSPC.*data\/runs.*inodes.*start the node/],
+    [new TidelineError('storage-damaged', 'data/state is missing'), /^the node ends: data\/state is missing$/],
+  ])('of the disk are one line of the log, also if nobody has caught them: %s', async (error, message) => {
+    const process = new FakeProcess();
+    const lines: unknown[] = [];
+    const sink = { write: (line: string) => lines.push(JSON.parse(line)) };
+    await runMain(
+      async (logTo) => logTo(new TidelineLogger({ logLevel: 'info', logFormat: 'json', sink })),
+      process.port,
+    );
+    process.emit('uncaughtException', error);
+    expect(lines).toEqual([{ level: 'fatal', time: expect.any(String), msg: expect.stringMatching(message) }]);
+    expect([process.exits, process.text]).toEqual([[1], '']);
+  });
+
+  test('of the disk go to stderr if the log is silent', () => {
+    const process = new FakeProcess();
+    fatal(noInode, process.port, new TidelineLogger({ logLevel: 'silent', logFormat: 'json' }));
+    expect(process.text).toMatch(/^fatal: ENOSPC.*again\n$/);
   });
 
   test('include unhandled rejections, until the handlers are removed', () => {

@@ -3,6 +3,8 @@
  * 0 stopped as asked, or removed from its cluster · 1 failed · 2 options · 128 + n ended at once by the second signal n.
  */
 import { isTidelineError, stopSignalsOf, systemScheduler, type Scheduler, type StopSignal } from '#kernel';
+import { diskAdviceOn } from './disk-advice.js';
+import type { TidelineLogger } from './logger.js';
 
 /** The part of `process` that is needed here; tests pass their own. */
 export interface ProcessPort {
@@ -66,11 +68,22 @@ export function closeOnSignal(app: { close(): Promise<unknown> }, options: Shutd
 
 /**
  * Ends the process because its state can no longer be trusted: a failed write or sync, a broken invariant. Nothing
- * is flushed or closed: what was acknowledged is on disk, and the rest must not be.
+ * is flushed or closed: what was acknowledged is on disk, and the rest must not be. A fault of the disk gets one line in the log, or on
+ * stderr if there is no log. Only defects get a stack trace.
  */
-export function fatal(error: unknown, port: ProcessPort = process as ProcessPort): void {
-  port.stderr.write(`fatal: ${explain(error)}\n${stackOf(error)}`);
+export function fatal(error: unknown, port: ProcessPort = process as ProcessPort, logger?: TidelineLogger): void {
+  const line = diskFaultOf(error);
+  if (line === undefined) port.stderr.write(`fatal: ${explain(error)}\n${stackOf(error)}`);
+  else if (logger?.pino.isLevelEnabled('fatal')) logger.fatal(`the node ends: ${line}`);
+  else port.stderr.write(`fatal: ${line}\n`);
   port.exit(1);
+}
+
+/** Describes a failed file operation or a lost log, with advice. Returns undefined for any other error. */
+function diskFaultOf(error: unknown): string | undefined {
+  const advice = diskAdviceOn(error);
+  if (advice !== null) return `${explain(error)}. ${advice}`;
+  return isTidelineError(error, 'storage-damaged') ? error.message : undefined;
 }
 
 /** Ends the process with the error's message, because it may not run here, as when the cluster refuses this node. */
@@ -92,9 +105,9 @@ export type ErrorClaims = Set<(thrown: unknown, promise?: unknown) => boolean>;
 export const processErrorClaims: ErrorClaims = new Set();
 
 /** An uncaught error leaves work half done, so the process exits and leaves the restart to its supervisor. */
-export function endOnUncaughtErrors(port: ProcessPort = process as ProcessPort): () => void {
+export function endOnUncaughtErrors(port: ProcessPort = process as ProcessPort, logger?: TidelineLogger): () => void {
   const onError = (error: unknown, promise?: unknown): void => {
-    if (![...processErrorClaims].some((claims) => claims(error, promise))) fatal(error, port);
+    if (![...processErrorClaims].some((claims) => claims(error, promise))) fatal(error, port, logger);
   };
   port.on('uncaughtException', onError);
   port.on('unhandledRejection', onError);
@@ -104,11 +117,20 @@ export function endOnUncaughtErrors(port: ProcessPort = process as ProcessPort):
   };
 }
 
-/** Runs a program's main function; what it throws is printed as one clear message and becomes the exit code. */
-export async function runMain(main: () => Promise<void>, port: ProcessPort = process as ProcessPort): Promise<void> {
-  endOnUncaughtErrors(port);
+/**
+ * Runs a program's main function; what it throws is printed as one clear message and becomes the exit code. The function calls `logTo` once
+ * it has a log.
+ */
+export async function runMain(
+  main: (logTo: (logger: TidelineLogger) => void) => Promise<void>,
+  port: ProcessPort = process as ProcessPort,
+): Promise<void> {
+  const stopListening = endOnUncaughtErrors(port);
   try {
-    await main();
+    await main((logger) => {
+      stopListening();
+      endOnUncaughtErrors(port, logger);
+    });
   } catch (error) {
     port.stderr.write(startupMessage(error));
     port.exit(exitCodeOf(error));
@@ -117,7 +139,8 @@ export async function runMain(main: () => Promise<void>, port: ProcessPort = pro
 
 /** Returns the reason for a failed start, with advice if there is any. Only defects get a stack trace. */
 export function startupMessage(error: unknown): string {
-  const known = isTidelineError(error) && error.code !== 'internal' ? error.message : systemError(error);
+  const isOwn = isTidelineError(error) && error.code !== 'internal';
+  const known = isOwn && error.code !== 'storage-damaged' ? error.message : (systemError(error) ?? diskFaultOf(error));
   if (known !== undefined) return `tideline: ${known}\n`;
   return `tideline: the start failed: ${explain(error)}\n${stackOf(error)}`;
 }

@@ -52,7 +52,7 @@ export const listen = async ({ options, stop }: Platform, app: INestApplication)
  * message and exits with 1, or with 2 for bad options.
  */
 export const runServer = (server: ServerApp): Promise<void> =>
-  runMain(async () => {
+  runMain(async (logTo) => {
     stopWhileStarting();
     hideDatabaseUrlsInTitle();
     const { app: name, argv } = server;
@@ -64,6 +64,7 @@ export const runServer = (server: ServerApp): Promise<void> =>
     // Other users of the machine get no access to the files of this process. For a node in a thread, bin/tideline.cjs sets the mask.
     if (isMainThread) process.umask(process.umask() | 0o007);
     const logger = new TidelineLogger({ ...options, fields: { app: name } });
+    logTo(logger);
     if (options.insecure && !isLoopback(options.bind)) {
       logger.warn(`--insecure: whoever reaches ${options.bind} may read, change and delete everything in this cluster`);
     }

@@ -78,13 +78,13 @@ describe.each([
     expect(system.trace).toEqual(['write']);
   });
 
-  test('a write that does not become durable fails', async () => {
+  test('a write that does not become durable fails, and names its file', async () => {
     const file = fs.openSync(path, { create: true, synced: true });
     system.failures[platform === 'linux' ? 'write' : 'fdatasync'] = ['EIO'];
-    await expect(until((done) => file.write([BYTES], 0, done))).rejects.toThrow('EIO');
+    await expect(until((done) => file.write([BYTES], 0, done))).rejects.toThrow(`EIO '${path}'`);
     file.closeSync();
     system.failures.fsyncSync = ['EIO'];
-    expect(() => fs.syncDirectorySync(folder)).toThrow('EIO');
+    expect(() => fs.syncDirectorySync(folder)).toThrow(`EIO '${folder}'`);
   });
 
   const withRealNames = platform === 'win32' || runsOn(POSIX, `a deletion as on ${platform}`) ? test : test.skip;
@@ -177,6 +177,15 @@ describe.each([
   ] as const)('fails at once on %s with %s', async (platform, code) => {
     await expect(attempt(platform, [code])).rejects.toThrow(code);
   });
+});
+
+test('a read whose buffer cannot be allocated fails by its callback', async () => {
+  imitate('linux');
+  const file = fs.openSync(path, { create: true });
+  const errors: unknown[] = [];
+  await new Promise((resolve) => file.read(2 ** 53, 0, (error) => resolve(errors.push(error?.name))));
+  file.closeSync();
+  expect(errors).toEqual(['RangeError']);
 });
 
 test('a volume of Windows that syncs no folders can be used', () => {

@@ -24,7 +24,7 @@ class NodeFile implements DiskFile {
     let length = 0;
     for (const buffer of buffers) length += buffer.length;
     const written = (error: NodeJS.ErrnoException | null, count: number): void => {
-      if (error) done(error);
+      if (error) done(naming(this.path, error));
       else if (count < length) {
         const whole = count - (count % this.blockBytes);
         if (whole === 0) done(nothingWritten(this.path));
@@ -37,25 +37,35 @@ class NodeFile implements DiskFile {
   }
 
   read(length: number, position: number, done: (error: Error | null, bytes: Buffer) => void): void {
-    const bytes = Buffer.allocUnsafe(length);
+    let bytes: Buffer;
+    try {
+      bytes = Buffer.allocUnsafe(length);
+    } catch (error) {
+      // Callers count their reads in flight, so a lack of memory must reach the callback like any other error.
+      return void setImmediate(done, error as Error, NO_BYTES);
+    }
     this.fs.read(this.fd, bytes, 0, length, position, (error, count) => {
-      done(error, count === length ? bytes : bytes.subarray(0, Math.max(count, 0)));
+      done(error && naming(this.path, error), count === length ? bytes : bytes.subarray(0, Math.max(count, 0)));
     });
   }
 
   readInto(memory: Buffer, position: number, done: (error: Error | null, count: number) => void): void {
-    this.fs.read(this.fd, memory, 0, memory.length, position, done);
+    this.fs.read(this.fd, memory, 0, memory.length, position, (error, count) =>
+      done(error && naming(this.path, error), count),
+    );
   }
 
   sync(done: DiskCallback): void {
-    this.fs.fdatasync(this.fd, done);
+    this.fs.fdatasync(this.fd, (error) => done(error && naming(this.path, error)));
   }
 
   readSync(length: number, position: number): Buffer {
     const bytes = Buffer.allocUnsafe(length);
     let filled = 0;
     while (filled < length) {
-      const count = this.fs.readSync(this.fd, bytes, filled, length - filled, position + filled);
+      const count = onFile(this.path, () =>
+        this.fs.readSync(this.fd, bytes, filled, length - filled, position + filled),
+      );
       if (count === 0) break;
       filled += count;
     }
@@ -64,7 +74,9 @@ class NodeFile implements DiskFile {
 
   writeSync(bytes: Uint8Array, position: number): void {
     for (let done = 0; done < bytes.length;) {
-      const count = this.fs.writeSync(this.fd, bytes, done, bytes.length - done, position + done);
+      const count = onFile(this.path, () =>
+        this.fs.writeSync(this.fd, bytes, done, bytes.length - done, position + done),
+      );
       if (count === 0) throw nothingWritten(this.path);
       done += count;
     }
@@ -72,15 +84,15 @@ class NodeFile implements DiskFile {
   }
 
   syncSync(): void {
-    this.fs.fdatasyncSync(this.fd);
+    onFile(this.path, () => this.fs.fdatasyncSync(this.fd));
   }
 
   truncateSync(length: number): void {
-    this.fs.ftruncateSync(this.fd, length);
+    onFile(this.path, () => this.fs.ftruncateSync(this.fd, length));
   }
 
   sizeSync(): number {
-    return this.fs.fstatSync(this.fd).size;
+    return onFile(this.path, () => this.fs.fstatSync(this.fd)).size;
   }
 
   closeSync(): void {
@@ -88,8 +100,22 @@ class NodeFile implements DiskFile {
   }
 }
 
+const NO_BYTES = Buffer.alloc(0);
+
+/** Node does not name the file in the error of a call on a descriptor. This adds it in the form that Node's other errors have. */
+const naming = (path: string, error: Error): Error =>
+  Object.assign(error, { path, message: `${error.message} '${path}'` });
+
+const onFile = <Result>(path: string, call: () => Result): Result => {
+  try {
+    return call();
+  } catch (error) {
+    throw naming(path, error as Error);
+  }
+};
+
 const nothingWritten = (path: string): Error =>
-  Object.assign(new Error(`nothing was written to ${path}`), { code: 'EIO' });
+  Object.assign(new Error(`nothing was written to ${path}`), { code: 'EIO', path });
 
 /** Returns the buffers without the bytes that a short write has written. */
 const after = (buffers: readonly Uint8Array[], count: number): Uint8Array[] => {
@@ -164,7 +190,7 @@ export const fileSystemOf = (system: SystemCalls): FileSystem => {
       // Windows syncs only a writable handle, and the other systems open no folder for writing.
       const fd = withDescriptor(() => fs.openSync(path, isWindows ? O_RDWR : O_RDONLY));
       try {
-        fs.fsyncSync(fd);
+        onFile(path, () => fs.fsyncSync(fd));
       } finally {
         fs.closeSync(fd);
       }
