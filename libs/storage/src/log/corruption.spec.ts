@@ -590,6 +590,17 @@ describe('damage at rest', () => {
       expect(log.lastOffset).toBe(25);
     });
 
+    test('a segment that cannot be opened to be sealed fails the next write, which does not wait for ever', () => {
+      kill();
+      open();
+      const opening = jest.spyOn(disk, 'openSync').mockImplementation(() => {
+        throw new Error('EMFILE');
+      });
+      log.closeSegment();
+      opening.mockRestore();
+      expect(() => persist({ batches: [sampleBatch({ group: GROUP, firstOffset: 21 })] })).toThrow('EMFILE');
+    });
+
     test('a read error is passed on and the log stays usable', () => {
       disk.failNextRead('EIO');
       expect(() => read(3)).toThrow('EIO');

@@ -151,7 +151,12 @@ export class SegmentAppender {
       segments.limitOpen();
       begin();
     };
-    const writer = this.writerOf(old);
+    let writer: PreallocatingWriter;
+    try {
+      writer = this.writerOf(old);
+    } catch (error) {
+      return done(error as Error);
+    }
     this.writeBacklog((error) => (error ? done(error) : writer.seal(encodeSegmentFooter(old), old.dataEnd, sealed)));
   }
 
