@@ -266,6 +266,7 @@ test('with the durability os, a power failure may cost partitions, but the node 
   const node = new SoleNode();
   await node.start('os');
   await node.finish(node.log.local.leader!.createTopic({ name: 'later' }));
+  await node.untilLed();
   await node.append(3);
   const { disk } = node;
   const unsynced = disk.files('.log').filter((path) => disk.durableBytes(path)?.equals(disk.contents(path)) !== true);
