@@ -55,6 +55,7 @@ import {
 import { logServiceV1, meetingServiceV1, type Beat, type BeatAnswer, type LogCopy } from '#wire';
 import { ClockWatch } from './clock-watch.js';
 import { KnownNodes } from './known-nodes.js';
+import { damagedLogProblems } from './damaged-logs.js';
 import { LocalLogNode } from './local-log-node.js';
 import { LogDisk } from './log-disk.js';
 import { OtherClusters } from './other-clusters.js';
@@ -320,6 +321,7 @@ export class LogProcess implements LogCopies, LogNodes {
       this.otherClusters.problems.map((detail) => ({ code: 'other-cluster', view: '', detail })),
     );
     this.beats.problemSources.add(() => this.local.transactions.problems);
+    this.beats.problemSources.add(() => damagedLogProblems(this.node, this.local.leader));
     this.beats.onAnswer((answer) => this.handleBeatAnswer(answer));
   }
 

@@ -89,7 +89,9 @@ export class LogService implements OnModuleInit {
       const unsaved = names(failing);
       if (unsaved !== '') return { ok: false, detail: `checkpoints cannot be written, tried again: ${unsaved}` };
       const { diskProblem } = log.node;
-      if (diskProblem === null) return { ok: true, detail: 'no damage found' };
+      // A running replica serves all offsets but the damaged ones, so its node stays in service.
+      const damaged = names((id) => (log.node.group(id)?.log.damaged.length ?? 0) > 0);
+      if (diskProblem === null) return { ok: true, detail: damaged ? `partly damaged: ${damaged}` : 'no damage found' };
       return { ok: false, detail: diskProblem.message, ...(!log.beats.isAloneWith('disk-full') && { shared: true }) };
     });
     // This check never fails, because expiry depends on log time alone.

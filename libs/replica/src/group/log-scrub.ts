@@ -22,7 +22,7 @@ export const SCRUB_PACE: ScrubPace = {
 };
 /** Delay before a failed read is retried, which gives the repair time. */
 const RETRY_MS = 1000;
-/** Retries after which the rest of a group waits for the next round. */
+/** Retries after which the scrub goes on behind a damaged range. After any other error, the rest of the group waits for the next round. */
 const RETRIES_MAX = 60;
 
 /**
@@ -103,7 +103,10 @@ export class LogScrub {
   private handleReadError(error: TidelineError, group: ScrubbedGroup): void {
     // The log may have been trimmed in the meantime.
     if (error.code === 'offset-out-of-range' && group.logStartOffset > this.next) this.next = group.logStartOffset;
-    else if (++this.retries > RETRIES_MAX) this.next = asOffset(this.end + 1);
+    else if (++this.retries > RETRIES_MAX) {
+      this.retries = 0;
+      this.next = asOffset(Number(error.details['nextOffset'] ?? this.end + 1));
+    }
     this.after(RETRY_MS);
   }
 }

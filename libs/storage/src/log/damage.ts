@@ -54,10 +54,12 @@ export class Damage {
     this.ranges = [];
   }
 
+  /** `details.nextOffset` is the offset after the damaged range, if that range is known. */
   errorAt(offset: Offset): TidelineError {
     const { group } = this;
+    const range = this.ranges.find(({ fromOffset, toOffset }) => fromOffset <= offset && offset < toOffset);
     return new TidelineError('storage-damaged', `group ${group}: offset ${offset} is damaged on this node`, {
-      details: { group, offset },
+      details: { group, offset, ...(range && { nextOffset: range.toOffset }) },
     });
   }
 }
