@@ -1,3 +1,4 @@
+import type { SurveyedPartition } from '#backup';
 import { GROUPS_TOPIC, INTAKE_TOPIC } from '#kernel';
 import { timeText } from './output.js';
 
@@ -35,3 +36,29 @@ export const partitionLines = <Partition extends { readonly name: string }>(
 
 export const keptText = (savedAt: number | null): string =>
   savedAt === null ? 'the backup has nothing of it' : `the backup has it as of ${timeText(savedAt)}`;
+
+type Loss = Pick<SurveyedPartition, 'lost' | 'viewLosses'>;
+
+/** The most ranges that one text names. The output of --json has all. */
+const RANGES_MAX = 10;
+
+const offsetsText = (ranges: Loss['lost']): string => {
+  const shown = ranges.slice(0, RANGES_MAX).map(({ from, to }) => (from === to ? `${from}` : `${from} … ${to}`));
+  const more = ranges.length > RANGES_MAX ? ` and ${ranges.length - RANGES_MAX} more ranges` : '';
+  return `offsets ${shown.join(', ')}${more}`;
+};
+
+/** Names the lost offsets of a partition, and says which of them each of its views lacks. */
+export const lossText = ({ lost, viewLosses }: Loss): string =>
+  [
+    lost.length > 0 ? `the records at ${offsetsText(lost)}` : 'records of the partition that it was split from',
+    ...viewLosses.map(({ view, lacks }) =>
+      lacks.length === 0 ? `view ${view} is whole, from a snapshot` : `view ${view} lacks ${offsetsText(lacks)}`,
+    ),
+  ].join('; ');
+
+/** The consequences of lost offsets, which hold for a salvage and for a restore. */
+export const LOSS_NOTES: readonly string[] = [
+  'A view lacks the lost records, including deletions, unless it is named as whole. Later conditional writes to their keys may then have other outcomes than before.',
+  'A transaction across partitions that had records at those offsets is torn.',
+];

@@ -2,6 +2,7 @@ import { isTidelineError } from '#kernel';
 import type { FileSystem } from '#storage';
 import { checkFile, type BackupFolder } from './format/backup-files.js';
 import { NO_PROGRESS, withByteProgress, type StartProgress } from './format/long-work.js';
+import type { PartitionLoss } from './format/lost-offsets.js';
 import {
   MANIFEST_FILE,
   PARTIAL_FOLDER,
@@ -25,6 +26,8 @@ export interface BackupReport {
     readonly ok: boolean;
     /** The partitions that the run could not save. */
     readonly unsaved: readonly UnsavedPartition[];
+    /** The partitions that it has saved without the records at some offsets. */
+    readonly losses: readonly Pick<PartitionLoss, 'name' | 'lost'>[];
   }[];
   readonly files: number;
   readonly bytes: number;
@@ -78,7 +81,15 @@ export const verifyBackup = async (
     const { time, logs } = manifest;
     ({ clusterId } = manifest);
     const ok = logs.flatMap(filesOf).every(({ path }) => !damaged.has(path));
-    return { run, from: Math.max(...logs.map((log) => reachOf(log, time))), time, ok, unsaved: unsavedIn(logs) };
+    const losses = logs.flatMap(({ name, lost }) => (lost === undefined ? [] : [{ name, lost }]));
+    return {
+      run,
+      from: Math.max(...logs.map((log) => reachOf(log, time))),
+      time,
+      ok,
+      unsaved: unsavedIn(logs),
+      losses,
+    };
   });
   return { directory: root, clusterId, runs, files: files.size, bytes, problems, ok: problems.length === 0 };
 };

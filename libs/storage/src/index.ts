@@ -24,6 +24,7 @@ export { OverlayFileSystem } from './disk/overlay-file-system.js';
 export { writeWholeSync } from './disk/whole-file.js';
 export { Journal, type JournalLimits } from './journal/journal.js';
 export { STATE_FILE } from './log/state-file.js';
+export { LogRemains } from './log/log-remains.js';
 export { lostLog } from './log/lost-log.js';
 export * from './log/partition-log.js';
 export { openPartitionLog, type OpenPartitionLog } from './log/segmented-log.js';

@@ -282,7 +282,7 @@ describe('a restore', () => {
 });
 
 describe('a salvage', () => {
-  test('says which logs are damaged or missing, changes nothing unless confirmed, and starts those empty', async () => {
+  test('says which logs are damaged or missing, changes nothing unless confirmed, and keeps what is intact', async () => {
     const dataDir = newPath();
     await restore(dataDir);
     rmSync(join(dataDir, 'group-0000000001'), { recursive: true });
@@ -297,7 +297,7 @@ describe('a salvage', () => {
     expect(hashesIn(dataDir)).toEqual(before);
     expect(survey!.partitions.slice(0, 3)).toMatchObject([
       { topic: 'default', log: null, damage: null },
-      { topic: 'orders', partition: 0, log: null, damage: expect.stringContaining('damaged') },
+      { topic: 'orders', partition: 0, lost: [expect.anything()], damage: expect.stringContaining('damaged') },
       { topic: 'orders', partition: 1, log: { firstOffset: 1 }, view: 'log' },
     ]);
     await salvageDirectory({ ...siteAt(dataDir), confirm: async () => undefined });
@@ -305,8 +305,15 @@ describe('a salvage', () => {
     const { lastOffset } = await salvaged.client.extent('orders', 1);
     expect((await salvaged.client.set('default', 'next', '1')).offset).toBeGreaterThan(lastOffset);
     const { entries } = await salvaged.client.scan('orders', { limit: 1000 });
-    expect(entries.map(({ key }) => String(key))).toEqual(
-      (await node.client.scan('orders', { partition: 1, limit: 1000 })).entries.map(({ key }) => String(key)),
+    const [{ from, to }] = survey!.partitions[1].lost;
+    const { entries: inFirst } = await node.client.scan('orders', { partition: 0, limit: 1000 });
+    const lost = inFirst.filter(({ offset }) => from <= offset && offset <= to).map(({ key }) => String(key));
+    const { entries: all } = await node.client.scan('orders', { limit: 1000 });
+    expect(entries.map(({ key }) => String(key)).sort()).toEqual(
+      all
+        .map(({ key }) => String(key))
+        .filter((key) => !lost.includes(key))
+        .sort(),
     );
     expect(readdirSync(join(dataDir, 'unused'))).toEqual([expect.stringContaining('group-0000000002')]);
   });

@@ -9,9 +9,11 @@ import { ExitCode } from '../exit-code.js';
 import { countText, printObject, printRows, sizeText, timeText } from '../output.js';
 import {
   INTAKE_TEXT,
+  LOSS_NOTES,
   isGroupsPartition,
   isIntakePartition,
   keptText,
+  lossText,
   partitionLines,
   stateText,
 } from '../partition-notes.js';
@@ -53,7 +55,7 @@ export const registerBackupCommands = (program: Command): void => {
   program
     .command('backup')
     .description(
-      'back the running cluster up to a folder; a further run adds only what is new; requires admin. Exits with 4 if a partition could not be saved',
+      'back the running cluster up to a folder; a further run adds only what is new; requires admin. Exits with 4 if a partition or some of its records could not be saved',
     )
     .addHelpText(
       'after',
@@ -61,7 +63,8 @@ export const registerBackupCommands = (program: Command): void => {
 A partition without a leader, or a trimmed one without a host for its views, is left out after a minute, or
 after --timeout. A new partition of a split may hold its parent back with it. Without a leader of the metadata
 nothing is saved, and the exit code is 1. An interrupted run leaves only partial/, which the next one removes.
-A folder belongs to one cluster.`,
+A folder belongs to one cluster. If all replicas of some records are damaged, the rest of their partition is
+saved, and their offsets are named (losses with --json).`,
     )
     .argument('<folder>')
     .action((folder: string, _options: unknown, command: Command) => backUp(command, resolve(folder)));
@@ -75,7 +78,8 @@ Every file is checked before any is written. A damaged backup, one of a later ve
 in use or not empty are refused. tideline.yaml is not read. The command warns if the views may exceed
 TIDELINE_MEMORY_MAX or this machine's default; it cannot know the size of derived views, or of projections of
 whole logs. With --until, groups' offsets may go back two seconds further. Partitions that are not of the
-wanted time or may have torn transactions are named (deviations with --json), and the exit code is still 0.`,
+wanted time or may have torn transactions are named (deviations with --json), and so are offsets that were
+damaged during the backup (losses). The exit code is still 0.`,
     )
     .argument('<folder>')
     .option('--until <time>', 'restore the state at this time, such as 2026-03-01T09:00Z or "2h ago"')
@@ -88,9 +92,11 @@ wanted time or may have torn transactions are named (deviations with --json), an
     .addHelpText(
       'after',
       `
-A partition whose log is missing or damaged keeps the entries of its last snapshot, or starts empty. A damaged
-log is moved to the folder unused of the data directory. If only the journal is missing or damaged, each log
-keeps its records up to the first one that is lost. tideline.yaml is not read.`,
+A damaged log keeps its intact records on both sides of the damage, and the list names the lost offsets (lost and
+viewLosses with --json). It is copied for that, and its old files are moved to the folder unused of the data
+directory. A partition whose log is missing keeps the entries of its last snapshot, or starts empty. If the
+journal is missing or damaged, each log keeps its records up to the first one that is lost. tideline.yaml is not
+read.`,
     )
     .option('-y, --yes', 'skip the confirmation prompt')
     .action((options: DirectoryOptions & { yes?: boolean }, command: Command) => salvage(command, options));
@@ -116,16 +122,18 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   });
   const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
   const result = await takeBackup(options).finally(() => connection.close());
-  const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved, recordingProblem } = result;
+  const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved, losses, recordingProblem } = result;
   if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
   for (const line of partitionLines(
     unsaved,
     ({ reason, savedAt }) => `not saved, because ${reason}; ${keptText(savedAt)}`,
   ))
     note(line);
+  for (const line of partitionLines(losses, (loss) => `its log is damaged, so the backup lacks ${lossText(loss)}`))
+    note(line);
   if (recordingProblem !== null)
     note(`the backup is complete, but the cluster's status and metrics do not show it: ${recordingProblem}`);
-  if (unsaved.length > 0) process.exitCode = ExitCode.Incomplete;
+  if (unsaved.length > 0 || losses.length > 0) process.exitCode = ExitCode.Incomplete;
   if (format === 'json') {
     const listed = unsaved.map((each) => ({ ...each, savedAt: each.savedAt && timeText(each.savedAt) }));
     return printObject(format, { ...result, time: timeText(result.time), unsaved: listed });
@@ -135,6 +143,10 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   if (unsaved.length > 0)
     console.log(
       `INCOMPLETE: ${countText(unsaved.length, 'partition')} not saved; tideline cluster status says what to do`,
+    );
+  if (losses.length > 0)
+    console.log(
+      `INCOMPLETE: ${countText(losses.length, 'partition')} saved in part; tideline cluster status says what to do`,
     );
 };
 
@@ -153,8 +165,10 @@ const restore = async (
   const { hasJoinSecret, ...result } = await restoreBackup({ ...site, root, until, progress: startProgress });
   const secretFile = join(site.dataDir, 'join-secret');
   if (hasJoinSecret && !existsSync(secretFile)) makeJoinSecret(secretFile);
-  const { clusterId, node, time, topics, notes, deviations, bytes, viewSourceBytes } = result;
+  const { clusterId, node, time, topics, notes, deviations, losses, bytes, viewSourceBytes } = result;
   for (const text of [...notes, ...deviationNotes(result)]) note(text);
+  for (const line of partitionLines(losses, (loss) => `restored without ${lossText(loss)}`)) note(line);
+  if (losses.length > 0) for (const text of LOSS_NOTES) note(text);
   const viewBytesMax = parseByteSize(process.env['TIDELINE_MEMORY_MAX'] ?? '') ?? viewBytesMaxOf(machineMemory());
   if (viewSourceBytes > viewBytesMax)
     note(
@@ -165,7 +179,8 @@ const restore = async (
     const listed = deviations.map((each) => ({ ...each, time: each.time && timeText(each.time) }));
     return printObject(format, { ...result, time: timeText(time), deviations: listed });
   }
-  const except = deviations.length === 0 ? '' : `, EXCEPT ${countText(deviations.length, 'partition')}`;
+  const exceptions = new Set([...deviations, ...losses].map(({ name }) => name)).size;
+  const except = exceptions === 0 ? '' : `, EXCEPT ${countText(exceptions, 'partition')}`;
   console.log(
     `${site.dataDir} has ${countText(topics, 'topic')} as of ${timeText(time)}${except}, as node ${node} of the new cluster ${clusterId}`,
   );
@@ -206,10 +221,19 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
   console.log(`${site.dataDir} is the only node of the new cluster ${clusterId}\n${nextSteps(site.dataDir)}`);
 };
 
-const lackOf = ({ log, damage, lacksJournal, view }: SurveyedPartition): string | null => {
-  if (log !== null && view === 'missing') return 'its view: the log is trimmed, and there is no snapshot';
-  if (log !== null)
-    return lacksJournal ? 'its newest records: the journal or the last log file is missing or damaged' : null;
+const hasLoss = ({ lost, viewLosses }: SurveyedPartition): boolean => lost.length > 0 || viewLosses.length > 0;
+
+const lackOf = (surveyed: SurveyedPartition): string | null => {
+  const { log, damage, lacksJournal, view } = surveyed;
+  if (log !== null) {
+    const lacks = [
+      ...(view === 'missing' ? ['its view: the log is trimmed, and there is no snapshot'] : []),
+      ...(hasLoss(surveyed) ? [lossText(view === 'missing' ? { ...surveyed, viewLosses: [] } : surveyed)] : []),
+      ...(lacksJournal ? ['its newest records: the journal or the last log file is missing or damaged'] : []),
+    ];
+    if (lacks.length === 0 && damage !== null) return `perhaps its newest records (${damage})`;
+    return lacks.join('; ') || null;
+  }
   const why = damage ?? 'no replica is on this disk';
   return view === 'snapshot'
     ? `its records (${why}); a snapshot has its entries`
@@ -234,6 +258,7 @@ const printSurvey = ({ clusterId, node, others, users, partitions }: Survey): vo
   console.log(
     'Writes after these times are lost, even acknowledged ones. Of several disks, salvage the one with the latest.',
   );
+  if (partitions.some(hasLoss)) console.log(LOSS_NOTES.join('\n'));
   if (partitions.some(({ view }) => view === 'missing'))
     console.log('A backup has the snapshots that those views need: see tideline restore.');
   if (others.length > 0)

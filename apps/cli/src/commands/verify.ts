@@ -3,7 +3,7 @@ import type { DirectoryReport } from '#storage';
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-code.js';
 import { countText, sizeText, timeText } from '../output.js';
-import { keptText, partitionLines } from '../partition-notes.js';
+import { keptText, lossText, partitionLines } from '../partition-notes.js';
 import { startProgress } from '../progress.js';
 import { formatOf } from '../session.js';
 
@@ -52,18 +52,22 @@ const reportLines = (report: DirectoryReport): string[] => {
 };
 
 /** Whether the last run has saved every partition. */
-const isComplete = ({ runs }: Pick<BackupReport, 'runs'>): boolean => (runs.at(-1)?.unsaved.length ?? 0) === 0;
+const isComplete = ({ runs }: Pick<BackupReport, 'runs'>): boolean =>
+  runs.slice(-1).every(({ unsaved, losses }) => unsaved.length === 0 && losses.length === 0);
 
 const backupLines = ({ directory, clusterId, runs, files, bytes, problems, ok }: BackupReport): string[] => [
   `${directory}: a backup of cluster ${clusterId ?? '?'}, ${countText(files, 'file')}, ${sizeText(bytes)}`,
-  ...runs.flatMap(({ run, from, time, ok: isWhole, unsaved }) => {
+  ...runs.flatMap(({ run, from, time, ok: isWhole, unsaved, losses }) => {
     const times = from === 0 ? `any time up to ${timeText(time)}` : `${timeText(from)} … ${timeText(time)}`;
     return [
       `  run ${run}: ${isWhole ? `restores ${times}` : `as of ${timeText(time)}, needs a damaged file`}`,
       ...partitionLines(unsaved, ({ savedAt }) => `not saved; ${keptText(savedAt)}`).map((line) => `    ${line}`),
+      ...losses.map(({ name, lost }) => `    ${name}: saved without ${lossText({ lost, viewLosses: [] })}`),
     ];
   }),
   ...problems,
   ok ? 'no damage found' : 'DAMAGED: copy those files again, or back up to a new folder',
-  ...(isComplete({ runs }) ? [] : ['INCOMPLETE: the last run lacks partitions; back up again when they are available']),
+  ...(isComplete({ runs })
+    ? []
+    : ['INCOMPLETE: the last run lacks partitions or records; back up again when they are available']),
 ];

@@ -1,8 +1,9 @@
 import type { TopicEntry } from '#cluster';
 import { META_GROUP, type GroupId } from '#kernel';
 import { ancestorsPastFence } from '../format/inherited-views.js';
+import { rangesWithin } from '../format/lost-offsets.js';
 import { endOffsetOf, type BackedUpLog } from '../format/manifest-v1.js';
-import { emptyLog, type Manifest, type SavedLog } from '../format/manifest-v2.js';
+import { emptyLog, withLosses, type Manifest, type SavedLog } from '../format/manifest-v2.js';
 
 export const timeText = (ms: number): string => new Date(ms).toISOString();
 
@@ -122,7 +123,8 @@ export class RestorePlan {
     const batches = [...earlier.batches, ...(next < 0 ? [] : later.batches.slice(next))];
     const { savedAt: _savedAt, ...start } = earlier;
     const files = { ...start, batches, ...(later.savedAt !== undefined && { savedAt: later.savedAt }) };
-    return { files, until, deviation: null };
+    const lost = [...(earlier.lost ?? []), ...rangesWithin(later.lost ?? [], { after: end })];
+    return { files: withLosses(files, { lost }), until, deviation: null };
   }
 
   private asSaved(files: SavedLog, reason: string): PlannedLog {

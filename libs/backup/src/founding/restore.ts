@@ -9,6 +9,7 @@ import {
   isReservedName,
   asPartitionId,
   nodeOfCopy,
+  type GroupId,
   type NodeId,
   type PartitionId,
 } from '#kernel';
@@ -25,6 +26,7 @@ import { batchFirstOffset, batchIsControl, batchLogTime } from '#wire';
 import { decodeArchived } from '../format/archive-file-v1.js';
 import { checkFile, itemsOf, piecesOf, readWhole, writePieces, type BackupFolder } from '../format/backup-files.js';
 import { NO_PROGRESS, forEachAtOnce, overlapping, withByteProgress, type StartProgress } from '../format/long-work.js';
+import { partitionLossesOf, rangesWithin, type PartitionLoss } from '../format/lost-offsets.js';
 import {
   bytesOf,
   filesOf,
@@ -69,6 +71,8 @@ export interface RestoreResult {
   readonly hasJoinSecret: boolean;
   /** The partitions whose states are not those of `time`. */
   readonly deviations: readonly (Deviation & { readonly name: string })[];
+  /** The partitions that lack records which were damaged at the time of the backup. */
+  readonly losses: readonly PartitionLoss[];
   readonly notes: readonly string[];
 }
 
@@ -161,6 +165,8 @@ class Restore {
   private firstDropped = Infinity;
   private readonly notes: string[] = [];
   private readonly cut: TransactionCut;
+  /** The last offset of each log that is written. */
+  private readonly ends = new Map<GroupId, number>();
 
   private constructor(
     private readonly options: RestoreOptions,
@@ -236,8 +242,17 @@ class Restore {
       viewSourceBytes,
       hasJoinSecret: manifest.hasJoinSecret,
       deviations,
+      losses: [...metadata.topics.values()].flatMap((topic) => this.lossesOf(topic)),
       notes,
     };
+  }
+
+  private lossesOf(topic: TopicEntry): PartitionLoss[] {
+    const logs = this.plan.logsOf(topic).map(({ files: { group, lost = [], snapshots } }) => ({
+      lost: rangesWithin(lost, { upTo: this.ends.get(group) ?? 0 }),
+      snapshots,
+    }));
+    return partitionLossesOf(topic, logs);
   }
 
   /** A database that the old cluster has used holds its later entries under the same names. */
@@ -364,6 +379,7 @@ class Restore {
       if (!isWaiting && files.snapshots.some(({ offset }) => offset > log.lastOffset))
         throw new TidelineError('bad-option', `${files.name} was being split at that time: name a later one`);
       await log.commit(levelOf(this.metadata));
+      this.ends.set(files.group, log.lastOffset);
       return log.lastOffset;
     });
   }

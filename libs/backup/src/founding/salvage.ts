@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { topicIdOf } from '#command-log';
 import { META_GROUP, TidelineError, type GroupId, type NodeId, type Offset } from '#kernel';
 import { snapshotFolderOf, snapshotSourcesIn, snapshotsDirectoryOf } from '#snapshots';
@@ -12,7 +13,10 @@ import {
   unlessInUse,
 } from '#storage';
 import { foundCluster, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
-import { DirectorySurvey, type Survey } from './survey.js';
+import { MendedLog } from './mended-log.js';
+import { DirectorySurvey, type Finding, type Survey } from './survey.js';
+
+const CACHE_FOLDER = 'cache';
 
 export interface SalvageOptions extends Site {
   /** Receives the survey before anything is changed. If it rejects, the salvage stops. */
@@ -53,22 +57,30 @@ class Salvage {
     markUnfinished(site, 'salvage');
     salvageJournal(site.fs, site.dataDir);
     const copies = new Map<GroupId, NodeId>();
-    for (const { copy, spare, log, isCut, kept, dropped } of findings) {
+    // Derived views and indexes in the cache may have the effects of lost records.
+    if (findings.some(({ lost }) => lost.length > 0)) removeTree(site.fs, `${site.dataDir}/${CACHE_FOLDER}`);
+    // Children come before their parents, so that a run after an interruption still finds the losses that a child has inherited.
+    for (const finding of findings.toReversed()) {
+      const { copy, spare, log, isCut, damage, trimmedUpTo, kept, dropped } = finding;
       for (const unused of spare) this.setAside(unused);
       for (const { path } of dropped) site.fs.unlinkSync(path);
+      for (const folder of new Set(dropped.map(({ path }) => dirname(path)))) site.fs.syncDirectorySync(folder);
       if (log === null && kept.length > 0) await withLog(site, copy, (empty) => empty.markTrimmed());
-      copies.set(copy.group, isCut ? await this.cut(copy, log!.lastOffset) : copy.name);
+      const isRewritten = log !== null && (isCut || damage !== null || trimmedUpTo > 0);
+      copies.set(copy.group, isRewritten ? await this.rewrite(finding, log.lastOffset) : copy.name);
     }
     this.removeUnbornSnapshots();
     const { clusterId, nodeId: node } = membership;
     return foundCluster(site, { clusterId, node, metadata, copies, latest });
   }
 
-  /** A log cannot be cut below its checkpoints, so its beginning is copied. Resolves with the name of the new copy. */
-  private async cut(copy: CopyFolder, lastOffset: Offset): Promise<NodeId> {
+  /** Copies what is kept of a log, so that its old files stay as they are. Resolves with the name of the new copy. */
+  private async rewrite({ topic, partition, copy, trimmedUpTo }: Finding, lastOffset: Offset): Promise<NodeId> {
     const { site } = this;
-    const next = this.survey.copies.nextCopy(copy.group);
-    await withLog(site, copy, (old) => withLog(site, next, (empty) => empty.copyFrom(old, lastOffset)));
+    const { copies, metadata } = this.survey;
+    const next = copies.nextCopy(copy.group, copy);
+    const mended = new MendedLog(site, copy, { group: copy.group, topic: metadata.topics.get(topic)!, partition });
+    await withLog(site, next, (empty) => mended.writeTo(empty, { lastOffset, trimmedUpTo }));
     this.setAside(copy);
     return next.name;
   }

@@ -11,11 +11,15 @@ import { ControlKind, batchChangesCount, batchCounts, encodeCounts } from '#wire
 export const isUnpublishedFence = (batch: Uint8Array, { partitions }: TopicEntry): boolean =>
   batchChangesCount(batch) && batchCounts(batch).to > partitions.length;
 
-const splitsLackedBy = (log: OfflineLog, { splits = [] }: TopicEntry, partition: number) =>
+const splitsLackedBy = (log: Pick<OfflineLog, 'split'>, { splits = [] }: TopicEntry, partition: number) =>
   splits.filter(({ to }) => partition < to && (log.split?.partitions ?? 0) < to);
 
 /** Returns the last offset that the log may keep. Batches in the place of a published fence were never committed. */
-export const lastKeptOffset = (log: OfflineLog, topic: TopicEntry, partition: number): number => {
+export const lastKeptOffset = (
+  log: Pick<OfflineLog, 'split' | 'lastOffset'>,
+  topic: TopicEntry,
+  partition: number,
+): number => {
   if (log.split !== null && log.split.partitions > topic.partitions.length) return log.split.offset - 1;
   const [next] = splitsLackedBy(log, topic, partition);
   return Math.min(log.lastOffset, (next?.fences[partition] ?? Infinity) - 1);

@@ -10,10 +10,13 @@ import {
   type SnapshotFile,
 } from '#snapshots';
 import { OverlayFileSystem, groupDirectoryName, salvageJournal } from '#storage';
+import { lostHistoryOf } from '../format/lost-offsets.js';
 import { withLog, type Site } from './found-cluster.js';
 import { CopyChoice, type KeptCopy } from './kept-copy.js';
+import { coverLosses, type SnapshotCover } from './snapshot-cover.js';
 
-export interface SurveyedPartition extends Pick<KeptCopy, 'log' | 'damage'> {
+export interface SurveyedPartition
+  extends Pick<KeptCopy, 'log' | 'damage' | 'lost'>, Pick<SnapshotCover, 'viewLosses'> {
   readonly topic: string;
   readonly partition: number;
   /** Whether the log may lack its newest records, because the journal that had them is missing or damaged. */
@@ -37,7 +40,7 @@ export interface IntactSnapshot extends SnapshotFile {
   readonly logTime: number;
 }
 
-export interface Finding extends SurveyedPartition, KeptCopy {
+export interface Finding extends SurveyedPartition, KeptCopy, SnapshotCover {
   readonly kept: readonly IntactSnapshot[];
   readonly dropped: readonly IntactSnapshot[];
 }
@@ -68,6 +71,7 @@ export class DirectorySurvey {
     const shortened = salvageJournal(this.dryRun.fs, site.dataDir);
     for (const entry of metadata.topics.values()) {
       const { name: topic, partitions, view } = entry;
+      const losses: KeptCopy['lost'][] = [];
       for (const [partition, group] of partitions.entries()) {
         const snapshots = await this.snapshotsOf(topicIdOf(clusterId, partitions[0]), partition);
         let found = await this.copies.bestCopy(entry, partition);
@@ -78,7 +82,11 @@ export class DirectorySurvey {
             [found.copy, ...found.spare],
             'its log is trimmed, and there is no snapshot',
           );
-        const chosen = chooseSnapshots(snapshots, { ...found, isChild: birthOf(entry, partition) !== null });
+        losses.push(found.lost);
+        const chosen = coverLosses(
+          chooseSnapshots(snapshots, { ...found, isChild: birthOf(entry, partition) !== null }),
+          { topic: entry, partition, copy: found, lost: lostHistoryOf(entry, partition, (each) => losses[each]) },
+        );
         const own = chosen.kept.filter((kept) => kept.view === topic);
         const origin = view.kind === 'map' ? originOfView(own, found.log) : null;
         for (const { offset, logTime } of chosen.kept) this.note(offset, logTime);
@@ -87,11 +95,13 @@ export class DirectorySurvey {
       }
     }
     const nodes = [...metadata.members.nodes.values()].filter(({ id, state }) => id !== node && state !== 'gone');
-    const partitions = this.findings.map(({ topic, partition, log, damage, lacksJournal, view }) => ({
+    const partitions = this.findings.map(({ topic, partition, log, damage, lost, viewLosses, lacksJournal, view }) => ({
       topic,
       partition,
       log,
       damage,
+      lost,
+      viewLosses,
       lacksJournal,
       view,
     }));

@@ -2,7 +2,7 @@ import { TidelineError, VERSION, isTidelineError, type LogTime } from '#kernel';
 import { namesWithoutStrays } from '#storage';
 import { checkSize, type BackupFolder } from '../format/backup-files.js';
 import { PARTIAL_FOLDER, bytesOf, filesOf, listRunFolders, listRuns } from '../format/manifest-v1.js';
-import { readManifest, type Manifest } from '../format/manifest-v2.js';
+import { isComplete, readManifest, type Manifest } from '../format/manifest-v2.js';
 import { ClusterCopy, type CopiedCluster, type CopyOptions } from './cluster-copy.js';
 import { RunFolder } from './run-folder.js';
 
@@ -18,14 +18,16 @@ export interface BackupResult {
   readonly bytes: number;
   readonly newBytes: number;
   readonly externalTopics: readonly string[];
-  /** The partitions that this run could not save. The run is complete if there are none. */
+  /** The partitions that this run could not save. */
   readonly unsaved: CopiedCluster['unsaved'];
+  /** The partitions that it has saved without damaged records. The run is complete if both lists are empty. */
+  readonly losses: CopiedCluster['losses'];
   /** Why the cluster has not recorded a complete run as its last backup; otherwise null. */
   readonly recordingProblem: string | null;
 }
 
 /**
- * Adds the state of a running cluster to a backup. It goes on without partitions that cannot be read, but not without the metadata.
+ * Adds the state of a running cluster to a backup. It goes on without partitions and offsets that cannot be read, but not without the metadata.
  * @throws (rejects) TidelineError `forbidden` · `bad-option` (the folder has something else) · `storage-damaged` · `directory-locked` …
  */
 export const takeBackup = async (options: BackupOptions): Promise<BackupResult> => {
@@ -34,9 +36,9 @@ export const takeBackup = async (options: BackupOptions): Promise<BackupResult> 
   const run = new RunFolder(options);
   try {
     const copies = new ClusterCopy(options, run, clusterId, lastManifestOf(options, clusterId));
-    const { time, level, logs, unsaved } = await copies.complete();
+    const { time, level, logs, unsaved, losses } = await copies.complete();
     run.commit({ program: VERSION, level, clusterId, hasJoinSecret, time, logs });
-    const recordingProblem = unsaved.length === 0 ? await record(options, time) : null;
+    const recordingProblem = isComplete(logs) ? await record(options, time) : null;
     const files = logs.flatMap(filesOf);
     const newBytes = bytesOf(files.filter((file) => run.folderOf(file) === run.staged));
     const partitions = logs.length - 1;
@@ -49,6 +51,7 @@ export const takeBackup = async (options: BackupOptions): Promise<BackupResult> 
       newBytes,
       externalTopics,
       unsaved,
+      losses,
       recordingProblem,
     };
   } finally {

@@ -17,6 +17,8 @@ import type { OfferedSnapshot } from '#wire';
 import { checkFile, itemsOf } from '../format/backup-files.js';
 import { ancestorsPastFence } from '../format/inherited-views.js';
 import { NO_PROGRESS, forEachAtOnce, withByteProgress, type StartProgress } from '../format/long-work.js';
+import type { MendedPartition } from '../format/log-mender.js';
+import { partitionLossesOf, type PartitionLoss } from '../format/lost-offsets.js';
 import { bytesOf, endOffsetOf } from '../format/manifest-v1.js';
 import { emptyLog, unsavedIn, type Manifest, type UnsavedPartition } from '../format/manifest-v2.js';
 import { findCut } from './cut.js';
@@ -25,7 +27,7 @@ import type { RunFolder } from './run-folder.js';
 import type { BackupSource } from './source.js';
 import { UnsavedLogs } from './unsaved-logs.js';
 
-/** The most passes over all logs. A further pass is needed when the cluster deletes what a pass was about to copy, or a log is left out. */
+/** The most passes over all logs. A further pass is needed when the cluster deletes what a pass was about to copy, a log is left out, or one is damaged. */
 const PASSES_MAX = 24;
 /** A split publishes its new count this soon after its fences, unless a partition lacks a leader. */
 const FENCING_PAUSE_MS = 1_000;
@@ -52,11 +54,14 @@ export interface CopyOptions {
 
 export interface CopiedCluster extends Pick<Manifest, 'time' | 'level' | 'logs'> {
   readonly unsaved: readonly (UnsavedPartition & { readonly reason: string })[];
+  /** The partitions that are saved without some of their records. */
+  readonly losses: readonly PartitionLoss[];
 }
 
 interface CopiedPartition extends PartitionName {
   readonly copy: LogCopy;
   readonly hasMapView: boolean;
+  readonly place: MendedPartition;
 }
 
 /**
@@ -74,6 +79,8 @@ export class ClusterCopy {
   private readonly metadata = new ClusterMetadata();
   private readonly copies: Map<GroupId, LogCopy>;
   private readonly unsaved: UnsavedLogs;
+  /** The logs for whose lost records no host has offered snapshots. */
+  private readonly uncovered = new Set<LogCopy>();
   /** The last failure in this pass. */
   private failure: string | null = null;
 
@@ -99,7 +106,13 @@ export class ClusterCopy {
       const unsaved = logs.flatMap((log) =>
         unsavedIn([log]).map((partition) => ({ ...partition, reason: this.unsaved.reasons.get(log.group)! })),
       );
-      return { time, level: this.metadata.members.level, logs: [metadataCopy.files, ...logs], unsaved };
+      const losses = [...this.metadata.topics.values()].flatMap((topic) =>
+        partitionLossesOf(
+          topic,
+          this.partitionsOf(topic).map(({ copy }) => this.unsaved.filesOf(copy)),
+        ),
+      );
+      return { time, level: this.metadata.members.level, logs: [metadataCopy.files, ...logs], unsaved, losses };
     }
     const message = `the cluster has changed under the backup ${PASSES_MAX} times in a row; at last: ${this.failure}`;
     throw new TidelineError('too-slow', message);
@@ -152,13 +165,16 @@ export class ClusterCopy {
     const left = partitions.reduce((sum, { copy }) => sum + Math.max(0, endOf(copy) - copy.endOffset), 0);
     const shown = (this.options.progress ?? NO_PROGRESS)('copying logs (offsets)', left);
     let done = 0;
+    const onCopied = (offsets: number): void => shown.update((done += offsets));
     // Logs that are being trimmed come first, before they lose more.
     const ordered = partitions.toSorted(
       (a, b) => Number(b.copy.files.base !== null) - Number(a.copy.files.base !== null),
     );
-    await this.forEach(LOGS, ordered, ({ copy }) =>
-      copy.copyBatches(endOf(copy), (offsets) => shown.update((done += offsets))),
-    ).finally(() => shown.finish());
+    await this.forEach(LOGS, ordered, async ({ copy, place }) => {
+      const hasMetDamage = await copy.copyBatches(endOf(copy), { place, onCopied });
+      // The next pass saves the snapshots that have the effects of the lost records.
+      if (hasMetDamage) this.failure = `${copy.files.name}: its log is damaged`;
+    }).finally(() => shown.finish());
   }
 
   /**
@@ -215,6 +231,7 @@ export class ClusterCopy {
   /** Copies what stands for the trimmed parts of logs. */
   private async copyStarts(): Promise<void> {
     await this.forEach(LOGS, this.partitions(), ({ copy }) => copy.followBase());
+    await this.seekCovers();
     const wanted: CopiedPartition[] = [];
     for (const topic of this.metadata.topics.values()) {
       if (this.needsSnapshots(topic)) wanted.push(...this.partitionsOf(topic));
@@ -235,6 +252,18 @@ export class ClusterCopy {
         if (hasMapView && copy.files.snapshots.every(({ view }) => view !== topic))
           throw new TidelineError('unknown-view', `no host has a snapshot of ${copy.files.name}`);
         for (const file of copy.files.snapshots) if (file.hasArchive) await copy.copyArchive(partition, file);
+        await copy.trimForSnapshots(partition.place);
+      }),
+    );
+  }
+
+  /** A log with lost offsets is worth saving even if no host has views with their effects, so a failure here leaves nothing out. */
+  private async seekCovers(): Promise<void> {
+    const damaged = this.partitions().filter(({ copy }) => copy.files.lost && !this.uncovered.has(copy));
+    await this.forEach(VIEWS, damaged, (partition) =>
+      partition.copy.seekCover(partition).catch((error: unknown) => {
+        if (!isTidelineError(error)) throw error;
+        this.uncovered.add(partition.copy);
       }),
     );
   }
@@ -244,7 +273,7 @@ export class ClusterCopy {
     return this.partitionsOf(topic).some(({ copy, partition }) => {
       const files = this.unsaved.filesOf(copy);
       const lacksFence = (topic.splits ?? []).some(({ fences }) => endOffsetOf(files) < (fences.at(partition) ?? 0));
-      return files.base !== null || (this.unsaved.has(copy) && lacksFence);
+      return files.base !== null || copy.isCovered || (this.unsaved.has(copy) && lacksFence);
     });
   }
 
@@ -270,13 +299,15 @@ export class ClusterCopy {
     return [...this.metadata.topics.values()].flatMap((topic) => this.partitionsOf(topic));
   }
 
-  private partitionsOf({ name: topic, partitions, view }: TopicEntry): CopiedPartition[] {
+  private partitionsOf(entry: TopicEntry): CopiedPartition[] {
+    const { name: topic, partitions, view } = entry;
     return partitions.map((group, partition) => ({
       topic,
       topicId: topicIdOf(this.clusterId, partitions[0]),
       partition,
       copy: this.copyOf(group, `${topic}/${partition}`),
       hasMapView: view.kind === 'map',
+      place: { group, topic: entry, partition },
     }));
   }
 

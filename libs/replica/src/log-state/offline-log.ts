@@ -148,19 +148,6 @@ export class OfflineLog {
     return batch;
   }
 
-  /** Makes an empty log a copy of another one, up to an offset between two batches. */
-  async copyFrom(other: OfflineLog, to: number): Promise<void> {
-    if (other.base.offset > 0) await this.install(Buffer.concat(encodeCheckpoint([other.base.bytes], null)));
-    for await (const run of other.read()) {
-      const batches: Buffer[] = [];
-      forEachBatch(run, (at, length) => {
-        const last = batchLastOffset(run, at);
-        if (last > this.lastOffset && last <= to) batches.push(run.subarray(at, at + length));
-      });
-      await this.append(batches);
-    }
-  }
-
   /** Yields all batches, in runs. */
   async *read(): AsyncGenerator<Buffer> {
     const { log } = this;

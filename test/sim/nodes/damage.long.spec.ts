@@ -1,0 +1,181 @@
+import { expect, test } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Cluster } from '#api';
+import { SourceConnection, restoreBackup, salvageDirectory, takeBackup, verifyBackup, type Survey } from '#backup';
+import { TidelineClient } from '#client';
+import { systemScheduler } from '#kernel';
+import type { OffsetRange } from '#wire';
+import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
+import { untilTrue } from '../../support/until-true.js';
+import { call } from './rest-calls.js';
+import { FOLDER, onSeededNodes, type SeededCluster } from './seeded-cluster.js';
+import type { SeededNode } from './seeded-node.js';
+
+const ARGS = ['--topics=sales:1', '--segment-bytes=1MiB', '--request-bytes-max=512KiB'];
+const SNAPSHOTS = [...ARGS, '--snapshot-interval-ms=1000'];
+const VIEWS = `import { Apply, View } from 'tideline/views';
+  @View({ topic: 'sales', name: 'counts', version: 1 })
+  export class Counts { @Apply('sold') add(count) { return (count ?? 0) + 1; } }`;
+const SALES = 24;
+const KEYS = Array.from({ length: SALES }, (_, sale) => `sale-${sale}`);
+
+/** Appends one batch for each key. All keys together fill more than a segment. Resolves with their offsets. */
+const sell = async ({ simulation }: SeededCluster, node: SeededNode, keys = KEYS): Promise<number[]> => {
+  const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+  const offsets: number[] = [];
+  for (const key of keys) {
+    // Random bytes do not shrink when they are packed.
+    const value = Buffer.from(Uint32Array.from({ length: 12_500 }, () => simulation.upTo(2 ** 32 - 1)).buffer);
+    await client.append('sales', [{ key, type: 'sold', value: JSON.stringify(value.toString('base64')) }]);
+    offsets.push((await client.get('sales', key))!.offset);
+  }
+  await client.close();
+  return offsets;
+};
+
+/** Flips a bit in two batches of the topic's first segment, or flips them back. */
+const flipBits = ({ disk }: SeededNode): void => {
+  const [oldest] = disk.files('00000000000000000001.log').filter((path) => disk.contents(path).length > 900_000);
+  for (const position of [300_000, 700_000]) disk.flipBit(oldest, position, 0);
+};
+
+const isIn = (ranges: readonly OffsetRange[], offset: number): boolean =>
+  ranges.some(({ from, to }) => from <= offset && offset <= to);
+
+/** Resolves with the keys that the log, the topic's view and the projection have. */
+const keysOn = async (node: SeededNode) => {
+  const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+  const keysIn = async (view: string): Promise<string[]> => {
+    const entries = await Promise.all(KEYS.map((key) => client.get(view, key)));
+    return KEYS.filter((_, sale) => entries[sale] !== null);
+  };
+  const log: string[] = [];
+  for (let from = 0, end = 0; from <= end;) {
+    const { records, nextOffset, commitOffset } = await client.fetch('sales', { from });
+    log.push(...records.map(({ key }) => String(key)));
+    from = nextOffset;
+    end = commitOffset;
+  }
+  const keys = { log, sales: await keysIn('sales'), counts: await keysIn('counts') };
+  await client.close();
+  return keys;
+};
+
+const siteOf = ({ simulation: { clock, rng } }: SeededCluster, { disk, name }: SeededNode) => {
+  disk.restart();
+  return { fs: disk, dataDir: `${FOLDER}/${name}`, clock, rng, scheduler: systemScheduler };
+};
+
+const salvage = async (cluster: SeededCluster, node: SeededNode) => {
+  let survey: Survey | undefined;
+  await salvageDirectory({ ...siteOf(cluster, node), confirm: async (found) => void (survey = found) });
+  return survey!.partitions.find(({ topic }) => topic === 'sales')!;
+};
+
+test(
+  'the status names damage in an old segment after a restart, and a salvage keeps both sides and the views',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: SNAPSHOTS, views: VIEWS });
+    const offsets = await sell(cluster, node);
+    await pause(5000);
+    await node.stop();
+    flipBits(node);
+    node.start();
+    await cluster.ready();
+    const problems = async () => (await call<Cluster>(node, '/v1/cluster')).problems;
+    await untilTrue('the scrub to find the damage', async () => (await problems()).length > 0, 30_000);
+    expect(await problems()).toMatchObject([{ code: 'copy-damaged', detail: expect.stringContaining('sales/0') }]);
+    await node.stop();
+
+    const { lost, viewLosses } = await salvage(cluster, node);
+    const intact = KEYS.filter((_, sale) => !isIn(lost, offsets[sale]));
+    expect(intact).toHaveLength(SALES - 2);
+    expect(viewLosses).toEqual(['sales', 'counts@1'].map((view) => ({ view, lacks: [] })));
+    expect(node.disk.files('00000000000000000001.log').filter((path) => path.includes('/unused/'))).toHaveLength(1);
+    node.start();
+    await cluster.ready();
+    expect(await keysOn(node)).toEqual({ log: intact, sales: KEYS, counts: KEYS });
+    expect(await problems()).toEqual([]);
+
+    // Hosts that join must not build their views from the log.
+    const joined = [1, 2].map((place) => cluster.launch(`joined-${place}`, place, [cluster.join(0), ...ARGS], VIEWS));
+    await cluster.ready();
+    await pause(20_000);
+    await node.stop();
+    expect(await keysOn(joined[0])).toEqual({ log: intact, sales: KEYS, counts: KEYS });
+  }),
+);
+
+test(
+  'a salvage without a snapshot says that the view lacks the lost records',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ARGS, views: VIEWS });
+    const offsets = await sell(cluster, node);
+    await node.stop();
+    for (const path of node.disk.files('.snap')) node.disk.lose(path);
+    flipBits(node);
+    const { lost, viewLosses } = await salvage(cluster, node);
+    expect(viewLosses).toEqual([{ view: 'sales', lacks: lost }]);
+    node.start();
+    await cluster.ready();
+    const intact = KEYS.filter((_, sale) => !isIn(lost, offsets[sale]));
+    expect(await keysOn(node)).toEqual({ log: intact, sales: intact, counts: intact });
+  }),
+);
+
+test(
+  'a backup saves both sides of the damage and the views, and saves the lost records once they can be read',
+  onSeededNodes(async (cluster) => {
+    const { clock, rng } = cluster.simulation;
+    const [node] = await cluster.start({ nodes: 1, args: ARGS, views: VIEWS });
+    const folder = { fs: new SimulatedDisk(systemScheduler, rng.fork()), root: '/backup' };
+    const backUp = () => {
+      const time = { clock, scheduler: systemScheduler };
+      const options = {
+        ...time,
+        addresses: [node.nativeAddress],
+        hasTls: false,
+        credentials: null,
+        patienceMs: 30_000,
+      };
+      return takeBackup({ ...time, ...folder, source: new SourceConnection(options).source });
+    };
+    const restart = async (change: () => void): Promise<void> => {
+      await node.stop();
+      change();
+      node.start();
+      await cluster.ready([node]);
+    };
+    const restored = async (place: number, until: number | null) => {
+      const other = cluster.node(`restored-${place}`);
+      folder.fs.crash();
+      other.disk.putBack(folder.fs.snapshot());
+      folder.fs.restart();
+      const options = { ...siteOf(cluster, other), root: folder.root, until, openCatalog: async () => other.catalog };
+      const { losses } = await restoreBackup(options);
+      await cluster.ready([cluster.launch(other.name, place, ARGS, VIEWS)]);
+      const keys = await keysOn(other);
+      await other.stop();
+      return { losses, ...keys };
+    };
+    const offsets = await sell(cluster, node, KEYS.slice(0, 6));
+    const whole = await backUp();
+    offsets.push(...(await sell(cluster, node, KEYS.slice(6))));
+    await restart(() => flipBits(node));
+
+    // The first damaged batch is in the earlier run.
+    const { losses, unsaved } = await backUp();
+    const lost = [{ from: offsets[10], to: offsets[10] }];
+    const viewLosses = ['sales', 'counts@1'].map((view) => ({ view, lacks: [] }));
+    expect({ losses, unsaved }).toEqual({ losses: [{ name: 'sales/0', lost, viewLosses }], unsaved: [] });
+    expect(await backUp()).toMatchObject({ losses });
+    expect((await verifyBackup(folder)).runs.map((run) => run.losses.length)).toEqual([0, 1, 1]);
+    expect(await restored(1, null)).toEqual({ losses, log: KEYS.toSpliced(10, 1), sales: KEYS, counts: KEYS });
+    const early = KEYS.slice(0, 6);
+    expect(await restored(2, whole.time)).toEqual({ losses: [], log: early, sales: early, counts: early });
+
+    await restart(() => flipBits(node));
+    expect(await backUp()).toMatchObject({ losses: [] });
+    expect(await restored(3, null)).toEqual({ losses: [], log: KEYS, sales: KEYS, counts: KEYS });
+  }),
+);
