@@ -12,7 +12,6 @@ import { BUILT_IN_TYPES, MapView } from '#maps';
 import { nodeFileSystem } from '#storage';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
-import { InMemorySnapshotCatalog } from '../../libs/catalog/src/testing/index.js';
 import { BatchSource } from '../../libs/maps/src/testing/index.js';
 import { GENERATED, GeneratedLog } from './generated-log.js';
 import { TurnWatch } from './longest-turn.js';
@@ -194,7 +193,6 @@ class HostProbe {
 const hosted = async (): Promise<Record<string, number>> => {
   const store = new SnapshotStore({
     fileSystem: nodeFileSystem,
-    catalog: new InMemorySnapshotCatalog(),
     directory,
     host: 'probe',
     kept: 1,

@@ -12,7 +12,6 @@ import { OffsetSums } from './checkers/same-outcomes.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
 import type { LocalLogNode } from '../../apps/raft-log/src/local-log-node.js';
 import { LogProcess, type LogEnvironment } from '../../apps/raft-log/src/log-process.js';
-import { InMemorySnapshotCatalog } from '../../libs/catalog/src/testing/index.js';
 import {
   DiskDown,
   SimulatedDisk,
@@ -89,8 +88,6 @@ export class Machine {
   gateway: GatewayServices | null = null;
   /** Null where no client sends scripts. */
   redis: RedisServer | null = null;
-  /** The catalog of the snapshots on this disk. Its changes are durable immediately. */
-  private catalog = new InMemorySnapshotCatalog();
   private readonly logs: MachineLogs;
 
   constructor(
@@ -249,7 +246,6 @@ export class Machine {
     if (this.isUp) this.kill();
     if (snapshot === null) this.disk.replace();
     else this.disk.putBack(snapshot);
-    this.catalog = new InMemorySnapshotCatalog();
     this.hasLostFirstDisk = true;
     this.hasBadDisk = true;
     this.unusable = 'its disk was replaced';
@@ -539,7 +535,6 @@ export class Machine {
     const { swarm } = world;
     const store = new SnapshotStore({
       fileSystem: this.disk,
-      catalog: this.catalog,
       directory: `${DATA}/snapshots`,
       host: `node ${id}`,
       kept: 2,

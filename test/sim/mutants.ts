@@ -346,7 +346,7 @@ export const MUTANTS = {
   'archives-not-copied': [
     {
       file: 'apps/materializer/src/partition/starting/partition-start.js',
-      find: 'if (copy !== null && archiveIncomplete)',
+      find: 'if (copy !== null && archive !== undefined)',
       replace: 'if (false)',
     },
   ],

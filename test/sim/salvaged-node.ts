@@ -5,7 +5,6 @@ import { ViewHost } from '../../apps/materializer/src/view-host.js';
 import { watchAssertions } from './checkers/view-assertions.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
 import { LogProcess, type LogEnvironment } from '../../apps/raft-log/src/log-process.js';
-import { InMemorySnapshotCatalog } from '../../libs/catalog/src/testing/index.js';
 import { SimulatedDisk, openMemberDirectory } from '../../libs/storage/src/testing/index.js';
 import { salvageDirectory, type Survey } from '#backup';
 import { THIS_PROGRAM, type NodeId, type SeededRng } from '#kernel';
@@ -19,14 +18,13 @@ import { must } from './violation.js';
 const PORTS = { log: 7410, peer: 7411, view: 7412 };
 const SNAPSHOT_EVERY_MS = 700;
 
-/** A machine of a run with lost disks: its disk and catalog, and a process with logs and views while that runs. */
+/** A machine of a run with lost disks: its disk, and a process with logs and views while that runs. */
 export class SalvagedNode {
   readonly disk: SimulatedDisk;
   log: LogProcess | null = null;
   views: ViewHost | null = null;
   /** The machines that the node is told to join. */
   peers: readonly SalvagedNode[] = [];
-  private readonly catalog = new InMemorySnapshotCatalog();
   private life = 0;
 
   /** `number` names the machine. It is also the node's id if there are `founders`; other nodes get theirs when they join. */
@@ -142,7 +140,6 @@ export class SalvagedNode {
     const host = `node ${node}`;
     const store = new SnapshotStore({
       fileSystem: this.disk,
-      catalog: this.catalog,
       directory: `${DATA}/snapshots`,
       host,
       kept: 2,

@@ -50,6 +50,14 @@ export class SimulatedArchive implements Archive {
     return this.ask((rows) => rows.erase(...given));
   }
 
+  progress(...given: Parameters<Archive['progress']>): ReturnType<Archive['progress']> {
+    return this.ask((rows) => rows.progress(...given));
+  }
+
+  noteProgress(...given: Parameters<Archive['noteProgress']>): Promise<void> {
+    return this.ask((rows) => rows.noteProgress(...given));
+  }
+
   private async ask<T>(run: (rows: InMemoryArchive) => Promise<T>): Promise<T> {
     await this.trip();
     if (this.database.isAway) throw new TidelineError('not-ready', 'the database of the archive is away');

@@ -1,10 +1,19 @@
 import { dirname, join } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
-import { openOrAwait, openCatalog, sqliteFileOf, type Catalog } from '#catalog';
+import {
+  openOrAwait,
+  openCatalog,
+  ownedArchive,
+  sqliteFileOf,
+  type Archive,
+  type ArchiveOwner,
+  type Catalog,
+} from '#catalog';
 import type { LogPorts, TopicSource } from '#command-log';
 import { TidelineError, type IntakeSource, type OutletSink } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
+import { predecessorsIn, snapshotsDirectoryOf } from '#snapshots';
 import { createPath } from '#storage';
 import { Supervisor, type ViewFiles } from '#view-files';
 import {
@@ -74,10 +83,19 @@ const makeViewHost = (
   const own = `${options.advertiseHost}:${options.viewPort}`;
   // The node id names the host where there is one, because addresses may change.
   const name = beats ? `node ${beats.node}` : own;
+  const directory = snapshotsDirectoryOf(options.dataDir);
+  const ownerOf = (): ArchiveOwner => {
+    const clusterId = cluster?.describe().clusterId;
+    if (!clusterId) throw new TidelineError('not-ready', 'the id of the cluster is not known yet');
+    return { clusterId, predecessors: predecessorsIn(machine.fs, directory) };
+  };
+  // A file of SQLite is one node's own, so only a server can have the archives of other clusters.
+  const archive: Archive =
+    cluster && !options.catalogUrl.startsWith('sqlite:') ? ownedArchive(catalog, ownerOf) : catalog.archive;
   const store = new SnapshotStore({
     fileSystem: machine.fs,
-    catalog: catalog.snapshots,
-    directory: join(options.dataDir, 'snapshots'),
+    catalog: { legacySnapshots: catalog.legacySnapshots, archive },
+    directory,
     host: name,
     kept: options.snapshotsKept,
     clock,
@@ -119,7 +137,7 @@ const makeViewHost = (
         logger: new Logger('Intake'),
       },
     outlets: sink && cluster && beats ? { sink, node: beats.node, cluster, declared, warn } : undefined,
-    archive: catalog.archive,
+    archive,
     snapshots: {
       store,
       peers,
@@ -189,7 +207,8 @@ export class MaterializerModule {
           useFactory: async () => {
             const report = (message: string): void => new Logger('Catalog').warn(message);
             if (open === openCatalog) createCatalogFolder(parts.platform);
-            const catalog = await openOrAwait({ url: options.catalogUrl, open, scheduler, report });
+            const hasData = machine.fs.existsSync(snapshotsDirectoryOf(options.dataDir));
+            const catalog = await openOrAwait({ url: options.catalogUrl, open, hasData, scheduler, report });
             stop.at('logs', () => catalog.close());
             return catalog;
           },

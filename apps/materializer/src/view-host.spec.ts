@@ -4,7 +4,7 @@ import { asNodeId, asOffset, type TidelineError } from '#kernel';
 import type { WatchEvent } from '#views';
 import { encodeBatch, encodeConditionalOp, PUT_IF, readAllFound, type RecordInput } from '#wire';
 import { BehaviorSubject, lastValueFrom } from 'rxjs';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { InMemoryArchive } from '../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem } from '../../../libs/storage/src/testing/index.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
@@ -314,7 +314,6 @@ test('a host serves the partitions assigned to it, and drops one that moves to a
   const fileSystem = new MemoryFileSystem(time);
   const store = new SnapshotStore({
     fileSystem,
-    catalog: new InMemorySnapshotCatalog(),
     directory: '/snapshots',
     host: 'one',
     kept: 2,

@@ -296,6 +296,9 @@ export class ViewHost implements VersionHost, ViewCopies {
     );
     this.subscription.add(log.topicChanges.subscribe((topics) => this.follow(topics)));
     this.subscription.add(options.cluster?.changes.subscribe((description) => this.leftovers.sweep(description)));
+    // A removal that has failed, for example because the archive's database was down, is tried again.
+    if (cluster) this.subscription.add(rounds?.ended.subscribe(() => this.leftovers.sweep(cluster.describe())));
+    store?.discardEmptyFolders();
     this.digestCheck =
       store === null || digestIntervalMs === undefined
         ? null
@@ -434,8 +437,8 @@ export class ViewHost implements VersionHost, ViewCopies {
         ? this.placement.peers
         : this.placement.otherHostsOf(this.placement.described(source.topicId, partition)!);
     const copy =
-      settings.archive === true && archive && store && peers
-        ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })
+      settings.archive === true && archive && store
+        ? new ArchiveCopy({ ...rest, source, archive, host: store.host, peers, hosts, pages: this.pages })
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placement.placeOf(source) === 'coming';

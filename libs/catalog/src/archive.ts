@@ -61,6 +61,15 @@ export interface ErasedKey {
   readonly offset: Offset;
 }
 
+/** How far one host has filled the archive of a partition. */
+export interface ArchiveProgress {
+  readonly host: string;
+  /** The offset of the host's snapshot at that time. */
+  readonly offset: Offset;
+  /** All entries that were removed before this log time are in the archive. */
+  readonly archivedUntil: LogTime;
+}
+
 /** The store that receives expired entries. */
 export interface Archive {
   /**
@@ -72,13 +81,17 @@ export interface Archive {
   query(query: ArchiveQuery): Promise<ArchivePage>;
   /** The entry of the key that was written last (highest offset). */
   latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined>;
-  /** Removes all entries of a view. An interrupted removal can be repeated. */
+  /** Removes all entries of a view, and its progress. An interrupted removal can be repeated. */
   remove(view: string): Promise<void>;
   /**
    * Removes each key's entries below its offset, in all views whose names begin with the prefix. On return, no file of SQLite has their
    * bytes. It can be repeated.
    */
   erase(viewPrefix: string, keys: readonly ErasedKey[]): Promise<void>;
+  /** Returns the progress of each host that has noted any. */
+  progress(view: string, partition: PartitionId): Promise<ArchiveProgress[]>;
+  /** Replaces the host's progress durably, unless that has a later time. */
+  noteProgress(view: string, partition: PartitionId, progress: ArchiveProgress): Promise<void>;
 }
 
 export const ARCHIVE_QUERY_ENTRIES_MAX = 1000;

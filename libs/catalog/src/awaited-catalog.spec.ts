@@ -25,7 +25,7 @@ const openingAfter = (...errors: Error[]) => {
   };
   const url = 'postgres://u:secret@db/tideline';
   return {
-    opening: { url, open, scheduler, report: (message: string) => reports.push(message) },
+    opening: { url, open, hasData: false, scheduler, report: (message: string) => reports.push(message) },
     timers,
     reports,
     runNextTimer: () => timers.shift()!(),
@@ -44,18 +44,18 @@ const entry = {
 };
 
 describe('a catalog whose server is down at startup', () => {
-  test('opens when the server is back; until then writes and snapshot lists wait, and archive reads fail', async () => {
+  test('opens when the server is back; until then every call fails at once', async () => {
     const { opening, reports, runNextTimer } = openingAfter(rejection('ECONNREFUSED'), rejection('57P03'));
     const catalog = await openOrAwait(opening);
     await expect(catalog.ping()).rejects.toThrow('ECONNREFUSED');
     await expect(catalog.archive.latest('v', entry.key)).rejects.toMatchObject({ code: 'not-ready' });
-    const [listed, written] = [catalog.snapshots.list(), catalog.archive.write([entry])];
+    await expect(catalog.archive.write([entry])).rejects.toMatchObject({ code: 'not-ready' });
     runNextTimer();
     await new Promise(setImmediate);
     await expect(catalog.ping()).rejects.toThrow('57P03');
     runNextTimer();
-    expect(await listed).toEqual([]);
-    expect(await written).toBe(1);
+    while (reports.length < 3) await new Promise(setImmediate);
+    expect(await catalog.archive.write([entry])).toBe(1);
     await catalog.ping();
     expect(await catalog.archive.latest('v', entry.key)).toMatchObject({ offset: 1 });
     expect(reports.at(-1)).toBe('the catalog postgres://u:***@db/tideline is open');
@@ -66,14 +66,25 @@ describe('a catalog whose server is down at startup', () => {
   test('stops retrying when it is closed', async () => {
     const { opening, timers } = openingAfter(rejection('ENOTFOUND'));
     const catalog = await openOrAwait(opening);
-    const listed = catalog.snapshots.list();
     await catalog.close();
-    await expect(listed).rejects.toMatchObject({ code: 'shutting-down' });
     expect(timers).toEqual([]);
   });
 
-  test.each(['28P01', '3D000', 'DEPTH_ZERO_SELF_SIGNED_CERT'])('fails startup on the error %s', async (code) => {
-    const { opening } = openingAfter(rejection(code));
-    await expect(openOrAwait(opening)).rejects.toThrow(code);
+  test.each(['28P01', '3D000', 'DEPTH_ZERO_SELF_SIGNED_CERT'])(
+    'the error %s fails only a first start',
+    async (code) => {
+      const { opening } = openingAfter(rejection(code), rejection(code));
+      await expect(openOrAwait(opening)).rejects.toThrow(code);
+      await expect((await openOrAwait({ ...opening, hasData: true })).ping()).rejects.toThrow(code);
+    },
+  );
+
+  test('a damaged file fails no start, and tables of a later release fail every start', async () => {
+    const { opening } = openingAfter(
+      new TidelineError('storage-damaged', 'damaged'),
+      new TidelineError('unsupported-version', 'later'),
+    );
+    await expect((await openOrAwait(opening)).ping()).rejects.toThrow('damaged');
+    await expect(openOrAwait({ ...opening, hasData: true })).rejects.toThrow('later');
   });
 });

@@ -1,8 +1,9 @@
-import { retryDelayMs, TidelineError, type Scheduler } from '#kernel';
+import { isTidelineError, retryDelayMs, TidelineError, type Scheduler } from '#kernel';
+import type { ArchiveOwners } from './archive-owners.js';
 import type { Archive } from './archive.js';
 import type { Catalog } from './catalog.js';
 import { withoutPassword } from './data-source.js';
-import type { SnapshotCatalog } from './snapshot-catalog.js';
+import type { LegacySnapshots } from './legacy-snapshots.js';
 
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
@@ -15,20 +16,23 @@ const UNREACHABLE_MESSAGES = /timeout|Connection terminated/;
 export interface CatalogOpening {
   readonly url: string;
   readonly open: (url: string) => Promise<Catalog>;
+  /** Whether the node has run before. Only at its first start is a refusal of the database more likely a mistake in the URL than an outage. */
+  readonly hasData: boolean;
   readonly scheduler: Scheduler;
   readonly report: (message: string) => void;
 }
 
 /**
- * Opens a catalog. If its server is unreachable, it returns an `AwaitedCatalog`, so that the node can serve its logs meanwhile.
- * @throws (rejects) the error of `open`, when waiting does not help
+ * Opens a catalog. If that fails, it returns an `AwaitedCatalog`, so that the node serves everything but the archive meanwhile.
+ * @throws (rejects) the error of `open`, for a bad URL, for tables of another release, and for a refusal at a node's first start
  */
 export const openOrAwait = async (opening: CatalogOpening): Promise<Catalog> => {
   try {
     return await opening.open(opening.url);
   } catch (error) {
-    if (!isUnreachable(error)) throw error;
-    opening.report(`${(error as Error).message}; views wait for it`);
+    const mayPass = isUnreachable(error) || (opening.hasData && isTidelineError(error, 'not-ready'));
+    if (!mayPass && !isTidelineError(error, 'storage-damaged')) throw error;
+    opening.report(`${(error as Error).message}; only the archive waits for it`);
     return new AwaitedCatalog(opening, error as Error);
   }
 };
@@ -40,42 +44,40 @@ const isUnreachable = (error: unknown): boolean => {
     : UNREACHABLE_MESSAGES.test(String(cause?.message));
 };
 
-/** Retries opening the catalog. Meanwhile snapshot calls and archive writes wait, and archive reads are rejected. */
+/** Retries opening the catalog. Meanwhile every call is rejected with `not-ready`. */
 class AwaitedCatalog implements Catalog {
   readonly url: string;
   private catalog: Catalog | null = null;
   private closed = false;
   private cancelRetry: () => void = () => undefined;
-  private resolvers!: { resolve: (catalog: Catalog) => void; reject: (error: Error) => void };
-  private readonly opened = new Promise<Catalog>((resolve, reject) => {
-    this.resolvers = { resolve, reject };
-  });
 
   constructor(
     private readonly opening: CatalogOpening,
     private lastError: Error,
   ) {
     this.url = withoutPassword(opening.url);
-    // Closing rejects `opened`, which may have no waiter.
-    this.opened.catch(() => undefined);
     this.retryLater(0);
   }
 
-  readonly snapshots: SnapshotCatalog = {
-    add: async (entry) => (await this.opened).snapshots.add(entry),
-    newest: async (slot) => (await this.opened).snapshots.newest(slot),
-    list: async (filter) => (await this.opened).snapshots.list(filter),
-    mark: async (id, verified) => (await this.opened).snapshots.mark(id, verified),
-    remove: async (id) => (await this.opened).snapshots.remove(id),
-    keepNewest: async (slot, count) => (await this.opened).snapshots.keepNewest(slot, count),
+  readonly legacySnapshots: LegacySnapshots = {
+    list: async (place) => this.openOrThrow().legacySnapshots.list(place),
+    replace: async (place, rows) => this.openOrThrow().legacySnapshots.replace(place, rows),
+  };
+
+  readonly owners: ArchiveOwners = {
+    claim: async (scope, owner) => this.openOrThrow().owners.claim(scope, owner),
+    isClaimed: async (scope) => this.openOrThrow().owners.isClaimed(scope),
   };
 
   readonly archive: Archive = {
-    write: async (entries, refused) => (await this.opened).archive.write(entries, refused),
-    remove: async (view) => (await this.opened).archive.remove(view),
-    erase: async (viewPrefix, keys) => (await this.opened).archive.erase(viewPrefix, keys),
+    write: async (entries, refused) => this.openOrThrow().archive.write(entries, refused),
+    remove: async (view) => this.openOrThrow().archive.remove(view),
+    erase: async (viewPrefix, keys) => this.openOrThrow().archive.erase(viewPrefix, keys),
     query: async (query) => this.openOrThrow().archive.query(query),
     latest: async (view, key) => this.openOrThrow().archive.latest(view, key),
+    progress: async (view, partition) => this.openOrThrow().archive.progress(view, partition),
+    noteProgress: async (view, partition, progress) =>
+      this.openOrThrow().archive.noteProgress(view, partition, progress),
   };
 
   async ping(): Promise<void> {
@@ -85,12 +87,11 @@ class AwaitedCatalog implements Catalog {
   async close(): Promise<void> {
     this.closed = true;
     this.cancelRetry();
-    this.resolvers.reject(new TidelineError('shutting-down', 'the catalog is closed'));
     await this.catalog?.close();
   }
 
   private openOrThrow(): Catalog {
-    if (this.catalog === null) throw this.lastError;
+    if (this.catalog === null) throw new TidelineError('not-ready', this.lastError.message, { cause: this.lastError });
     return this.catalog;
   }
 
@@ -106,7 +107,6 @@ class AwaitedCatalog implements Catalog {
       if (this.closed) return await catalog.close();
       this.catalog = catalog;
       report(`the catalog ${this.url} is open`);
-      this.resolvers.resolve(catalog);
     } catch (error) {
       if (this.closed) return;
       if ((error as Error).message !== this.lastError.message) report((error as Error).message);

@@ -5,7 +5,7 @@ import { openDataSource } from './data-source.js';
 import { SqlArchive } from './sql-archive.js';
 import { archiveConformance } from './testing/archive.conformance.js';
 import { entry } from './testing/sample-entry.js';
-import { snapshotCatalogConformance } from './testing/snapshot-catalog.conformance.js';
+import { sharedDatabaseConformance } from './testing/shared-database.conformance.js';
 
 const POSTGRES = process.env.TIDELINE_TEST_POSTGRES;
 
@@ -21,7 +21,7 @@ if (POSTGRES === undefined) {
   process.stderr.write('skipped: the catalog on Postgres needs TIDELINE_TEST_POSTGRES=postgres://…\n');
 } else {
   archiveConformance('Postgres', postgres);
-  snapshotCatalogConformance('Postgres', () => postgres());
+  sharedDatabaseConformance('Postgres', () => postgres());
 
   test('several processes may migrate Postgres at once', async () => {
     const fresh = await openDataSource(POSTGRES);

@@ -7,14 +7,13 @@ import { openCatalog, type Catalog } from './catalog.js';
 import { dataSourceOptions, openDataSource, withoutPassword } from './data-source.js';
 import { SqlArchive } from './sql-archive.js';
 import { archiveConformance } from './testing/archive.conformance.js';
-import { InMemoryArchive, InMemorySnapshotCatalog } from './testing/index.js';
+import { InMemoryArchive } from './testing/index.js';
 import { entry } from './testing/sample-entry.js';
-import { snapshotCatalogConformance } from './testing/snapshot-catalog.conformance.js';
+import { sharedDatabaseConformance } from './testing/shared-database.conformance.js';
 
 const noop = async (): Promise<void> => undefined;
 
 archiveConformance('in memory', async (clock) => ({ archive: new InMemoryArchive(clock), close: noop }));
-snapshotCatalogConformance('in memory', async () => ({ snapshots: new InMemorySnapshotCatalog(), close: noop }));
 
 async function sqlite(clock?: Clock): Promise<Catalog> {
   const directory = await mkdtemp(join(tmpdir(), 'tideline-catalog-'));
@@ -27,7 +26,7 @@ async function sqlite(clock?: Clock): Promise<Catalog> {
 }
 
 archiveConformance('SQLite', sqlite);
-snapshotCatalogConformance('SQLite', () => sqlite());
+sharedDatabaseConformance('SQLite', () => sqlite());
 
 test('no file of SQLite has the bytes of erased entries, while it is still open', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'tideline-catalog-'));
@@ -176,11 +175,13 @@ describe('the catalog on SQLite', () => {
   test('fails to read a number above 2^53 instead of rounding it', async () => {
     const dataSource = await openDataSource(`sqlite:${directory}/large.sqlite`);
     await dataSource.query(
-      `INSERT INTO tideline_snapshots VALUES ('v', 0, 0, 'h', 9007199254740993, 1, 1, 'd', 1, 'p', 1, 1, x'', NULL, 0)`,
+      `INSERT INTO tideline_snapshots VALUES ('v', 0, -1, 'h', 9007199254740993, 1, 1, 'd', 1, 'p', 1, 1, x'', NULL, 0)`,
     );
     await dataSource.destroy();
     const catalog = await openCatalog(`sqlite:${directory}/large.sqlite`);
-    await expect(catalog.snapshots.list()).rejects.toThrow('2^53');
+    await expect(catalog.legacySnapshots.list({ view: 'v', partition: 0, host: 'h', folder: '' })).rejects.toThrow(
+      '2^53',
+    );
     await catalog.close();
   });
 });

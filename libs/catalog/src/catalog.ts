@@ -1,19 +1,21 @@
 import type { DataSource } from 'typeorm';
 import type { Clock } from '#kernel';
+import { SqlArchiveOwners, type ArchiveOwners } from './archive-owners.js';
 import type { Archive } from './archive.js';
 import { dialectOf, openDataSource, sqliteFileOf, withoutPassword } from './data-source.js';
-import type { SnapshotCatalog } from './snapshot-catalog.js';
+import { SqlLegacySnapshots, type LegacySnapshots } from './legacy-snapshots.js';
 import { SqlArchive } from './sql-archive.js';
-import { SqlSnapshotCatalog } from './sql-snapshot-catalog.js';
 import { SQLITE_ARCHIVE_PRAGMA } from './sqlite-settings.js';
 import { ThreadedArchiveRows } from './threaded-archive-rows.js';
 
-/** An open database of snapshots and archived entries. */
+/** An open database of archived entries. */
 export interface Catalog {
   /** The URL without its password. */
   readonly url: string;
-  readonly snapshots: SnapshotCatalog;
+  /** The archives of all clusters in the database. `ownedArchive` gives those of one. */
   readonly archive: Archive;
+  readonly owners: ArchiveOwners;
+  readonly legacySnapshots: LegacySnapshots;
   /** Rejects if the database does not answer. */
   ping(): Promise<void>;
   close(): Promise<void>;
@@ -28,7 +30,8 @@ export async function openCatalog(url: string, clock?: Clock): Promise<Catalog> 
   const thread = file === null ? null : new ThreadedArchiveRows(file, lengthenLog);
   return {
     url: withoutPassword(url),
-    snapshots: new SqlSnapshotCatalog(dataSource),
+    owners: new SqlArchiveOwners(dataSource),
+    legacySnapshots: new SqlLegacySnapshots(dataSource),
     archive: new SqlArchive(dataSource, dialectOf(url), { clock, ...(thread && { rows: thread }) }),
     ping: async () => {
       await dataSource.query('SELECT 1');

@@ -6,8 +6,9 @@
 import { DataSource, MigrationExecutor, type DataSourceOptions, type EntitySchema, type Migration } from 'typeorm';
 import { TidelineError, isTidelineError } from '#kernel';
 import { SqliteDatabase } from '#sqlite';
-import { archiveSchema, snapshotSchema, type Dialect } from './entities.js';
+import { archiveSchema, type Dialect } from './entities.js';
 import { Initial1798000000000 } from './migrations/1798000000000-initial.js';
+import { snapshotSchema } from './snapshot-table.js';
 import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-settings.js';
 
 const MIGRATIONS = [Initial1798000000000];
@@ -138,9 +139,12 @@ function unusable(url: string, error: unknown): unknown {
   const unsupported = isTidelineError(error, 'unsupported-version');
   const untrusted = /CERT|VERIFY|ISSUER/.test(code ?? '') ? '; sslrootcert=FILE in the URL names the authority' : '';
   const damaged = code === 'SQLITE_CORRUPT' || code === 'SQLITE_NOTADB';
+  const remedy = damaged
+    ? '. It has only the archive: put back a copy of the file, or delete the file to begin an empty archive'
+    : untrusted;
   return new TidelineError(
     unsupported ? 'unsupported-version' : damaged ? 'storage-damaged' : 'not-ready',
-    `the catalog ${withoutPassword(url)} cannot be used: ${reason}${untrusted}`,
+    `the catalog ${withoutPassword(url)} cannot be used: ${reason}${remedy}`,
     { cause: error },
   );
 }

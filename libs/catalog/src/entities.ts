@@ -5,12 +5,9 @@
 import { EntitySchema } from 'typeorm';
 import type { LogTime, Offset, PartitionId } from '#kernel';
 import { ARCHIVE_TABLE } from './archive-rows.js';
-import type { SnapshotEntry } from './snapshot-catalog.js';
-import { bigintColumn, optionalBigintColumn } from './whole-number.js';
+import { bigintColumn } from './whole-number.js';
 
 export type Dialect = 'sqlite' | 'postgres';
-
-export type SnapshotRow = { -readonly [K in keyof SnapshotEntry]: SnapshotEntry[K] };
 
 export interface ArchiveRow {
   view: string;
@@ -26,31 +23,6 @@ export interface ArchiveRow {
   /** 0 or 1. */
   evicted: number;
 }
-
-export const SNAPSHOT_TABLE = 'tideline_snapshots';
-
-export const snapshotSchema = (dialect: Dialect): EntitySchema<SnapshotRow> =>
-  new EntitySchema<SnapshotRow>({
-    name: 'Snapshot',
-    tableName: SNAPSHOT_TABLE,
-    columns: {
-      view: { type: 'text', primary: true },
-      partition: { type: 'integer', primary: true },
-      slot: { type: 'integer', primary: true },
-      host: { type: 'text', primary: true },
-      offset: { ...bigintColumn, primary: true },
-      term: bigintColumn,
-      logTime: { ...bigintColumn, name: 'log_time' },
-      digest: { type: 'text' },
-      bytes: bigintColumn,
-      path: { type: 'text' },
-      createdAt: { ...bigintColumn, name: 'created_at' },
-      verified: { type: 'boolean' },
-      slotTable: { type: dialect === 'postgres' ? 'bytea' : 'blob', name: 'slot_table' },
-      archivedUntil: { ...optionalBigintColumn, name: 'archived_until' },
-      archiveIncomplete: { type: 'boolean', name: 'archive_incomplete' },
-    },
-  });
 
 export const archiveSchema = (dialect: Dialect): EntitySchema<ArchiveRow> => {
   const bytes = dialect === 'postgres' ? 'bytea' : 'blob';

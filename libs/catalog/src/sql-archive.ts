@@ -1,5 +1,13 @@
-import type { DataSource, Repository, SelectQueryBuilder } from 'typeorm';
-import { TidelineError, ConcurrencyLimit, isTidelineError, systemClock, type Clock } from '#kernel';
+import { LessThanOrEqual, type DataSource, type Repository, type SelectQueryBuilder } from 'typeorm';
+import {
+  TidelineError,
+  ConcurrencyLimit,
+  asOffset,
+  isTidelineError,
+  systemClock,
+  type Clock,
+  type PartitionId,
+} from '#kernel';
 import type { SqliteDatabase } from '#sqlite';
 import {
   checkLimit,
@@ -11,6 +19,7 @@ import {
   type ArchivedEntry,
   type ArchiveEntry,
   type ArchivePage,
+  type ArchiveProgress,
   type ArchiveQuery,
   type RefusedEntry,
   type ErasedKey,
@@ -28,6 +37,7 @@ import {
   type Inserted,
 } from './archive-rows.js';
 import { archiveSchema, type ArchiveRow, type Dialect } from './entities.js';
+import { BLANK_ROW, RowKind, snapshotRowsOf, type SnapshotRow } from './snapshot-table.js';
 import { wholeNumber } from './whole-number.js';
 
 const TRANSACTION_BYTES_MAX = 4 * 1024 * 1024;
@@ -54,6 +64,7 @@ export interface ArchiveRows {
  */
 export class SqlArchive implements Archive {
   readonly #rows: Repository<ArchiveRow>;
+  readonly #progress: Repository<SnapshotRow>;
   readonly #database: ArchiveRows;
   readonly #clock: Clock;
   readonly #dialect: Dialect;
@@ -65,6 +76,7 @@ export class SqlArchive implements Archive {
   ) {
     // The data source was opened with a schema of this name.
     this.#rows = dataSource.getRepository<ArchiveRow>(archiveSchema(dialect).options.name);
+    this.#progress = snapshotRowsOf(dataSource);
     this.#database = rows ?? (dialect === 'sqlite' ? sqliteRows(dataSource) : postgresRows(dataSource));
     this.#clock = clock;
     this.#dialect = dialect;
@@ -169,6 +181,36 @@ export class SqlArchive implements Archive {
       .where(`view = :view AND (partition, "offset", key_digest) IN (${some.getQuery()})`, { view });
     await withArchiveErrors('written', async () => {
       while (((await remove.execute()).affected ?? 0) > 0) await new Promise(setImmediate);
+      await this.#progress.delete({ view, slot: RowKind.Progress });
+    });
+  }
+
+  async progress(view: string, partition: PartitionId): Promise<ArchiveProgress[]> {
+    const rows = await withArchiveErrors('read', () =>
+      this.#progress.findBy({ view, partition, slot: RowKind.Progress }),
+    );
+    return rows.map(({ host, bytes, archivedUntil }) => ({
+      host,
+      offset: asOffset(bytes),
+      archivedUntil: archivedUntil!,
+    }));
+  }
+
+  noteProgress(view: string, partition: PartitionId, { host, offset, archivedUntil }: ArchiveProgress): Promise<void> {
+    const key = { view, partition, host, slot: RowKind.Progress };
+    const values = { bytes: offset, archivedUntil };
+    const update = async (): Promise<boolean> =>
+      (await this.#progress.update({ ...key, archivedUntil: LessThanOrEqual(archivedUntil) }, values)).affected === 1;
+    return withArchiveErrors('written', async () => {
+      if (await update()) return;
+      await this.#progress
+        .createQueryBuilder()
+        .insert()
+        .values({ ...BLANK_ROW, ...key, ...values })
+        .orIgnore()
+        .execute();
+      // An earlier call that was slow may have inserted the row meanwhile.
+      await update();
     });
   }
 
@@ -253,7 +295,7 @@ function toArchiveError(done: 'read' | 'written', cause: unknown): Error {
 }
 
 /** Runs `work`, and converts its errors with `toArchiveError`. */
-async function withArchiveErrors<T>(done: 'read' | 'written', work: () => Promise<T>): Promise<T> {
+export async function withArchiveErrors<T>(done: 'read' | 'written', work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {

@@ -144,14 +144,15 @@ describe('the thread that writes the archive', () => {
       archivedUntil: null,
       archiveIncomplete: false,
     };
-    for (let n = 1; n <= 12; n++) await catalog.snapshots.add({ ...snapshot, offset: asOffset(n) });
+    for (let n = 1; n <= 12; n++)
+      await catalog.legacySnapshots.replace({ ...snapshot, folder: '' }, [{ ...snapshot, offset: asOffset(n) }]);
     expect((await readFile(`${path}-wal`)).length).toBeLessThan(2_000_000);
   });
 
-  test('lets the snapshots in the same file be listed during a large write', async () => {
+  test('lets the progress in the same file be read during a large write', async () => {
     const entries = Array.from({ length: 5000 }, (_, n) => entry(n + 1));
     const writing = catalog.archive.write(entries);
-    await catalog.snapshots.list();
+    expect(await catalog.archive.progress('none', asPartitionId(0))).toEqual([]);
     expect(await writing).toBe(5000);
   });
 });

@@ -25,8 +25,8 @@ export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
     scheduler.after(ms, resolve);
   });
 
-/** Waits for the work, but no longer than `ms`. */
-export const waitAtMost = (scheduler: Scheduler, ms: number, work: Promise<unknown>): Promise<unknown> =>
+/** Waits for the work, but no longer than `ms`. Resolves with undefined if the time has run out. */
+export const waitAtMost = <T>(scheduler: Scheduler, ms: number, work: Promise<T>): Promise<T | undefined> =>
   new Promise((resolve, reject) => {
     const cancel = scheduler.after(ms, () => resolve(undefined));
     work.finally(cancel).then(resolve, reject);

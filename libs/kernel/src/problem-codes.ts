@@ -4,6 +4,7 @@
  */
 export const PROBLEM_KINDS = {
   'archive-failing': 'problem',
+  'archive-gap': 'warning',
   'cache-undeletable': 'problem',
   'catalog-down': 'problem',
   'constraint-broken': 'problem',
@@ -49,6 +50,7 @@ export const PROBLEM_KINDS = {
   'script-stopped': 'problem',
   'slot-large': 'problem',
   'slot-unbounded': 'warning',
+  'snapshot-failing': 'problem',
   'topic-differs': 'problem',
   'topic-large': 'problem',
   'topic-missing': 'problem',

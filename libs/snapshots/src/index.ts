@@ -1,3 +1,4 @@
+export * from './predecessors.js';
 export * from './snapshot-check.js';
 export * from './snapshot-folders.js';
 export * from './snapshot-note.js';

@@ -1,4 +1,4 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, isTidelineError } from '#kernel';
 import { SnapshotChecksums, summarizeSnapshot, type SnapshotSummary } from '#maps';
 import { LargeFileReader, type DiskCallback, type FileSystem } from '#storage';
 import type { SnapshotFile } from './snapshot-folders.js';
@@ -8,8 +8,12 @@ const READ_BYTES = 1024 * 1024;
 
 type PlacedSnapshot = Pick<SnapshotFile, 'path' | 'offset'>;
 
+/** Whether the bytes of a snapshot have caused this error. Any other error, such as EIO or a lack of memory, may pass. */
+export const isDamage = (error: unknown): boolean =>
+  isTidelineError(error, 'storage-damaged') || isTidelineError(error, 'unsupported-version');
+
 /**
- * Reads both ends of a snapshot. Only a TidelineError says something about the file's bytes. Any other error may pass.
+ * Reads both ends of a snapshot.
  * @throws TidelineError `storage-damaged` | `unsupported-version` · Node's error
  */
 export const readSummary = (fs: FileSystem, { path, offset }: PlacedSnapshot): SnapshotSummary => {

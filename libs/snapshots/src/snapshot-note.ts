@@ -5,12 +5,15 @@
  */
 import { crc32 } from 'node:zlib';
 import type { LogTime } from '#kernel';
-import { writeWholeSync, type FileSystem } from '#storage';
+import type { FileSystem } from '#storage';
+import { diskCall } from './snapshot-check.js';
 
 /** The log times between which the entries that left a view are in no archive. */
 export interface ArchiveGap {
   readonly from: LogTime;
   readonly until: LogTime;
+  /** When the host has noticed the loss, in milliseconds since the Unix epoch. */
+  readonly foundAt: number;
 }
 
 /** The state of a host's archive at the moment of a snapshot. */
@@ -30,13 +33,20 @@ export interface SnapshotNote extends ArchiveState {
 
 export const NO_ARCHIVE: ArchiveState = { archivedUntil: null, archiveIncomplete: false, archiveGap: null };
 
-const notePathOf = (snapshotPath: string): string => snapshotPath.replace(/\.snap(\.wrong)?$/, '.json');
+export const notePathOf = (snapshotPath: string): string => snapshotPath.replace(/\.snap(\.wrong)?$/, '.json');
 
-/** Writes or replaces the note of the snapshot at this path, durably. */
-export const writeNote = (fs: FileSystem, snapshotPath: string, note: SnapshotNote): void => {
+/** Writes or replaces the note of the snapshot at this path. A new note is durable once its folder has been synced. */
+export const writeNote = async (fs: FileSystem, snapshotPath: string, note: SnapshotNote): Promise<void> => {
   const { createdAt, archivedUntil, archiveIncomplete, archiveGap } = note;
   const json = JSON.stringify({ createdAt, archivedUntil, archiveIncomplete, archiveGap });
-  writeWholeSync(fs, notePathOf(snapshotPath), Buffer.from(`${json}\n${crc32(json)}`));
+  const file = fs.openSync(notePathOf(snapshotPath), { create: true });
+  try {
+    file.truncateSync(0);
+    file.writeSync(Buffer.from(`${json}\n${crc32(json)}`), 0);
+    await diskCall((callback) => file.sync(callback));
+  } finally {
+    file.closeSync();
+  }
 };
 
 /** Returns null if the note is missing or damaged. @throws Node's error, if the note cannot be read now */

@@ -1,7 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { openCatalog } from '#catalog';
 import { TidelineClient } from '#client';
 import { systemClock, systemScheduler } from '#kernel';
 import { nodeFileSystem } from '#storage';
@@ -14,7 +13,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { BATCH_RECORDS, setsOf } from '../stamped-batches.js';
 import { startTideline } from '../tideline-cluster.js';
 
-/** These cases use a host of one view, with its snapshots and SQLite catalog on disk, over a log in memory. */
+/** These cases use a host of one view, with its snapshots on disk, over a log in memory. */
 const WRITE = 'write, while it is served';
 const FROM_SNAPSHOT = 'host starts from its snapshot';
 const FROM_LOG = 'host starts from the log';
@@ -46,11 +45,9 @@ const inProcess = async ({ directory, seconds }: BenchmarkSettings, which: strin
   const log = new MemoryCommandLog({ topics: [{ name: VIEW }] });
   await log.topic(VIEW);
   mkdirSync(directory, { recursive: true });
-  const catalog = await openCatalog(`sqlite:${join(directory, 'catalog.sqlite')}`);
   const open = (kept: boolean): ViewHost => {
     const store = new SnapshotStore({
       fileSystem: nodeFileSystem,
-      catalog: catalog.snapshots,
       directory: join(directory, 'snapshots'),
       host: 'bench:7420',
       kept: 2,
@@ -113,7 +110,6 @@ const inProcess = async ({ directory, seconds }: BenchmarkSettings, which: strin
     stop: async () => {
       host?.close();
       await log.close();
-      await catalog.close();
     },
   };
 };

@@ -1,5 +1,5 @@
 import type { TestNode } from '../../../apps/package/src/testing.js';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { SourceConnection, takeBackup, type BackupResult, type BackupSource } from '#backup';
 import { META_GROUP, systemClock, systemRng, systemScheduler, type Clock } from '#kernel';
 import { nodeFileSystem, unsyncedFileSystem } from '#storage';
@@ -49,11 +49,7 @@ export const offlineSite = (dataDir: string, clock: Clock = systemClock) => ({
   dataDir,
   clock,
   rng: systemRng,
-  openCatalog: async () => ({
-    snapshots: new InMemorySnapshotCatalog(),
-    archive: new InMemoryArchive(),
-    close: async () => undefined,
-  }),
+  openCatalog: async () => inMemoryCatalog(),
 });
 
 /** Lets the retention of a topic remove all that its partitions have now. */

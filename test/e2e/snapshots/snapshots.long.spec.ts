@@ -8,7 +8,6 @@ import { ViewHost } from '#apps/materializer';
 import { systemClock, systemScheduler } from '#kernel';
 import { main } from '../../../apps/cli/src/main.js';
 import { SnapshotStore } from '../../../apps/materializer/src/snapshots/snapshot-store.js';
-import { InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { MemoryFileSystem } from '../../../libs/storage/src/testing/index.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { serveOverTcp, type ViewHostOverTcp } from '../support/view-host-over-tcp.js';
@@ -22,7 +21,6 @@ beforeAll(async () => {
     viewQuery: async (log) => {
       const store = new SnapshotStore({
         fileSystem: new MemoryFileSystem(),
-        catalog: new InMemorySnapshotCatalog(),
         directory: '/snapshots',
         host: HOST,
         kept: 2,

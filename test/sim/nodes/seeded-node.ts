@@ -23,7 +23,7 @@ import {
   type ProcessPort,
 } from '#platform';
 import type { Bookmark } from '#wire';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import type { Launch } from '../../chaos/life/site.js';
@@ -69,7 +69,7 @@ export class SeededNode {
       simulation.rng.fork(),
       { latencyMsMax: simulation.pick([1, 5, 20]), directWrites: 'refused-at-open' },
     );
-    this.catalog = this.emptyCatalog();
+    this.catalog = inMemoryCatalog(this.simulation.clock);
   }
 
   get httpAddress(): string {
@@ -221,11 +221,6 @@ export class SeededNode {
 
   emptyDisk(): void {
     this.disk.replace();
-    this.catalog = this.emptyCatalog();
-  }
-
-  private emptyCatalog(): Catalog {
-    const [snapshots, archive] = [new InMemorySnapshotCatalog(), new InMemoryArchive(this.simulation.clock)];
-    return { url: 'memory', snapshots, archive, ping: async () => undefined, close: async () => undefined };
+    this.catalog = inMemoryCatalog(this.simulation.clock);
   }
 }

@@ -1,6 +1,6 @@
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import { backupSourceFor } from '../../../apps/gateway/src/service/backup-source.js';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/src/testing/index.js';
+import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import { restoreBackup, takeBackup, withLog, type BackupSource, type RestoreResult, type Site } from '#backup';
 import { GROUPS_TOPIC, randomBelow, type GroupId, type SeededRng } from '#kernel';
@@ -61,11 +61,7 @@ export class Restores {
   private async restore(until: number | null): Promise<[RestoreResult, RestoredLog[]]> {
     const { topics } = this.run;
     const site = { ...this.site, dataDir: `/restored-${++this.restores}` };
-    const catalog = {
-      snapshots: new InMemorySnapshotCatalog(),
-      archive: new InMemoryArchive(),
-      close: async () => undefined,
-    };
+    const catalog = inMemoryCatalog();
     const result = await restoreBackup({ ...site, root: ROOT, until, openCatalog: async () => catalog });
     const read = (group: GroupId, name: string): Promise<RestoredLog> =>
       withLog(site, { group, name: result.node }, async (log) => {

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { asLogTime, asOffset, pause } from '#kernel';
+import { asLogTime, asOffset, asPartitionId, pause } from '#kernel';
 import { encodeErasure } from '#maps';
+import { archiveNameOf } from '#snapshots';
 import { CLEAR, encodeOp, type RecordInput } from '#wire';
-import { archiveNameOf } from '../snapshots/snapshot-store.js';
 import { VIEW, manyPuts, put, startHosts, type Host, type World } from '../testing/hosts-with-archives.js';
 import { COPIED_PAGE_ENTRIES_MAX as PAGE } from './archive-copy.js';
 
@@ -94,9 +94,12 @@ describe("a host with its own catalog that starts from another host's snapshot",
     await time.advance(60_000);
     await append(put('live', '1'));
     await time.advance(10);
-    await snapshot(two);
-    const [{ logTime, archivedUntil }] = await disks.two.catalog.list();
-    expect(logTime - archivedUntil!).toBeGreaterThan(50_000);
+    const [{ logTime }] = await time.until(two.views.upkeep.createSnapshots({ view: VIEW, partition: null }));
+    const [{ archivedUntil }] = await disks.two.archive.progress(
+      archiveNameOf({ topicId: world.log.topics[0].id, view: VIEW }),
+      asPartitionId(0),
+    );
+    expect(logTime - archivedUntil).toBeGreaterThan(50_000);
     await two.crash();
     disks.two.archive.rejectsWrites = false;
     await append(put('live', '2'));
@@ -263,7 +266,7 @@ describe("a host with its own catalog that starts from another host's snapshot",
   test('copies nothing from a host with the same catalog', async () => {
     const world = await startHosts(cleanups);
     const { host, disks, archived } = world;
-    disks.two = { ...disks.two, archive: disks.one.archive, catalog: disks.one.catalog };
+    disks.two = { ...disks.two, archive: disks.one.archive };
     await leaveHostTwoBehind(world, manyPuts(3 * PAGE, 500));
     const two = await host('two');
     expect(two.archiveMessages).toEqual([COPY_STARTED, 'the archive is complete; 0 entries were copied']);
@@ -353,6 +356,5 @@ test('data of a topic deleted while its host was down is removed at a restart, o
   expect((await disks.one.archive.query({ view: archiveNameOf({ topicId, view: VIEW }), limit: 10 })).entries).toEqual(
     [],
   );
-  expect(await disks.one.catalog.list()).toEqual([]);
-  expect(disks.one.fileSystem.existsSync(`/snapshots/${topicId}/${VIEW}-0`)).toBe(false);
+  expect(disks.one.fileSystem.readdirSync('/snapshots')).toEqual([]);
 });

@@ -6,17 +6,19 @@ import {
   retryDelayMs,
   toTidelineError,
   pause,
+  waitAtMost,
   type Clock,
   type LogTime,
   type Scheduler,
   type ConcurrencyLimit,
 } from '#kernel';
 import type { Position } from '#maps';
+import { archiveNameOf, type ArchiveGap, type ArchiveState, type SnapshotSource } from '#snapshots';
 import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest, type EntryToArchive } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { Subject } from 'rxjs';
-import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
+import { ArchiveRecord } from './archive-record.js';
 
 /** Limits of a page. They are small, because the serving host answers nothing else while SQLite reads one, about 5 ms. */
 export const COPIED_PAGE_ENTRIES_MAX = 200;
@@ -25,13 +27,17 @@ export const COPIED_PAGE_BYTES_MAX = 256 * 1024;
 const PAGE_TIMEOUT_MS = 10_000;
 /** Longest pause after a page. A pause lasts as long as the page took, so the serving host keeps half of its time for other work. */
 const PAUSE_MS_MAX = 1_000;
+/** A view's start and its snapshots wait this long for the archive's database, and then go on without it. */
+const DATABASE_WAIT_MS = 1_000;
 const RETRY = { minMs: 100, maxMs: 5_000 };
 
 export interface ArchiveCopyOptions {
   readonly source: SnapshotSource;
   readonly archive: Archive;
-  readonly store: SnapshotStore;
-  readonly peers: PeerHosts;
+  /** The name of this host. */
+  readonly host: string;
+  /** Null if there are no other hosts. */
+  readonly peers: PeerHosts | null;
   /** Addresses of the other hosts of the partition, as the cluster knows them now. */
   readonly hosts: () => readonly string[];
   readonly clock: Clock;
@@ -42,12 +48,18 @@ export interface ArchiveCopyOptions {
 }
 
 /**
- * Completes the archive of a view partition that starts from another host's snapshot. Entries removed before the snapshot are copied from
- * another host's archive, in removal order. Copying is idempotent: view, partition, offset and key identify an entry.
+ * Completes the archive of a view partition that starts from another host's snapshot, or whose database has lost entries. The missing
+ * entries are copied from another host's archive, in removal order. Copying is idempotent: view, partition, offset and key identify an entry.
  */
 export class ArchiveCopy {
   /** Entries removed before this log time are in the archive; null: all are. */
-  archivedUntil: LogTime | null = null;
+  private archivedUntil: LogTime | null = null;
+  /** The view's start, until the database has said how far it is filled. */
+  private unchecked: { readonly position: Position; readonly isIncomplete: boolean } | null = null;
+  private hasChecked = false;
+  /** True if the last complete archive was in this host's own database, so that it has mended no loss. */
+  private wasShared = false;
+  private readonly record: ArchiveRecord;
   /** Entries that came from other hosts, since this host started. */
   copied = 0;
   /** The error of the last attempt, which is retried; null while copying makes progress. */
@@ -57,31 +69,83 @@ export class ArchiveCopy {
   private isRunning = false;
   private closed = false;
 
-  constructor(private readonly options: ArchiveCopyOptions) {}
+  constructor(private readonly options: ArchiveCopyOptions) {
+    this.record = new ArchiveRecord(options);
+  }
 
   get source(): SnapshotSource {
     return this.options.source;
   }
 
   get isComplete(): boolean {
-    return this.archivedUntil === null;
+    return this.archivedUntil === null && this.unchecked === null;
   }
 
-  /** Starts copying, before the snapshot's view is served. Entries removed before `archivedUntil` are in this host's archive. */
-  begin(archivedUntil: LogTime, snapshot: Position): void {
-    // The comparison is strict, because an entry may have been removed before the snapshot and at the same log time.
-    if (this.closed || archivedUntil > snapshot.logTime) return;
-    this.archivedUntil ??= archivedUntil;
-    if (snapshot.offset > this.end.offset) this.end = snapshot;
-    if (!this.isRunning) void this.run();
+  get gap(): ArchiveGap | null {
+    return this.isComplete ? this.record.gap : null;
+  }
+
+  /** Takes over the state of the archive at the view's start, before that view is served. */
+  async resume(state: ArchiveState, position: Position): Promise<void> {
+    this.record.resume(state);
+    const isIncomplete = state.archiveIncomplete || this.unchecked?.isIncomplete === true;
+    if (this.closed || (!isIncomplete && (this.hasChecked || this.record.recorded === null))) return;
+    const isLater = this.unchecked === null || position.offset >= this.unchecked.position.offset;
+    this.unchecked = { position: isLater ? position : this.unchecked!.position, isIncomplete };
+    await waitAtMost(this.options.scheduler, DATABASE_WAIT_MS, this.checkStart()).catch(() => undefined);
+    this.runIfNeeded();
+  }
+
+  private async checkStart(): Promise<void> {
+    const { unchecked } = this;
+    if (unchecked === null) return;
+    await this.check(unchecked.position, unchecked.isIncomplete);
+    this.hasChecked = true;
+    if (this.unchecked === unchecked) this.unchecked = null;
+    this.problem = null;
+  }
+
+  /** Begins to copy if the database has lost entries, or if the archive is known to be incomplete. Rejects if the database fails. */
+  async check({ offset, logTime }: Position, isIncomplete = false): Promise<void> {
+    const { filledUntil, hasLost } = await this.record.compare(logTime);
+    // The comparison is strict, because an entry may have been removed before the position and at the same log time.
+    if (this.closed || !(hasLost || isIncomplete) || filledUntil > logTime) return;
+    if (this.archivedUntil === null) this.report('what other archives have and this one lacks is copied');
+    if (hasLost || this.archivedUntil === null) this.archivedUntil = filledUntil;
+    // A new object makes a copy that is under way begin again.
+    if (hasLost || offset > this.end.offset)
+      this.end = offset > this.end.offset ? { offset, logTime } : { ...this.end };
+    this.runIfNeeded();
+  }
+
+  /**
+   * Records the progress in the database, and returns the state for the note of a snapshot at this position. The host itself has archived
+   * its entries up to `ownUntil`. If the database does not answer, the note claims no more than the last one did. Never rejects.
+   */
+  async stateAt(position: Position, ownUntil: LogTime): Promise<ArchiveState> {
+    const { record } = this;
+    const recordNow = async (): Promise<void> => {
+      await this.check(position);
+      await record.record(position.offset, asLogTime(Math.min(ownUntil, this.archivedUntil ?? Infinity)));
+    };
+    if (this.unchecked === null)
+      await waitAtMost(this.options.scheduler, DATABASE_WAIT_MS, recordNow()).catch(() => undefined);
+    return {
+      archivedUntil: record.recorded ?? asLogTime(0),
+      archiveIncomplete: this.archivedUntil !== null || this.unchecked?.isIncomplete === true,
+      archiveGap: record.gap,
+    };
+  }
+
+  private runIfNeeded(): void {
+    if (!this.isRunning && !this.isComplete) void this.run();
   }
 
   private async run(): Promise<void> {
     this.isRunning = true;
-    this.report('what other archives have and this one lacks is copied');
     for (let failures = 0; !this.isComplete && !this.closed;) {
       try {
-        await this.copyAll();
+        await (this.archivedUntil === null ? this.checkStart() : this.copyAll());
         failures = 0;
       } catch (thrown) {
         this.problem = toTidelineError(thrown).message;
@@ -96,10 +160,9 @@ export class ArchiveCopy {
     const { end } = this;
     const incomplete: string[] = [];
     const problems: string[] = [];
-    for (const address of this.options.hosts()) {
+    for (const address of this.options.peers === null ? [] : this.options.hosts()) {
       try {
-        if (await this.copyFrom(address, { end, onlyIfComplete: true }))
-          return this.finish(end, 'the archive is complete');
+        if (await this.copyFrom(address, { end, onlyIfComplete: true })) return this.finish(end, { isComplete: true });
         incomplete.push(address);
       } catch (thrown) {
         if (this.closed) return;
@@ -108,7 +171,7 @@ export class ArchiveCopy {
     }
     if (problems.length > 0) throw new TidelineError('not-ready', problems.join('; '));
     for (const address of incomplete) await this.copyFrom(address, { end, onlyIfComplete: false });
-    this.finish(end, 'no host has a complete archive, and this one has now what there is');
+    this.finish(end, { isComplete: false });
   }
 
   /** With `onlyIfComplete`, it copies only from a complete archive, and returns false for an incomplete one. */
@@ -124,7 +187,11 @@ export class ArchiveCopy {
     };
     let cursor: string | null = null;
     do {
-      const page: ArchivedEntriesPage | null = await this.copyPage(address, { ...request, cursor }, onlyIfComplete);
+      const page: ArchivedEntriesPage | null = await this.copyPage(
+        address,
+        { ...request, cursor },
+        { end, onlyIfComplete },
+      );
       if (page === null) return false;
       ({ cursor } = page);
     } while (cursor !== null);
@@ -134,20 +201,19 @@ export class ArchiveCopy {
   private copyPage(
     address: string,
     request: ArchivedEntriesRequest,
-    onlyIfComplete: boolean,
+    { end, onlyIfComplete }: { readonly end: Position; readonly onlyIfComplete: boolean },
   ): Promise<ArchivedEntriesPage | null> {
-    const { pages, clock, peers, store } = this.options;
+    const { pages, clock, peers } = this.options;
     return pages.take(async () => {
       const beganMs = clock.monotonicMs();
-      const page = await peers.ask(address, archiveServiceV1.archivedEntries, request, PAGE_TIMEOUT_MS);
+      const page = await peers!.ask(address, archiveServiceV1.archivedEntries, request, PAGE_TIMEOUT_MS);
       if (this.closed) throw new TidelineError('shutting-down', 'the view is closed');
       if (onlyIfComplete && !page.isComplete) return null;
-      // If the other host's snapshot is in this host's catalog, both share one database, and so one archive.
-      if (page.snapshot !== null && (await store.isListed(this.source, page.snapshot)))
-        return { ...page, cursor: null };
+      this.wasShared = page.snapshot !== null && (await this.record.isSharedWith(page.snapshot));
+      if (this.wasShared) return { ...page, cursor: null };
       await this.archive(page.entries);
       // Entries of later pages were removed at that time or later.
-      if (onlyIfComplete) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
+      if (onlyIfComplete && this.end === end) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
       this.problem = null;
       await pause(this.options.scheduler, Math.min(PAUSE_MS_MAX, clock.monotonicMs() - beganMs));
       return page;
@@ -172,11 +238,15 @@ export class ArchiveCopy {
     events.next({ type: 'archive-copied', view, partition, count: added });
   }
 
-  private finish(end: Position, what: string): void {
+  private finish(end: Position, { isComplete }: { readonly isComplete: boolean }): void {
     // A newer snapshot may have replaced this one meanwhile.
     if (this.end !== end) return;
     this.archivedUntil = null;
     this.problem = null;
+    this.record.copied({ isComplete: isComplete && !this.wasShared });
+    const what = isComplete
+      ? 'the archive is complete'
+      : 'no host has a complete archive, and this one has now what there is';
     this.report(`${what}; ${this.copied} entries were copied`);
   }
 

@@ -1,8 +1,8 @@
 import type { Archive, ArchivedEntry as StoredInArchive } from '#catalog';
 import { TidelineError, asPartitionId } from '#kernel';
 import { withoutHugeValue } from '#maps';
+import { archiveNameOf, type SnapshotSource } from '#snapshots';
 import type { ArchivedEntry, ArchivePage, ArchiveRequest } from '#views';
-import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 
 type ArchivedView = Pick<SnapshotSource, 'topicId' | 'view'>;
 
@@ -38,7 +38,7 @@ export class ArchiveReader {
 const incomplete = (view: string): TidelineError =>
   new TidelineError(
     'not-ready',
-    `the archive of view ${view} on this host lacks entries that are being copied from others`,
+    `the archive of view ${view} on this host waits for its database, or lacks entries that are being copied from others`,
   );
 
 const archivedOf = ({ view: _archive, key, value, contentType, ...entry }: StoredInArchive): ArchivedEntry =>

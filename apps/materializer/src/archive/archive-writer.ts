@@ -10,9 +10,9 @@ import {
   type TurnBudget,
 } from '#kernel';
 import type { MapView } from '#maps';
+import { archiveNameOf, type SnapshotSource } from '#snapshots';
 import type { EntryToArchive } from '#views';
 import { Subject } from 'rxjs';
-import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
 
 /** Entries of one write to the archive, and their bytes. */

@@ -6,7 +6,6 @@ import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, partitionOf, revealed, toTidelineErr
 import { DeclaredTopics, count, max, noteCodeKey, sum, table, topic, viewDefinitionOf } from '#views';
 import type { AnyDerivedView, DeclaredTopic, DerivedDefinition } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
-import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { cleanups } from '../../../../libs/kernel/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
@@ -56,7 +55,6 @@ class Node {
     scheduler: this.time,
   });
   readonly disk = new MemoryFileSystem(this.time);
-  private readonly catalog = new InMemorySnapshotCatalog();
   level = THIS_PROGRAM.level;
   memoryBytes = Infinity;
   host!: ViewHost;
@@ -70,10 +68,10 @@ class Node {
   }
 
   async start(views: readonly AnyDerivedView[], declared?: DeclaredTopic): Promise<this> {
-    const { time, log, disk: fileSystem, catalog } = this;
+    const { time, log, disk: fileSystem } = this;
     const report = (line: string): void => void this.said.push(line);
     const parts = { fileSystem, clock: time, scheduler: time, report };
-    const store = new SnapshotStore({ ...parts, catalog, directory: '/snapshots', host: 'here', kept: 2 });
+    const store = new SnapshotStore({ ...parts, directory: '/snapshots', host: 'here', kept: 2 });
     this.folder = new CacheFolder({ ...parts, directory: '/cache', store });
     const cache = { folder: this.folder, release: '' };
     [this.said, calls] = [[], 0];

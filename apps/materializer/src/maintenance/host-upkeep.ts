@@ -1,5 +1,6 @@
 import type { Archive } from '#catalog';
 import { TidelineError, asPartitionId, type Offset } from '#kernel';
+import { archiveNameOf } from '#snapshots';
 import type { PartitionHealth, SnapshotInfo, SnapshotRestored, ViewUpkeep } from '#views';
 import {
   SNAPSHOT_PIECE_BYTES_MAX,
@@ -19,7 +20,7 @@ import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
-import { archiveNameOf, infoOf, type SnapshotStore } from '../snapshots/snapshot-store.js';
+import { infoOf, type SnapshotStore } from '../snapshots/snapshot-store.js';
 
 export interface HostUpkeepOptions {
   /** Null: this host keeps no snapshots. */
@@ -170,6 +171,8 @@ const archivedEntriesOf = async (
   if (view.offset < applied) throw new TidelineError('not-ready', `${name} is at offset ${view.offset} of ${applied}`);
   if (archiver !== null && (view.earliestToArchive() ?? until) < until)
     throw new TidelineError('not-ready', `${name} has entries on their way to its archive`);
+  // A host must not vouch for an archive that its database has lost since its last snapshot.
+  if (request.cursor === null) await copy?.check(view);
   const isComplete = copy?.isComplete ?? true;
   const page = await archivePageOf(archive, request);
   const [newest] = store.offsets(source);

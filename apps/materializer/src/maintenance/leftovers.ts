@@ -1,11 +1,12 @@
 import { wasDeleted, type ClusterDescription } from '#command-log';
 import { asPartitionId, ownerOfPartials, toTidelineError } from '#kernel';
+import { archiveNameOf, type SnapshotSource } from '#snapshots';
 import { Subject } from 'rxjs';
 import type { SnapshotRounds } from './snapshot-rounds.js';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { HostPlacement } from '../partition/placement.js';
-import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /** Number of earlier versions whose snapshots are removed. */
 const DISCARDED_VERSIONS_BACK = 8;
@@ -29,7 +30,7 @@ export class Leftovers {
   /** Removes the files of topics that were deleted while this host was down, or whose removal was interrupted. */
   sweep(description: ClusterDescription): void {
     const open = new Set([...this.parts.views.values()].map(({ topicId }) => topicId));
-    for (const source of this.parts.store?.sources() ?? []) {
+    for (const source of this.parts.store?.readableSources() ?? []) {
       if (!open.has(source.topicId) && wasDeleted(source.topicId, description)) void this.removeDeleted(source);
       else if (this.parts.placement.hasMovedAway(source)) void this.discardMoved(source);
     }
@@ -68,7 +69,7 @@ export class Leftovers {
   async discardPartials(name: string): Promise<void> {
     const { views, store, rounds } = this.parts;
     await rounds?.settled();
-    for (const source of store?.sources() ?? []) {
+    for (const source of store?.readableSources() ?? []) {
       const isLeft = ownerOfPartials(source.view)?.view === name && !views.has(source.view);
       if (isLeft && !this.closed) await store!.discardAll(source);
     }

@@ -2,7 +2,6 @@ import { afterEach, expect, test } from '@jest/globals';
 import type { ExternalTopic } from '#command-log';
 import { asOffset, asPartitionId, type Clock, type Retention } from '#kernel';
 import { encodeBatch } from '#wire';
-import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
@@ -51,7 +50,7 @@ const start = async (setting: Setting = {}) => {
   cleanups.push(() => log.close());
   const { id: topicId } = await time.until(log.topic(TOPIC));
   const source = { topicId, view: TOPIC, partition: asPartitionId(0) };
-  const disk = { fileSystem: new MemoryFileSystem(time), catalog: new InMemorySnapshotCatalog() };
+  const disk = { fileSystem: new MemoryFileSystem(time) };
   const store = new SnapshotStore({
     ...disk,
     ...timing,

@@ -3,7 +3,6 @@ import type { ClusterDescription } from '#command-log';
 import { asPartitionId, type Retention } from '#kernel';
 import { encodeBatch, encodeOp, type RecordInput } from '#wire';
 import { BehaviorSubject } from 'rxjs';
-import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
 import { SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -31,7 +30,6 @@ const afterOneRecord = async (retention: Retention, records: RecordInput[] = [RE
   const changes = new BehaviorSubject(described());
   const store = new SnapshotStore({
     fileSystem: new MemoryFileSystem(time),
-    catalog: new InMemorySnapshotCatalog(),
     directory: '/snapshots',
     host: 'one',
     kept: 2,

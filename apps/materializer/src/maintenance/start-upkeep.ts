@@ -1,6 +1,6 @@
 import { LEVEL_OF } from '#kernel';
 import type { StartStage } from '#wire';
-import { first } from 'rxjs';
+import { NEVER, catchError, endWith, filter, first, firstValueFrom, ignoreElements, merge } from 'rxjs';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { PartitionStart } from '../partition/starting/partition-start.js';
 import { after } from '../partition/scheduled.js';
@@ -10,6 +10,11 @@ import type { SnapshotRounds } from './snapshot-rounds.js';
 /** The interval at which a view whose start is not final looks whether its log has been trimmed. */
 const CHECK_MS = 30_000;
 const RETRY_MS = 1_000;
+
+interface StageParts {
+  readonly host: PartitionHost;
+  readonly rounds: SnapshotRounds | null;
+}
 
 /** Keeps a partition of a projection and the start records in its log in agreement (libs/wire start-record.ts). */
 export const followStartRecords = (start: PartitionStart, host: PartitionHost, rounds: SnapshotRounds | null): void => {
@@ -23,17 +28,29 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
       version.isRecordKnown ||= cause === 'start';
       void start.rebuild({ fault: { partition, reason, goodThrough } });
     });
-    const checkIn = (delayMs: number): void =>
-      partition.subscriptions.add(
-        after(host.scheduler, delayMs).subscribe(() =>
-          recordStage(partition, version.records, { host, rounds }).then(
-            (isDone) => isDone || checkIn(CHECK_MS),
-            () => checkIn(RETRY_MS),
-          ),
-        ),
-      );
-    checkIn(0);
+    void recordStages(partition, version.records, { host, rounds });
   });
+};
+
+/** Repeats `recordStage` until nothing is left to tell: at an interval, and after each snapshot, since those let the log be trimmed. */
+const recordStages = async (hosted: HostedPartition, records: StartRecords, parts: StageParts): Promise<void> => {
+  const { host, rounds } = parts;
+  const written = rounds?.written.pipe(filter((each) => each === hosted)) ?? NEVER;
+  const closed = hosted.applied.pipe(
+    ignoreElements(),
+    catchError(() => NEVER),
+    endWith(null),
+  );
+  for (let delayMs = 0; !hosted.isClosed;) {
+    await firstValueFrom(merge(after(host.scheduler, delayMs), written, closed));
+    const { snapshotOffset } = hosted;
+    try {
+      if (hosted.isClosed || (await recordStage(hosted, records, parts))) return;
+      delayMs = hosted.snapshotOffset === snapshotOffset ? CHECK_MS : 0;
+    } catch {
+      delayMs = RETRY_MS;
+    }
+  }
 };
 
 /**
@@ -43,12 +60,13 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
 const recordStage = async (
   hosted: HostedPartition,
   records: StartRecords,
-  { host, rounds }: { readonly host: PartitionHost; readonly rounds: SnapshotRounds | null },
+  { host, rounds }: StageParts,
 ): Promise<boolean> => {
   const { definition, start, isOverruled } = hosted.projection!;
   if (hosted.level < LEVEL_OF.startRecords || isOverruled || hosted.haltedError !== null) return false;
   const { firstOffset } = await host.log.extent(hosted.target);
-  const isTrimmed = firstOffset > start.firstOffset;
+  // The record must not wait for the first trim, or a loss of the snapshots just after it would let the version begin again.
+  const isTrimmed = firstOffset > start.firstOffset || rounds?.letsLogBeTrimmed(hosted) === true;
   if (!isTrimmed && definition.migration === null) return false;
   // Other hosts may have no other way to these states.
   if (hosted.snapshotOffset === 0) await rounds?.take(hosted);

@@ -2,7 +2,6 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { SeededRng, SLOTS, TidelineError, asOffset, asPartitionId, hashKey, slotOf } from '#kernel';
 import type { Listener } from '#net';
 import { encodeBatch, encodeOp, type RecordInput } from '#wire';
-import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryNetwork } from '../../../../libs/net/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
@@ -45,14 +44,13 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
   cleanups.push(() => log.close());
   await time.until(log.topic(VIEW));
   const network = new MemoryNetwork({ clock: time, scheduler: time, rng: new SeededRng(5) });
-  const disks = new Map<string, { fileSystem: MemoryFileSystem; catalog: InMemorySnapshotCatalog }>();
+  const disks = new Map<string, { fileSystem: MemoryFileSystem }>();
   const names = ['one', 'two', 'three'];
   const addressOf = (name: string): string => `${name}:7420`;
 
   const host = async (name: string, options: { readonly settle?: boolean } = {}): Promise<Host> => {
     const disk = disks.get(name) ?? {
       fileSystem: new MemoryFileSystem(time),
-      catalog: new InMemorySnapshotCatalog(),
     };
     disks.set(name, disk);
     const reports: string[] = [];

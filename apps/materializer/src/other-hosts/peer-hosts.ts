@@ -1,9 +1,9 @@
 import { ByteRate, TidelineError, toTidelineError, pause, type Clock, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, ask, type Hello, type Transport } from '#net';
+import type { SnapshotSource } from '#snapshots';
 import { SNAPSHOT_PIECE_BYTES_MAX, snapshotServiceV1, type RequestCall } from '#wire';
 import type { SnapshotInfo } from '#views';
 import type { SnapshotBytes } from '../snapshots/snapshot-loader.js';
-import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 
 const ASK_TIMEOUT_MS = 2_000;
 const PIECE_TIMEOUT_MS = 10_000;

@@ -178,8 +178,8 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** The views that do not answer as they should, each with its first fault. */
   get problems(): NodeProblem[] {
-    const ofStarts = this.unrefusedStarts.flatMap(({ fault, source, served, sources }) =>
-      [fault ?? [], served?.origin?.problemsOf(sources.name) ?? []]
+    const ofStarts = this.unrefusedStarts.flatMap(({ fault, storageProblems, source, served, sources }) =>
+      [fault ?? [], storageProblems, served?.origin?.problemsOf(sources.name) ?? []]
         .flat()
         .map((each) => ({ ...each, view: viewNameOf(source.view) })),
     );

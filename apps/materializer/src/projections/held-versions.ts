@@ -1,10 +1,11 @@
 import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
 import type { MapViewOptions, ViewState } from '#maps';
+import { isDamage, type SnapshotSource } from '#snapshots';
 import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import { loadSnapshot } from '../snapshots/snapshot-loader.js';
-import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotEntry, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostPlacement } from '../partition/placement.js';
 
 export interface HeldVersionsOptions {
@@ -25,7 +26,7 @@ export class HeldVersions {
     for (const source of store?.sources(topicId) ?? []) {
       if (source.partition !== partition || !isVersion(source.view)) continue;
       const entries = await store!.list(source);
-      const offset = entries.find(({ verified }) => verified)?.offset ?? NO_OFFSET;
+      const offset = entries.find(mayBeIntact)?.offset ?? NO_OFFSET;
       if (entries.length > 0) held.push({ id: source.view, offset, hasSnapshots: true });
     }
     for (const { name: id, topicId: ofView, partitions } of views.values()) {
@@ -50,14 +51,14 @@ export class HeldVersions {
     return this.options.store?.sources(topicId).filter(({ view }) => view === name) ?? [];
   }
 
-  /** Returns the state in this host's newest snapshot; null if there is none that can be read. */
+  /** Returns the state in this host's newest snapshot; null if it has none, or that one is damaged. Rejects at an error that may pass. */
   async newestState(source: SnapshotSource, options: MapViewOptions): Promise<ViewState | null> {
     const { store } = this.options;
-    const entry = (await store?.list(source))?.find(({ verified }) => verified);
+    const entry = (await store?.list(source))?.find(mayBeIntact);
     if (entry === undefined) return null;
     const bytes = store!.open(entry);
     return loadSnapshot(bytes, options)
-      .catch(() => null)
+      .catch((error: unknown) => (isDamage(error) ? null : Promise.reject(error)))
       .finally(() => bytes.close());
   }
 
@@ -86,6 +87,8 @@ export class HeldVersions {
     return [...(await this.here(part)), ...answers.flatMap(({ answer }) => answer)];
   }
 }
+
+const mayBeIntact = ({ isWrong, failure }: SnapshotEntry): boolean => !isWrong && failure?.isLasting !== true;
 
 const tooFew = ({ view, partition }: ViewPart, answered: number, count: number): TidelineError =>
   new TidelineError(

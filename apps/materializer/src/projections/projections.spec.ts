@@ -268,15 +268,14 @@ describe('a new version of a projection', () => {
     await expect(world.get(host, 'a', true, 'counts@1')).rejects.toMatchObject({ code: 'unknown-view' });
   });
 
-  /** Views of which there are snapshots: in the catalog, and as files. */
+  /** Views of which there are snapshots. */
   const snapshotsOf = async (world: World): Promise<string[]> => {
-    const catalogued = (await world.catalog.list()).map(({ view }) => `${view} catalogued`);
     const [cluster] = world.fileSystem.readdirSync('/snapshots');
     const folders = world.fileSystem.readdirSync(`/snapshots/${cluster}`);
     const filed = folders.flatMap((folder) =>
       world.fileSystem.readdirSync(`/snapshots/${cluster}/${folder}`).map(() => `${folder.replace(/-\d+$/, '')} file`),
     );
-    return [...new Set([...catalogued, ...filed])].toSorted();
+    return [...new Set(filed)].toSorted();
   };
 
   test.each([
@@ -288,13 +287,13 @@ describe('a new version of a projection', () => {
     const host = world.host(views);
     await world.time.advance(3000);
     const before = await snapshotsOf(world);
-    expect(before).toEqual(expect.arrayContaining(['counts@1 catalogued', 'counts@1 file']));
+    expect(before).toEqual(expect.arrayContaining(['counts@1 file']));
     expect(before.join()).not.toContain('counts@2');
     release();
     await world.time.advance(1000);
     expect(await world.described(host)).toMatchObject({ version: 2, state: 'live' });
     const after = await snapshotsOf(world);
-    expect(after).toEqual(expect.arrayContaining(['counts@2 catalogued', 'counts@2 file']));
+    expect(after).toEqual(expect.arrayContaining(['counts@2 file']));
     expect(after.join()).not.toContain('counts@1');
     expect(world.reports).toEqual([]);
   });
@@ -330,7 +329,7 @@ describe('a new version of a projection', () => {
     release();
     await world.time.advance(1000);
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
-    expect(await snapshotsOf(world)).toEqual(['counts@2-c catalogued', 'counts@2-c file']);
+    expect(await snapshotsOf(world)).toEqual(['counts@2-c file']);
     expect(() => host.changeProjections([definitionOf(Counts, 'd'), definitionOf(Counts, 'd')])).toThrow('two classes');
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
     host.changeProjections([]);

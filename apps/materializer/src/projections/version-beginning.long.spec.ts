@@ -143,7 +143,8 @@ describe('a new view on a trimmed topic', () => {
     const world = await trimmedUnder(totals(1));
     const firstOffset = asOffset((await world.append(put('a', '8'))) + 1);
     const records = world.records('totals@1');
-    await world.time.until(records.append(null, { stage: 'named', firstOffset, partitions: 1, migrates: false }));
+    const last = await world.time.until(records.last());
+    await world.time.until(records.append(last, { stage: 'named', firstOffset, partitions: 1, migrates: false }));
     await world.append(put('a', '16'));
     await world.time.advance(5000);
     expect([await world.readAll(), world.digests().size]).toEqual([[16, 16, 16], 1]);

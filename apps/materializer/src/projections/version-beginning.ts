@@ -150,7 +150,7 @@ export class VersionBeginning implements Beginning {
     if (located === null || located.firstOffset - 1 <= after) return null;
     const view = record.migrates ? await this.options.migration?.at(located, request) : this.emptyAt(located);
     const name = record.migrates ? 'the states of the version before' : `the log from offset ${located.firstOffset}`;
-    return view ? { view, name, archiveIncomplete: false, isNew: true } : null;
+    return view ? { view, name, isNew: true } : null;
   }
 
   /** A record that tells a version where to begin may lie behind an open transaction, and no host can read it then. */

@@ -1,5 +1,6 @@
 import type { PartitionDescription } from '#command-log';
 import { NO_OFFSET, SLOTS, type Clock, type Offset } from '#kernel';
+import type { SnapshotSource } from '#snapshots';
 import { totalsOf, type ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import { tallyOf } from '../memory/accounts.js';
@@ -7,7 +8,7 @@ import { startText } from '../host-events.js';
 import { isOfStream, type HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/starting/partition-start.js';
-import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { streamStatsOf } from './stream-figures.js';
 import type { PartitionStats } from '../partition/served-view.js';
 

@@ -3,9 +3,10 @@ import { join } from 'node:path';
 import { isDiskNearlyFull } from '#cluster';
 import { TidelineError, toTidelineError, type Offset } from '#kernel';
 import { CACHE_BLOCK_BYTES, FrameReader, blocksOfFrames, type Loading } from '#maps';
+import { diskCall, type SnapshotSource } from '#snapshots';
 import { LargeFileReader, LargeFileWriter, createPath, namesIfFolder, type FileSystem } from '#storage';
 import type { SnapshotPace } from './snapshot-pace.js';
-import { diskCall, type SnapshotSource, type SnapshotStore } from './snapshot-store.js';
+import type { SnapshotStore } from './snapshot-store.js';
 
 const OWN_FILE = /\.(view|indexes)(\.tmp)?$/;
 const HEAD_READ_BYTES = 4096;

@@ -2,8 +2,9 @@ import { basename, dirname } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { TidelineError, asOffset, asPartitionId } from '#kernel';
 import { MapView } from '#maps';
+import { notePathOf } from '#snapshots';
 import { encodeBatch, type RecordInput } from '#wire';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
+import { InMemoryArchive } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem, addStrayFiles } from '../../../../libs/storage/src/testing/index.js';
 import { BatchSource } from '../../../../libs/maps/src/testing/index.js';
@@ -36,7 +37,6 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
   });
   cleanups.push(() => log.close());
   const fileSystem = new MemoryFileSystem(time);
-  const catalog = new InMemorySnapshotCatalog();
   const archive = new InMemoryArchive(time);
   const reports: string[] = [];
   /** First offsets that hosts have asked the log for, by partition of VIEW. */
@@ -49,7 +49,6 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
   const host = async (): Promise<ViewHost> => {
     const store = new SnapshotStore({
       fileSystem,
-      catalog,
       directory: '/snapshots',
       host: 'here',
       kept,
@@ -80,15 +79,20 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
     const stats = (await views.reader.stats()).find(({ view }) => view === VIEW)!;
     return stats.partitions.map(({ digest, entries }) => ({ digest, entries }));
   };
-  /** The snapshots of partition 0, newest first. */
-  const listed = () => catalog.list({ view: VIEW, partition: 0 as never });
+  /** The snapshots of a partition, newest first. */
+  const listed = (partition = 0) =>
+    storeOf({ fileSystem, clock: time, scheduler: time, directory: '/snapshots' }).list({
+      topicId: log.topics[0].id,
+      view: VIEW,
+      partition: asPartitionId(partition),
+    });
   /** Flips one bit of the file, by default in its head, without which nothing can be read. */
   const corrupt = (path: string, at = 20): void => {
     const file = fileSystem.openSync(path, {});
     file.writeSync(Buffer.from([file.readSync(1, at)[0] ^ 1]), at);
     file.closeSync();
   };
-  return { time, log, fileSystem, catalog, archive, reports, tailedFrom, host, append, state, listed, corrupt };
+  return { time, log, fileSystem, archive, reports, tailedFrom, host, append, state, listed, corrupt };
 };
 
 /** Returns a view whose snapshot has about this many bytes, and a function that overwrites all of it. */
@@ -102,9 +106,12 @@ const overwritable = (bytes: number): { view: MapView; fill: () => void } => {
   return { view, fill };
 };
 
+/** Returns the names of a snapshot and of its note. */
+const filesOf = ({ path }: { readonly path: string }): string[] => [basename(notePathOf(path)), basename(path)];
+
 const SOURCE = { topicId: 'c1-7', view: VIEW, partition: asPartitionId(0) };
 const storeOf = (
-  options: Pick<SnapshotStoreOptions, 'fileSystem' | 'catalog' | 'clock' | 'scheduler'> & Partial<SnapshotStoreOptions>,
+  options: Pick<SnapshotStoreOptions, 'fileSystem' | 'clock' | 'scheduler'> & Partial<SnapshotStoreOptions>,
 ): SnapshotStore =>
   new SnapshotStore({ directory: '/other', host: 'here', kept: 2, report: () => undefined, ...options });
 
@@ -193,8 +200,7 @@ describe('a host with snapshots', () => {
     const entries = await listed();
     expect(entries).toHaveLength(2);
     const folder = dirname(entries[0].path);
-    const names = entries.map(({ path }) => path.slice(folder.length + 1));
-    expect(fileSystem.readdirSync(folder)).toEqual(names.toSorted());
+    expect(fileSystem.readdirSync(folder)).toEqual(entries.flatMap(filesOf).toSorted());
   });
 
   test('reports the offsets of its intact snapshots, also after a restart', async () => {
@@ -236,37 +242,36 @@ describe('a host with snapshots', () => {
     await time.advance(1000);
     expect(await state(second)).toEqual(before);
     second.close();
-    world.fileSystem.unlinkSync(older.path);
+    corrupt(older.path);
     const third = await host();
     expect(tailedFrom[0]).toBe(1);
-    expect(reports).toHaveLength(2);
+    expect(reports.slice(1)).toEqual([newest, older].map(({ path }) => expect.stringContaining(path)));
     await time.advance(1000);
     expect(await state(third)).toEqual(before);
   });
 
   test('takes snapshots at shutdown, except of unchanged partitions', async () => {
-    const { time, host, append, catalog, tailedFrom } = await start();
+    const { time, host, append, listed, tailedFrom } = await start();
     const first = await host();
     await append(0, put('a', '1'));
     await time.advance(100);
     await time.until(first.finish(1000));
     first.close();
-    const entries = await catalog.list({ view: VIEW });
+    const entries = [...(await listed(0)), ...(await listed(1))];
     // The log of the other partition holds no more than its leader's first entry.
     expect(entries.map(({ partition }) => partition)).toEqual([0, 1]);
     const second = await host();
     expect(tailedFrom[0]).toBe(entries[0].offset + 1);
     await time.until(second.finish(1000));
-    expect(await catalog.list({ view: VIEW })).toHaveLength(2);
+    expect([...(await listed(0)), ...(await listed(1))]).toEqual(entries);
   });
 
   test('takes no snapshot at shutdown if no time is left, and leaves no files', async () => {
-    const { time, host, append, catalog, fileSystem } = await start();
+    const { time, host, append, fileSystem } = await start();
     const views = await host();
     await append(0, put('a', '1'));
     await time.advance(100);
     await time.until(views.finish(0));
-    expect(await catalog.list()).toEqual([]);
     expect(fileSystem.existsSync('/snapshots')).toBe(false);
   });
 
@@ -293,13 +298,13 @@ describe('a host with snapshots', () => {
     const entries = await listed();
     expect(entries).toHaveLength(1);
     const folder = dirname(entries[0].path);
-    expect(fileSystem.readdirSync(folder)).toEqual([entries[0].path.slice(folder.length + 1)]);
+    expect(fileSystem.readdirSync(folder)).toEqual(filesOf(entries[0]));
   });
 
   test('leaves no file when a snapshot is cancelled while it is written or verified', async () => {
     const world = await start();
-    const { time, fileSystem, catalog } = world;
-    const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time });
+    const { time, fileSystem } = world;
+    const store = storeOf({ fileSystem, clock: time, scheduler: time });
     const { view } = overwritable(2.5 * 1024 * 1024);
     let cancelledWrites = 0;
     for (let steps = 0; ; steps++) {
@@ -307,7 +312,7 @@ describe('a host with snapshots', () => {
       const entry = await time.until(store.write(SOURCE, view, { cancelled: () => left-- === 0 }));
       const names = fileSystem.readdirSync(`/other/c1-7/${VIEW}-0`);
       if (entry !== null) {
-        expect(names).toEqual([basename(entry.path)]);
+        expect(names).toEqual(filesOf(entry));
         break;
       }
       expect(names).toEqual([]);
@@ -318,8 +323,8 @@ describe('a host with snapshots', () => {
   });
 
   test('lets the view overwrite in place again after a snapshot has failed', async () => {
-    const { time, fileSystem, catalog } = await start();
-    const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time });
+    const { time, fileSystem } = await start();
+    const store = storeOf({ fileSystem, clock: time, scheduler: time });
     const bytesMax = 1024 * 1024;
     const { view, fill } = overwritable(bytesMax);
     fileSystem.openSync = () => {
@@ -342,18 +347,18 @@ describe('a host with snapshots', () => {
       await time.advance(INTERVAL_MS + 1000);
     }
     const [topicId] = fileSystem.readdirSync('/snapshots');
-    const files = (): string[] => fileSystem.readdirSync(`/snapshots/${topicId}/${VIEW}-0`);
+    const files = (): string[] =>
+      fileSystem.readdirSync(`/snapshots/${topicId}/${VIEW}-0`).filter((name) => name.endsWith('.snap'));
     expect(files()).toHaveLength(3);
     await time.advance(10 * 60_000);
     expect(files()).toHaveLength(2);
   });
 
   test('can discard the same snapshots twice concurrently without an error', async () => {
-    const { time, fileSystem, catalog } = await start();
+    const { time, fileSystem } = await start();
     const reports: string[] = [];
     const store = storeOf({
       fileSystem,
-      catalog,
       clock: time,
       scheduler: time,
       report: (message) => reports.push(message),
@@ -365,31 +370,17 @@ describe('a host with snapshots', () => {
   });
 
   test('finds its snapshots after the data directory has moved', async () => {
-    const { time, fileSystem, catalog } = await start();
-    const before = storeOf({ fileSystem, catalog, clock: time, scheduler: time, directory: '/before' });
+    const { time, fileSystem } = await start();
+    const before = storeOf({ fileSystem, clock: time, scheduler: time, directory: '/before' });
     const written = (await time.until(before.write(SOURCE, overwritable(1000).view, { cancelled: () => false })))!;
     const path = written.path.replace('before', 'after');
     for (const folder of ['/after', dirname(dirname(path)), dirname(path)]) fileSystem.mkdirSync(folder);
     fileSystem.renameSync(written.path, path);
 
-    const after = storeOf({ fileSystem, catalog, clock: time, scheduler: time, directory: '/after' });
+    const after = storeOf({ fileSystem, clock: time, scheduler: time, directory: '/after' });
     expect(await time.until(after.list(SOURCE))).toMatchObject([{ path, offset: written.offset }]);
     expect(after.offsets(SOURCE)).toEqual([written.offset]);
     after.open((await time.until(after.list(SOURCE)))[0]).close();
-  });
-
-  test('does not use the snapshot of a deleted topic of the same name', async () => {
-    const world = await start();
-    const { host, catalog, tailedFrom, listed } = world;
-    const first = await twoSnapshots(world);
-    first.close();
-    const [newest] = await listed();
-    const path = newest.path.replace(/-\d+([/\\]\d+\.snap)$/, '-999$1');
-    for (const entry of await listed()) await catalog.remove(entry);
-    await catalog.add({ ...newest, path });
-    await host();
-    expect(tailedFrom[0]).toBe(1);
-    expect(await listed()).toEqual([]);
   });
 
   test('does not use a snapshot that is ahead of the log', async () => {
@@ -422,11 +413,10 @@ describe('a host with snapshots', () => {
 
   test('is not ready until its snapshots have been restored', async () => {
     const world = await start();
-    const { time, log, fileSystem, catalog } = world;
+    const { time, log, fileSystem } = world;
     (await twoSnapshots(world)).close();
     const store = new SnapshotStore({
       fileSystem,
-      catalog,
       directory: '/snapshots',
       host: 'here',
       kept: 2,
@@ -449,11 +439,11 @@ describe('a host with snapshots', () => {
 
 describe('on the disks of other systems', () => {
   const withSnapshot = async () => {
-    const { time, fileSystem, catalog, reports } = await start();
-    const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time, report: (text) => reports.push(text) });
+    const { time, fileSystem, reports } = await start();
+    const store = storeOf({ fileSystem, clock: time, scheduler: time, report: (text) => reports.push(text) });
     const write = (source = SOURCE) =>
       time.until(store.write(source, overwritable(1000).view, { cancelled: () => false }));
-    return { time, fileSystem, catalog, reports, store, write, entry: (await write())! };
+    return { time, fileSystem, reports, store, write, entry: (await write())! };
   };
 
   test('stray files are no snapshots, and go with their folder', async () => {
@@ -467,13 +457,6 @@ describe('on the disks of other systems', () => {
     await time.until(store.discardAll(SOURCE));
     expect(store.sources()).toEqual([hidden]);
     expect(reports).toEqual([]);
-  });
-
-  test('a snapshot is found in a data directory that comes from Windows', async () => {
-    const { catalog, store, entry } = await withSnapshot();
-    await catalog.remove(entry);
-    await catalog.add({ ...entry, path: `C:${entry.path.replaceAll('/', '\\')}` });
-    expect(await store.list(SOURCE)).toMatchObject([{ path: entry.path }]);
   });
 
   test('views that differ only by case share no folder where the disk ignores case', async () => {

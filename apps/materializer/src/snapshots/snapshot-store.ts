@@ -1,61 +1,84 @@
-import { dirname, join, win32 } from 'node:path';
-import { ALL_SLOTS, type SnapshotCatalog, type SnapshotEntry, type SnapshotSlot } from '#catalog';
+import { basename, dirname, join } from 'node:path';
+import type { Catalog } from '#catalog';
 import {
-  NO_TERM,
+  LEVEL_OF,
+  THIS_PROGRAM,
   TidelineError,
   asLogTime,
-  asPartitionId,
   toTidelineError,
   type Clock,
-  type LogTime,
   type Offset,
-  type PartitionId,
   type Scheduler,
 } from '#kernel';
-import { decodeSnapshotTable, type MapView, type SnapshotWriter } from '#maps';
+import { snapshotVersionAt, type MapView, type SnapshotSummary } from '#maps';
+import {
+  NO_ARCHIVE,
+  WRONG_SUFFIX,
+  checkSnapshot,
+  diskCall,
+  isDamage,
+  notePathOf,
+  offsetOfName,
+  readExactly,
+  readNote,
+  readSummary,
+  snapshotFilesIn,
+  snapshotFolderOf,
+  snapshotPathOf,
+  snapshotSourcesIn,
+  writeNote,
+  type ArchiveState,
+  type SnapshotFile,
+  type SnapshotNote,
+  type SnapshotSource,
+} from '#snapshots';
 import {
   LargeFileReader,
-  LargeFileWriter,
   createDistinctPath,
   isOtherCase,
-  isStrayName,
   namesIfFolder,
   namesWithoutStrays,
   removeTree,
-  type DiskCallback,
+  unlessInUse,
   type DiskFile,
   type FileSystem,
 } from '#storage';
 import type { SnapshotInfo } from '#views';
-import { continuedCrc } from '#wire';
-import type { SnapshotPace } from './snapshot-pace.js';
+import { EarlierReleases } from './earlier-releases.js';
+import { writeSnapshotFile, type SnapshotWrite } from './snapshot-file.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 
-/** Bytes read back at a time. Other work runs between two reads. */
-const READ_BYTES = 1024 * 1024;
 /** A snapshot that is being fetched is kept this long after each piece, however many newer ones there are. */
 const KEPT_AFTER_READ_MS = 10 * 60_000;
-const OWN_FILE = /^\d+\.snap(\.tmp)?$/;
 
-/** The partition of a view whose state a snapshot holds. */
-export interface SnapshotSource {
-  readonly topicId: string;
-  readonly view: string;
-  readonly partition: PartitionId;
+/** The summary of a snapshot whose ends cannot be read. */
+const NO_SUMMARY = { logTime: asLogTime(0), digest: '', bytes: 0, slots: 0, entries: 0, slotTable: Buffer.alloc(0) };
+
+/** The last read of a snapshot has failed. Only the memory has this, so the next start reads the file again. */
+export interface ReadFailure {
+  readonly reason: string;
+  /** True if the bytes that were read are at fault, and false if the error may pass. */
+  readonly isLasting: boolean;
+  /** The monotonic time of the read. */
+  readonly atMs: number;
 }
 
-/** Returns the view's name in the archive. It has the topic's id, so a recreated topic gets a new archive. */
-export const archiveNameOf = ({ topicId, view }: Pick<SnapshotSource, 'topicId' | 'view'>): string =>
-  `${topicId}/${view}`;
+export interface SnapshotEntry extends SnapshotSource, SnapshotFile, SnapshotSummary, SnapshotNote {
+  readonly host: string;
+  readonly failure: ReadFailure | null;
+  /** True if the snapshot is not wrong and has no failure. Only such a snapshot lets the log be trimmed, or replaces an older one. */
+  readonly verified: boolean;
+}
 
 type KnownSnapshot = Pick<SnapshotEntry, 'offset' | 'createdAt'>;
 
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem;
-  readonly catalog: SnapshotCatalog;
+  /** It is used only for an upgrade from a release up to 0.6.0, and while a node could go back to one. */
+  readonly catalog?: Pick<Catalog, 'legacySnapshots' | 'archive'>;
   /** Folder of the snapshots; made when the first is written. */
   readonly directory: string;
-  /** Names this host in the catalog; the same after a restart. */
+  /** Names this host to the others; the same after a restart. */
   readonly host: string;
   /** Snapshots of a partition that are kept. */
   readonly kept: number;
@@ -65,22 +88,35 @@ export interface SnapshotStoreOptions {
   readonly report: (message: string) => void;
 }
 
+export interface WriteOptions extends Pick<SnapshotWrite, 'cancelled' | 'pace'> {
+  /** The cluster's level, which decides the format. Default: this program's. */
+  readonly level?: number;
+  /** The state of the archive at the moment of the call. It must not reject. */
+  readonly archive?: Promise<ArchiveState> | undefined;
+}
+
 /**
- * Stores snapshots of view partitions as files, `DIRECTORY/TOPIC/VIEW-PARTITION/OFFSET.snap`, and lists them in the catalog with their slot
- * tables. One file has all slots of a partition, because syncing 256 files takes 3 to 300 times as long. A snapshot only saves time, so a
- * faulty one is reported and the log is read from further back.
+ * Keeps the snapshots of this host's views, in the folders that libs/snapshots describes. Once a log is trimmed or compacted, they are the
+ * only copy of its entries. So a failed read changes nothing on the disk, and a snapshot is deleted only for a newer one that was read back.
  */
 export class SnapshotStore {
   /** For each path, when a piece of the file was last read, or the file was written for a reader. */
   private readonly lastReadMs = new Map<string, number>();
   /** The paths of superseded files that were being read when their turn came. */
   private readonly spared = new Set<string>();
-  /** The good snapshots that the catalog named last, newest first, by folder. */
+  /** The verified snapshots of the last listing, newest first, by folder. */
   private readonly known = new Map<string, readonly KnownSnapshot[]>();
+  private readonly failures = new Map<string, ReadFailure>();
+  /** The paths of wrong snapshots that still have their old names, because the disk has refused to rename them. */
+  private readonly wrong = new Set<string>();
   /** The paths are kept because every beat looks up every partition. */
   private readonly folders = new WeakMap<SnapshotSource, string>();
+  private readonly earlier: EarlierReleases | null;
 
-  constructor(private readonly options: SnapshotStoreOptions) {}
+  constructor(private readonly options: SnapshotStoreOptions) {
+    const { catalog } = options;
+    this.earlier = catalog === undefined ? null : new EarlierReleases({ ...options, catalog });
+  }
 
   get host(): string {
     return this.options.host;
@@ -90,12 +126,12 @@ export class SnapshotStore {
     return this.options.kept;
   }
 
-  /** Returns the cached offsets of the good snapshots, newest first. It is empty until the catalog has been read. */
+  /** Returns the offsets of the verified snapshots, newest first. It is empty until the folder has been listed. */
   offsets(source: SnapshotSource): readonly Offset[] {
     return this.known.get(this.folder(source))?.map(({ offset }) => offset) ?? [];
   }
 
-  /** Like `offsets`, but returns null while the catalog has not been read for a partition that has a folder. */
+  /** Like `offsets`, but returns null for a partition whose folder has not been listed. */
   knownOffsets(source: SnapshotSource): readonly Offset[] | null {
     const folder = this.folder(source);
     return this.known.has(folder) || !this.options.fileSystem.existsSync(folder) ? this.offsets(source) : null;
@@ -104,6 +140,15 @@ export class SnapshotStore {
   /** Returns the newest of those snapshots, or null if there is none. */
   newest(source: SnapshotSource): KnownSnapshot | null {
     return this.known.get(this.folder(source))?.[0] ?? null;
+  }
+
+  /** Whether the snapshot at this offset has been found damaged or has been removed, and no later one replaces it. @throws Node's error */
+  lacks(source: SnapshotSource, offset: Offset): boolean {
+    const newest = this.newest(source)?.offset ?? 0;
+    return (
+      offset > 0 &&
+      (newest < offset || !this.options.fileSystem.existsSync(snapshotPathOf(this.folder(source), newest)))
+    );
   }
 
   /**
@@ -121,50 +166,81 @@ export class SnapshotStore {
     return before === 0 || (offsets.length >= Math.min(2, this.options.kept) && offsets.at(-1)! >= before);
   }
 
-  private cacheOffsets(folder: string, entries: readonly SnapshotEntry[]): void {
-    const good = entries.filter((entry) => entry.verified && isOfFolder(entry, folder));
-    this.known.set(
-      folder,
-      good.map(({ offset, createdAt }) => ({ offset, createdAt })),
-    );
-  }
-
-  /** Returns the snapshots, newest first. Those of a deleted topic with the same name are removed from the catalog. Never rejects. */
+  /** Returns all snapshots, newest first. Rejects if the folder cannot be read, since that is no proof that there are none. */
   async list(source: SnapshotSource): Promise<SnapshotEntry[]> {
-    const { catalog, fileSystem, report } = this.options;
-    const folder = this.folder(source);
-    let entries: SnapshotEntry[];
+    await this.inheritNotes(source);
+    const entries = this.entriesOf(source);
+    this.remember(source, entries);
+    return entries;
+  }
+
+  private entriesOf(source: SnapshotSource): SnapshotEntry[] {
+    const { fileSystem, host, clock } = this.options;
+    const { topicId, view, partition } = source;
+    return snapshotFilesIn(fileSystem, this.folder(source)).map((file) => {
+      let failure = this.failures.get(file.path) ?? null;
+      let summary: Omit<SnapshotSummary, 'offset'> = NO_SUMMARY;
+      try {
+        summary = readSummary(fileSystem, file);
+      } catch (error) {
+        failure ??= this.failureOf(error);
+      }
+      // Without a note, the host asks the others whether its archive lacks entries.
+      const note = this.noteOf(file) ?? {
+        ...NO_ARCHIVE,
+        archiveIncomplete: true,
+        createdAt: Math.min(summary.logTime, clock.wallMs()),
+      };
+      const isWrong = file.isWrong || this.wrong.has(file.path);
+      return {
+        topicId,
+        view,
+        partition,
+        host,
+        ...summary,
+        ...note,
+        ...file,
+        isWrong,
+        failure,
+        verified: !isWrong && failure === null,
+      };
+    });
+  }
+
+  private noteOf({ path }: SnapshotFile): SnapshotNote | null {
     try {
-      // The folder is checked first, because hundreds of new partitions may call at once, and a query takes a millisecond.
-      if (!fileSystem.existsSync(folder)) return [];
-      entries = await catalog.list(this.slot(source));
-    } catch (error) {
-      report(`the snapshots of ${nameOf(source)} are not known: ${toTidelineError(error).message}`);
-      return [];
+      return readNote(this.options.fileSystem, path);
+    } catch {
+      return null;
     }
-    for (const entry of entries) {
-      // The snapshot belongs to a deleted topic with the same name, or to another cluster.
-      if (!isOfFolder(entry, folder)) await catalog.remove(entry).catch(() => false);
-    }
-    this.cacheOffsets(folder, entries);
-    return entries
-      .filter((entry) => isOfFolder(entry, folder))
-      .map((entry) => ({ ...entry, path: join(folder, win32.basename(entry.path)) }));
   }
 
-  /** Returns the log time before which all removed entries are in this host's archive, or null if unknown. Rejects if the catalog fails. */
-  async archivedUntil(source: SnapshotSource): Promise<LogTime | null> {
+  private remember(source: SnapshotSource, entries: readonly SnapshotEntry[]): void {
     const folder = this.folder(source);
-    // Unverified snapshots count too, because the time was true when they were written.
-    const times = (await this.options.catalog.list(this.slot(source)))
-      .filter((entry) => isOfFolder(entry, folder))
-      .flatMap(({ archivedUntil }) => (archivedUntil === null ? [] : [archivedUntil]));
-    return times.length === 0 ? null : asLogTime(Math.max(...times));
+    const good = entries.filter(({ verified }) => verified).map(({ offset, createdAt }) => ({ offset, createdAt }));
+    if (entries.length > 0 || this.options.fileSystem.existsSync(folder)) this.known.set(folder, good);
+    else this.known.delete(folder);
   }
 
-  /** Whether another host's newest snapshot is in this host's catalog: then both have one database, and one archive. */
-  async isListed(source: SnapshotSource, { host, offset }: Pick<SnapshotEntry, 'host' | 'offset'>): Promise<boolean> {
-    return (await this.options.catalog.newest({ ...this.slot(source), host }))?.offset === offset;
+  /** Gives the snapshots of an earlier release their notes, from its rows in the catalog. */
+  private async inheritNotes(source: SnapshotSource): Promise<void> {
+    const { fileSystem, report } = this.options;
+    const folder = this.folder(source);
+    if (this.earlier === null || this.known.has(folder)) return;
+    const files = snapshotFilesIn(fileSystem, folder).filter((file) => !file.isWrong && this.noteOf(file) === null);
+    if (files.length === 0) return;
+    const notes = await this.earlier.notesOf(source, folder);
+    // One failed read made those releases reject all snapshots. So if they have left none, the checksums decide.
+    const hasGood = notes.some(({ wasRejected }) => !wasRejected);
+    for (const { offset, path } of files) {
+      const note = notes.find((each) => each.offset === offset);
+      if (note === undefined) continue;
+      if (note.wasRejected && hasGood) this.setAside(path);
+      else
+        await writeNote(fileSystem, path, note).catch((error: unknown) =>
+          report(`${path}: ${toTidelineError(error).message}`),
+        );
+    }
   }
 
   /** @throws Node's error when the file is not there */
@@ -183,7 +259,7 @@ export class SnapshotStore {
     source: SnapshotSource,
     request: { readonly offset: Offset; readonly position: number; readonly length: number },
   ): Promise<{ fileBytes: number; bytes: Buffer }> {
-    const path = join(this.folder(source), fileName(request.offset));
+    const path = snapshotPathOf(this.folder(source), request.offset);
     let file: DiskFile;
     try {
       file = this.options.fileSystem.openSync(path, { readOnly: true });
@@ -205,170 +281,166 @@ export class SnapshotStore {
   }
 
   private isBeingRead(path: string): boolean {
-    const lastMs = this.lastReadMs.get(path);
-    if (lastMs === undefined) return false;
-    if (this.options.clock.monotonicMs() - lastMs < KEPT_AFTER_READ_MS) return true;
-    this.lastReadMs.delete(path);
-    return false;
+    return this.options.clock.monotonicMs() - (this.lastReadMs.get(path) ?? -Infinity) < KEPT_AFTER_READ_MS;
   }
 
-  /** Reports a snapshot as unusable, and marks it so in the catalog. */
-  async reject(entry: SnapshotEntry, reason: string): Promise<void> {
-    this.options.report(`${entry.path}: ${reason}`);
+  /** Checks all checksums of a snapshot, and notes the outcome. `rest` spaces the reads. Never rejects. */
+  async check(entry: SnapshotEntry, rest: () => Promise<void>): Promise<void> {
+    // The check must not keep a superseded snapshot, so the file may be gone before it ends.
+    const isKept = (): boolean => entry.failure !== null || this.offsets(entry).includes(entry.offset);
+    try {
+      await checkSnapshot(this.options.fileSystem, entry, rest);
+      if (isKept()) this.noteRead(entry);
+    } catch (error) {
+      if (isKept()) this.noteFailure(entry, error);
+    }
+  }
+
+  /** Notes that a whole snapshot has been read. */
+  noteRead(entry: SnapshotEntry): void {
+    this.failures.delete(entry.path);
     const folder = dirname(entry.path);
-    const good = this.known.get(folder) ?? [];
+    const { offset, createdAt } = entry;
+    const others = (this.known.get(folder) ?? []).filter((each) => each.offset !== offset);
+    if (!entry.verified)
+      this.known.set(
+        folder,
+        [...others, { offset, createdAt }].toSorted((a, b) => b.offset - a.offset),
+      );
+  }
+
+  /** Reports that a snapshot could not be read. It does not count until a later read succeeds. */
+  noteFailure({ path, offset }: SnapshotEntry, error: unknown): void {
+    const failure = this.failureOf(error);
+    if (this.failures.get(path)?.reason !== failure.reason)
+      this.options.report(`${path}: it is skipped: ${failure.reason}`);
+    this.failures.set(path, failure);
+    const folder = dirname(path);
     this.known.set(
       folder,
-      good.filter(({ offset }) => offset !== entry.offset),
+      (this.known.get(folder) ?? []).filter((each) => each.offset !== offset),
     );
-    await this.options.catalog.mark(entry, false).catch(() => false);
   }
 
-  /** Rejects all snapshots after this offset. */
+  /** Returns why the last read of a snapshot has failed, or null if it has not. */
+  failureAt({ path }: SnapshotEntry): ReadFailure | null {
+    return this.failures.get(path) ?? null;
+  }
+
+  private failureOf(error: unknown): ReadFailure {
+    return {
+      reason: toTidelineError(error).message,
+      isLasting: isDamage(error),
+      atMs: this.options.clock.monotonicMs(),
+    };
+  }
+
+  /** Marks the snapshots after this offset as wrong, for good. Their checksums are right, so only a name can tell a later start. */
   async rejectAfter(source: SnapshotSource, offset: Offset, reason: string): Promise<void> {
-    for (const entry of await this.list(source)) if (entry.offset > offset) await this.reject(entry, reason);
+    const folder = this.folder(source);
+    const known = this.offsets(source).map((each) => ({ offset: each, path: snapshotPathOf(folder, each) }));
+    // These are marked before the listing, which may fail.
+    for (const each of known) if (each.offset > offset) this.wrong.add(each.path);
+    for (const file of snapshotFilesIn(this.options.fileSystem, folder)) {
+      if (file.isWrong || file.offset <= offset) continue;
+      this.options.report(`${file.path}: ${reason}`);
+      this.setAside(file.path);
+    }
+    await this.list(source);
   }
 
-  /**
-   * Writes the view as it is now, and removes superseded snapshots. `cancelled` is checked between steps, and `pace` spaces them. The
-   * archive fields must describe the moment of the call. Returns null if it was cancelled.
-   */
-  async write(
-    source: SnapshotSource,
-    view: MapView,
-    {
-      cancelled,
-      pace,
-      version,
-      archivedUntil = null,
-      archiveIncomplete = false,
-    }: {
-      readonly cancelled: () => boolean;
-      readonly pace?: SnapshotPace;
-      /** The version of the format. Default: the newest. */
-      readonly version?: 2 | 3;
-    } & Partial<Pick<SnapshotEntry, 'archivedUntil' | 'archiveIncomplete'>>,
-  ): Promise<SnapshotEntry | null> {
-    const { fileSystem, catalog, clock } = this.options;
+  private setAside(path: string): void {
+    const { fileSystem, report } = this.options;
+    this.wrong.add(path);
+    try {
+      if (fileSystem.existsSync(path)) fileSystem.renameSync(path, `${path}${WRONG_SUFFIX}`);
+      fileSystem.syncDirectorySync(dirname(path));
+      this.forget(path);
+    } catch (error) {
+      report(`${path} cannot be marked as wrong yet: ${toTidelineError(error).message}`);
+    }
+  }
+
+  /** Writes the view as it is now, and removes superseded snapshots. Returns null if it was cancelled. */
+  async write(source: SnapshotSource, view: MapView, options: WriteOptions): Promise<SnapshotEntry | null> {
+    const { level = THIS_PROGRAM.level, archive = NO_ARCHIVE } = options;
+    const { fileSystem, clock, kept } = this.options;
     const folder = this.folder(source);
     if (this.newest(source) === null || !fileSystem.existsSync(folder)) createDistinctPath(fileSystem, folder);
-    const { digest } = view;
-    const frozen = view.freeze(version);
-    const { offset, logTime } = frozen;
-    const path = join(folder, fileName(offset));
+    const frozen = view.freeze(snapshotVersionAt(level));
+    const path = snapshotPathOf(folder, frozen.offset);
     const temporary = `${path}.tmp`;
     this.spared.delete(path);
-    let bytes: number | null;
+    let isWritten = false;
     try {
       await this.unlink(temporary);
-      bytes = await this.writeFile(temporary, frozen, cancelled, pace);
+      isWritten = await writeSnapshotFile(temporary, frozen, { ...this.options, ...options });
     } finally {
       frozen.release();
+      if (!isWritten) await this.unlink(temporary);
     }
-    if (bytes === null) return null;
-    fileSystem.renameSync(temporary, path);
+    if (!isWritten) return null;
+    let isReplaced = true;
+    try {
+      isReplaced = fileSystem.existsSync(path);
+      await writeNote(fileSystem, path, { ...(await archive), createdAt: clock.wallMs() });
+      fileSystem.renameSync(temporary, path);
+    } catch (error) {
+      await this.unlink(temporary);
+      if (!isReplaced) await this.unlink(notePathOf(path));
+      throw error;
+    }
+    this.failures.delete(path);
+    this.wrong.delete(path);
     fileSystem.syncDirectorySync(folder);
-    const entry: SnapshotEntry = {
-      ...this.slot(source),
-      offset,
-      // Only committed batches are applied, so the offset alone says where it was.
-      term: NO_TERM,
-      logTime,
-      digest,
-      bytes,
-      path,
-      createdAt: clock.wallMs(),
-      verified: true,
-      slotTable: frozen.table,
-      archivedUntil,
-      archiveIncomplete,
-    };
-    await catalog.add(entry);
-    await this.discardOld(source, folder);
+    const entries = this.entriesOf(source);
+    const entry = entries.find((each) => each.path === path)!;
+    if (entry.failure !== null)
+      throw new TidelineError('not-ready', `${path} cannot be read back: ${entry.failure.reason}`);
+    const left = withoutSuperseded(entries, kept);
+    if (level >= LEVEL_OF.snapshotFolders) this.earlier?.forget(source, folder);
+    else {
+      // After a rollback, only the listed snapshots would be found. So an unlisted one must not let the log be trimmed, or replace another.
+      await this.earlier
+        ?.list(
+          source,
+          folder,
+          left.filter(({ verified }) => verified),
+        )
+        .catch(async (error: unknown) => {
+          if (!isReplaced) for (const name of [path, notePathOf(path)]) await this.unlink(name);
+          throw error;
+        });
+    }
+    this.remember(source, left);
+    await this.discardAllBut(folder, left);
     return entry;
   }
 
-  /** Writes, syncs and verifies the file, and returns its size, or null if cancelled. A cancelled or failed write leaves no file. */
-  private async writeFile(
-    path: string,
-    frozen: SnapshotWriter,
-    cancelled: () => boolean,
-    pace?: SnapshotPace,
-  ): Promise<number | null> {
-    const file = LargeFileWriter.createSync(this.options.fileSystem, path);
-    let done = false;
-    let checksum = 0;
-    try {
-      // Opening the file, making the first block and writing it are each slow, so other work runs in between.
-      await this.turn();
-      for (const block of frozen) {
-        if (cancelled()) return null;
-        if (file.bytes === 0) await this.turn();
-        checksum = continuedCrc(block, checksum);
-        await diskCall((callback) => file.append(block, callback));
-        await pace?.rest();
-      }
-      await diskCall((callback) => file.sync(callback));
-      const readBack = await this.checksumOf(path, cancelled, pace);
-      if (readBack === null) return null;
-      if (readBack !== checksum) throw new TidelineError('storage-damaged', `${path} reads back otherwise`);
-      done = true;
-      return file.bytes;
-    } finally {
-      file.closeSync();
-      if (!done) await this.unlink(path);
-    }
-  }
-
-  private turn(): Promise<void> {
-    return new Promise((resolve) => {
-      this.options.scheduler.defer(resolve);
-    });
-  }
-
-  /** Returns the CRC-32 of the file on disk, or null if cancelled. */
-  private async checksumOf(path: string, cancelled: () => boolean, pace?: SnapshotPace): Promise<number | null> {
-    const file = LargeFileReader.openSync(this.options.fileSystem, path);
-    let checksum = 0;
-    const add = (bytes: Buffer): void => {
-      checksum = continuedCrc(bytes, checksum);
-    };
-    try {
-      for (let at = 0; at < file.bytes; at += READ_BYTES) {
-        if (cancelled()) return null;
-        await diskCall((callback) => file.read(at, READ_BYTES, add, callback));
-        await pace?.rest();
-      }
-    } finally {
-      file.closeSync();
-    }
-    return checksum;
-  }
-
-  /** Removes superseded catalog entries, and only then all files without an entry, so that no entry lacks its file. */
-  private async discardOld(source: SnapshotSource, folder: string): Promise<void> {
-    const { fileSystem, catalog, kept } = this.options;
-    const slot = this.slot(source);
-    await catalog.keepNewest(slot, kept);
-    const entries = await catalog.list(slot);
-    this.cacheOffsets(folder, entries);
-    const names = new Set(entries.map(({ offset }) => fileName(offset)));
-    for (const name of fileSystem.readdirSync(folder)) {
+  private async discardAllBut(folder: string, left: readonly SnapshotEntry[]): Promise<void> {
+    const isLeft = (name: string, offset: Offset): boolean =>
+      left.some((entry) => (name.endsWith('.json') ? entry.offset === offset : basename(entry.path) === name));
+    for (const name of this.options.fileSystem.readdirSync(folder)) {
+      const offset = offsetOfName(name);
       const path = join(folder, name);
-      if (!OWN_FILE.test(name) || names.has(name)) continue;
+      if (offset === null || isLeft(name, offset)) continue;
       if (this.isBeingRead(path)) this.spared.add(path);
       else await this.unlink(path);
     }
   }
 
-  /** Removes the superseded files that nobody reads any more. An idle partition would keep them, and their deleted values. Never rejects. */
-  async discardSpared(): Promise<void> {
+  /**
+   * Does what had to wait: it removes the superseded files that nobody reads any more, which an idle partition would keep with their deleted
+   * values, and renames the wrong ones. Never rejects.
+   */
+  async tidy(): Promise<void> {
+    for (const path of this.lastReadMs.keys()) if (!this.isBeingRead(path)) this.lastReadMs.delete(path);
+    for (const path of this.wrong) this.setAside(path);
     for (const path of this.spared) {
-      if (this.isBeingRead(path)) continue;
-      this.spared.delete(path);
-      await this.unlink(path).catch((error: unknown) =>
-        this.options.report(`${path}: ${toTidelineError(error).message}`),
-      );
+      if (!this.isBeingRead(path))
+        await this.unlink(path).catch((error: unknown) =>
+          this.options.report(`${path}: ${toTidelineError(error).message}`),
+        );
     }
   }
 
@@ -379,21 +451,16 @@ export class SnapshotStore {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
+    this.forget(path);
+  }
+
+  private forget(path: string): void {
+    for (const each of [this.failures, this.wrong, this.spared, this.lastReadMs]) each.delete(path);
   }
 
   /** The partitions that have a folder of snapshots on this host's disk, of all topics or of one. */
   sources(ofTopicId?: string): SnapshotSource[] {
-    const { fileSystem, directory } = this.options;
-    if (!fileSystem.existsSync(directory)) return [];
-    const topicIds = namesWithoutStrays(fileSystem, directory).filter((id) => id === (ofTopicId ?? id));
-    return topicIds.flatMap((topicId) =>
-      (namesIfFolder(fileSystem, join(directory, topicId)) ?? []).flatMap((name) => {
-        // A view's name may begin with a dot, as the files of macOS do.
-        if (isStrayName(name) && namesIfFolder(fileSystem, join(directory, topicId, name)) === null) return [];
-        const [, view, partition] = /^(.+)-(\d+)$/.exec(name) ?? [];
-        return view === undefined ? [] : [{ topicId, view, partition: asPartitionId(Number(partition)) }];
-      }),
-    );
+    return snapshotSourcesIn(this.options.fileSystem, this.options.directory, ofTopicId);
   }
 
   /** Like `sources`, for a clean-up that nobody waits for. A disk's error is reported, and gives none. */
@@ -417,73 +484,68 @@ export class SnapshotStore {
 
   /** Removes all of this host's snapshots of a partition. Never rejects. */
   async discardAll(source: SnapshotSource): Promise<void> {
-    const { fileSystem, catalog, report } = this.options;
+    const { fileSystem, report } = this.options;
     const folder = this.folder(source);
     try {
-      for (const entry of await this.list(source)) await catalog.remove(entry);
+      this.earlier?.forget(source, folder);
       this.known.delete(folder);
       if (!fileSystem.existsSync(folder) || isOtherCase(fileSystem, folder)) return;
       for (const name of fileSystem.readdirSync(folder)) {
-        if (OWN_FILE.test(name)) await this.unlink(join(folder, name));
-        else removeTree(fileSystem, join(folder, name));
+        if (offsetOfName(name) === null) removeTree(fileSystem, join(folder, name));
+        else await this.unlink(join(folder, name));
       }
+      this.known.delete(folder);
       if (fileSystem.existsSync(folder)) fileSystem.rmdirSync(folder);
+      this.discardIfEmpty(dirname(folder));
     } catch (error) {
       report(`old snapshots of ${nameOf(source)} are not taken away: ${toTidelineError(error).message}`);
     }
   }
 
-  private slot({ view, partition }: SnapshotSource): SnapshotSlot & { readonly host: string } {
-    return { view, partition, slot: ALL_SLOTS, host: this.options.host };
+  /** Removes the folders of topics that have no snapshots, which earlier releases and a crash leave behind. Never throws. */
+  discardEmptyFolders(): void {
+    const { fileSystem, directory, report } = this.options;
+    try {
+      if (fileSystem.existsSync(directory))
+        for (const topicId of namesWithoutStrays(fileSystem, directory)) this.discardIfEmpty(join(directory, topicId));
+    } catch (error) {
+      report(`empty folders in ${directory} are not taken away: ${toTidelineError(error).message}`);
+    }
+  }
+
+  private discardIfEmpty(folder: string): void {
+    const { fileSystem } = this.options;
+    if (namesIfFolder(fileSystem, folder)?.length === 0) unlessInUse(() => fileSystem.rmdirSync(folder));
   }
 
   private folder(source: SnapshotSource): string {
     let folder = this.folders.get(source);
     if (folder === undefined) {
-      folder = join(this.options.directory, source.topicId, `${source.view}-${source.partition}`);
+      folder = snapshotFolderOf(this.options.directory, source);
       this.folders.set(source, folder);
     }
     return folder;
   }
 }
 
+/**
+ * Returns the snapshots that stay, given all of a partition, newest first. An older one goes when `kept` verified ones are newer. A wrong or
+ * damaged one goes as soon as one is. A snapshot that only could not be read is not known to be worse than an intact one.
+ */
+const withoutSuperseded = (entries: readonly SnapshotEntry[], kept: number): SnapshotEntry[] =>
+  entries.filter(({ offset, path, isWrong, failure }) => {
+    const newer = entries.filter((other) => other.verified && other.offset >= offset && other.path !== path);
+    return newer.length < (isWrong || failure?.isLasting ? 1 : kept);
+  });
+
 export const infoOf = (entry: SnapshotEntry): SnapshotInfo => {
-  const { host, view, partition, offset, logTime, digest, bytes, createdAt, verified } = entry;
-  // Snapshots of an older format have no table.
-  const totals = entry.slotTable.length === 0 ? { slots: 0, entries: 0 } : decodeSnapshotTable(entry.slotTable);
-  return { host, view, partition, offset, logTime, digest, bytes, ...totals, createdAt, verified };
+  const { host, view, partition, offset, logTime, digest, bytes, slots, entries, createdAt, verified } = entry;
+  return { host, view, partition, offset, logTime, digest, bytes, slots, entries, createdAt, verified };
 };
 
-/**
- * Whether a snapshot belongs to the partition with this folder. The catalog has whole paths, and the data directory may have moved since,
- * even from another system. So only the topic and partition folders are compared, which are unique to the cluster.
- */
-const isOfFolder = ({ path }: Pick<SnapshotEntry, 'path'>, folder: string): boolean =>
-  lastTwoNames(win32.dirname(path)) === lastTwoNames(folder);
-
-const lastTwoNames = (path: string): string => path.split(/[/\\]/).slice(-2).join('/');
-
 const nameOf = ({ view, partition }: SnapshotSource): string => `view ${view}, partition ${partition}`;
-
-const fileName = (offset: number): string => `${String(offset).padStart(20, '0')}.snap`;
-
-export const diskCall = (start: (callback: DiskCallback) => void): Promise<void> =>
-  new Promise((resolve, reject) => {
-    start((error) => (error === null ? resolve() : reject(error)));
-  });
 
 const readPiece = (file: DiskFile, position: number, length: number): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     file.read(length, position, (error, bytes) => (error === null ? resolve(bytes) : reject(error)));
   });
-
-const readExactly = async (file: LargeFileReader, position: number, length: number): Promise<Buffer> => {
-  let bytes = Buffer.alloc(0);
-  const copy = (lent: Buffer): void => {
-    bytes = Buffer.from(lent);
-  };
-  await diskCall((callback) => file.read(position, length, copy, callback));
-  if (bytes.length !== length)
-    throw new TidelineError('storage-damaged', `the snapshot ends before byte ${position + length}`);
-  return bytes;
-};

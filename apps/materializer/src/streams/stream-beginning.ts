@@ -237,7 +237,7 @@ export class StreamBeginning extends VersionBeginning {
     const reshape = taken === null || typeof taken === 'string' ? undefined : columnMover(taken);
     const forms = stream.formsAfter({ hasOwnTime: form.isKnownToAll === true });
     const view = await migratedView({ ...options, fromVersion, old, start, reshape, forms }, search.request);
-    return view && { view, name: `the states of version ${fromVersion}`, archiveIncomplete: false, isNew: true };
+    return view && { view, name: `the states of version ${fromVersion}`, isNew: true };
   }
 
   /**
@@ -258,7 +258,7 @@ export class StreamBeginning extends VersionBeginning {
     const whole = await this.inherited(history, wanted, request);
     if (whole !== null || !stream.isStateless || !(await history.logHas(start.firstOffset))) return whole;
     const view = this.emptyAt({ ...start, logTime: asLogTime(0) });
-    return { view, name: `the log from offset ${start.firstOffset}`, archiveIncomplete: false, isNew: true };
+    return { view, name: `the log from offset ${start.firstOffset}`, isNew: true };
   }
 }
 

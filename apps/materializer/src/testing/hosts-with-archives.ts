@@ -1,16 +1,17 @@
 import type { ArchiveEntry, ArchivePage, ArchiveQuery } from '#catalog';
 import type { ClusterDescription } from '#command-log';
 import { THIS_PROGRAM, SeededRng, TidelineError, asNodeId, asOffset, type NodeId } from '#kernel';
+import { archiveNameOf } from '#snapshots';
 import type { ViewDeclaration } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { BehaviorSubject, combineLatest, map } from 'rxjs';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
+import { InMemoryArchive } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryNetwork } from '../../../../libs/net/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
 import { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { serveViewQuery } from '../serve-view-query.js';
-import { SnapshotStore, archiveNameOf } from '../snapshots/snapshot-store.js';
+import { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { ViewHost } from '../view-host.js';
 
 export const VIEW = 'sessions';
@@ -51,7 +52,6 @@ export class FailingArchive extends InMemoryArchive {
 
 export const diskOf = (time: VirtualTime) => ({
   fileSystem: new MemoryFileSystem(time),
-  catalog: new InMemorySnapshotCatalog(),
   archive: new FailingArchive(time),
 });
 export type Disk = ReturnType<typeof diskOf>;
@@ -110,10 +110,9 @@ export const startHosts = async (cleanups: (() => Promise<void> | void)[]) => {
     name: Name,
     { settleMs = 1500, projections = [] as readonly ViewDeclaration[] } = {},
   ): Promise<Host> => {
-    const { fileSystem, catalog, archive } = disks[name];
+    const { fileSystem, archive } = disks[name];
     const store = new SnapshotStore({
       fileSystem,
-      catalog,
       directory: '/snapshots',
       host: addressOf(name),
       kept: 2,

@@ -2,7 +2,7 @@ import { THIS_PROGRAM, TidelineError, asOffset, type Clock, type Scheduler } fro
 import { Apply, View, type ProjectionDescription, type ViewDeclaration, type ViewEvent } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { NEVER } from 'rxjs';
-import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
+import { InMemoryArchive } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime, type MemoryTopic } from '../../../../libs/command-log/src/testing/index.js';
 import { cleanups } from '../../../../libs/kernel/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
@@ -57,7 +57,6 @@ export class World {
   readonly log: MemoryCommandLog;
   readonly reports: string[] = [];
   readonly fileSystem = new MemoryFileSystem(this.time);
-  readonly catalog = new InMemorySnapshotCatalog();
   readonly archive = new InMemoryArchive(this.time);
   /** The level of the cluster, as its hosts see it. */
   level = THIS_PROGRAM.level;
@@ -72,7 +71,6 @@ export class World {
   host(projections: readonly ViewDeclaration[], clock: Clock = this.time, scheduler: Scheduler = this.time): ViewHost {
     const store = new SnapshotStore({
       fileSystem: this.fileSystem,
-      catalog: this.catalog,
       directory: '/snapshots',
       host: 'here',
       kept: 2,

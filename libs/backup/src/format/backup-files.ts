@@ -86,10 +86,10 @@ export async function* itemsOf(folder: BackupFolder, file: BackupFile): AsyncGen
   for await (const piece of piecesOf(folder, file, split)) yield items.length > 0 ? items : [piece];
 }
 
-export const readWhole = ({ fs, root }: BackupFolder, { path, bytes }: BackupFile, from = 0): Buffer => {
+export const readWhole = ({ fs, root }: BackupFolder, { path, bytes }: BackupFile): Buffer => {
   const file = fs.openSync(`${root}/${path}`, { readOnly: true });
   try {
-    return file.readSync(bytes - from, from);
+    return file.readSync(bytes, 0);
   } finally {
     file.closeSync();
   }

@@ -1,9 +1,9 @@
-import { ALL_SLOTS, type Catalog } from '#catalog';
+import { scopeOf, type Catalog, type LegacyPlace, type LegacyRow } from '#catalog';
 import { ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
 import {
   GROUPS_TOPIC,
-  NO_TERM,
+  LEVEL_OF,
   TidelineError,
   asNodeId,
   isReservedName,
@@ -14,6 +14,15 @@ import {
   type PartitionId,
 } from '#kernel';
 import { LOG_TIME_LEAD_MS, configurationOf } from '#replica';
+import {
+  NO_ARCHIVE,
+  archiveNameOf,
+  readSummary,
+  snapshotFolderOf,
+  snapshotPathOf,
+  snapshotsDirectoryOf,
+  writeNote,
+} from '#snapshots';
 import {
   UNFINISHED_FILE,
   createDistinctPath,
@@ -39,7 +48,6 @@ import {
 import { readManifest, type Manifest } from '../format/manifest-v2.js';
 import { foundCluster, levelOf, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
 import { RestorePlan, completedBy, timeText, type Deviation, type PlannedLog } from './restore-plan.js';
-import { archiveNameOf, hostNameOf, snapshotFileOf, topicFolderOf } from './snapshot-folders.js';
 import { isUnpublishedFence } from './split-logs.js';
 import { TransactionCut, decisionOf } from './transaction-cut.js';
 
@@ -55,7 +63,7 @@ export interface RestoreOptions extends Site {
   /** The time whose state is wanted, in ms since 1970; null: that of the last run. */
   readonly until: number | null;
   /** Opens the catalog that the node will use. It is called once the directory is known to be empty. */
-  readonly openCatalog: () => Promise<Pick<Catalog, 'snapshots' | 'archive' | 'close'>>;
+  readonly openCatalog: () => Promise<Catalog>;
   readonly progress?: StartProgress;
 }
 
@@ -256,15 +264,19 @@ class Restore {
   }
 
   /** A database that the old cluster has used holds its later entries under the same names. */
-  async assertUnused({ snapshots, archive }: Pick<Catalog, 'snapshots' | 'archive'>): Promise<void> {
-    let isUsed = (await snapshots.list()).length > 0;
-    for (const { topic, topicId } of this.partitions.filter(({ partition }) => partition === 0))
-      isUsed ||= (await archive.query({ view: archiveNameOf(topicId, topic.name), limit: 1 })).entries.length > 0;
-    if (isUsed) throw new TidelineError('bad-option', 'the database of --catalog-url is not empty: name a new one');
+  async assertUnused({ archive, owners, legacySnapshots }: Catalog): Promise<void> {
+    for (const partition of this.partitions.filter((each) => each.partition === 0)) {
+      const view = archiveNameOf({ topicId: partition.topicId, view: partition.topic.name });
+      const isUsed =
+        (await owners.isClaimed(scopeOf(view))) ||
+        (await archive.query({ view, limit: 1 })).entries.length > 0 ||
+        (await legacySnapshots.list(this.placeOf(partition, partition.topic.name))).length > 0;
+      if (isUsed) throw new TidelineError('bad-option', 'the database of --catalog-url is not empty: name a new one');
+    }
   }
 
   /** Resolves with the id of the new cluster. */
-  async write(catalog: Pick<Catalog, 'snapshots' | 'archive'>, onWritten: (bytes: number) => void): Promise<string> {
+  async write(catalog: Catalog, onWritten: (bytes: number) => void): Promise<string> {
     const { options, node, metadata, plan } = this;
     // A directory gets its node.meta before its first log.
     openDataDirectory({ ...options, directory: options.dataDir, isLockedByFounder: true }).close();
@@ -390,35 +402,28 @@ class Restore {
       this.firstDropped = Math.min(this.firstDropped, batchLogTime(batch));
   }
 
-  private async writeSnapshot(
-    { topicId, partition }: PlannedPartition,
-    file: SnapshotFile,
-    { snapshots }: Pick<Catalog, 'snapshots'>,
-  ): Promise<void> {
+  private placeOf({ topicId, partition }: PlannedPartition, view: string): LegacyPlace {
+    const folder = snapshotFolderOf(snapshotsDirectoryOf(this.options.dataDir), { topicId, view, partition });
+    return { view, partition, host: `node ${this.node}`, folder };
+  }
+
+  private async writeSnapshot(planned: PlannedPartition, file: SnapshotFile, catalog: Catalog): Promise<void> {
     const { options } = this;
-    const { view, offset, logTime, digest, createdAt, hasArchive, snapshotBytes: bytes } = file;
-    const folder = `${topicFolderOf(options.dataDir, topicId)}/${view}-${partition}`;
-    const path = `${folder}/${snapshotFileOf(offset)}`;
-    createDistinctPath(options.fs, folder);
+    const { view, offset, logTime, createdAt, hasArchive, snapshotBytes: bytes } = file;
+    const place = this.placeOf(planned, view);
+    const path = snapshotPathOf(place.folder, offset);
+    const note = { ...NO_ARCHIVE, createdAt, archivedUntil: hasArchive ? logTime : null };
+    createDistinctPath(options.fs, place.folder);
     await writePieces(options.fs, path, piecesOf(options, { ...file, bytes }));
-    options.fs.syncDirectorySync(folder);
-    await snapshots.add({
-      view,
-      partition,
-      slot: ALL_SLOTS,
-      host: hostNameOf(this.node),
-      offset,
-      term: NO_TERM,
-      logTime,
-      digest,
-      bytes,
-      path,
-      createdAt,
-      verified: true,
-      slotTable: readWhole(options, file, bytes),
-      archivedUntil: hasArchive ? logTime : null,
-      archiveIncomplete: false,
-    });
+    await writeNote(options.fs, path, note);
+    options.fs.syncDirectorySync(place.folder);
+    const progress = { host: place.host, offset, archivedUntil: logTime };
+    if (hasArchive)
+      await catalog.archive.noteProgress(archiveNameOf({ ...planned, view }), planned.partition, progress);
+    if (levelOf(this.metadata) >= LEVEL_OF.snapshotFolders) return;
+    // A backup of an earlier release gives a directory that this earlier release can run.
+    const row: LegacyRow = { ...readSummary(options.fs, { path, offset }), ...note, path, verified: true };
+    await catalog.legacySnapshots.replace(place, [row]);
   }
 
   private async writeArchive(
@@ -426,7 +431,7 @@ class Restore {
     { archive }: Pick<Catalog, 'archive'>,
   ): Promise<void> {
     for (const file of files.archive) {
-      const view = archiveNameOf(topicId, file.view);
+      const view = archiveNameOf({ topicId, view: file.view });
       for await (const items of itemsOf(this.options, file)) {
         const entries = items.map((item) => ({ ...decodeArchived(Buffer.from(item)), view, partition }));
         await archive.write(entries, (refused) =>

@@ -38,6 +38,24 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
 
     const offsetsOf = (entries: readonly ArchivedEntry[]) => entries.map(({ offset }) => Number(offset));
 
+    test("keeps each host's furthest progress in a partition, until the view is removed", async () => {
+      const note = (host: string, partition: number, time: number): Promise<void> =>
+        archive.noteProgress('progress', asPartitionId(partition), {
+          host,
+          offset: asOffset(time / 10),
+          archivedUntil: asLogTime(time),
+        });
+      await Promise.all([note('a', 0, 100), note('a', 0, 300), note('b', 0, 200), note('a', 1, 900)]);
+      await note('a', 0, 200);
+      const progress = await archive.progress('progress', asPartitionId(0));
+      expect(progress.toSorted((a, b) => a.offset - b.offset)).toEqual([
+        { host: 'b', offset: 20, archivedUntil: 200 },
+        { host: 'a', offset: 30, archivedUntil: 300 },
+      ]);
+      await archive.remove('progress');
+      expect(await archive.progress('progress', asPartitionId(1))).toEqual([]);
+    });
+
     /** Reads all pages of a query. */
     async function readAll(query: Parameters<Archive['query']>[0]): Promise<ArchivedEntry[]> {
       const entries: ArchivedEntry[] = [];

@@ -1,4 +1,4 @@
-import { systemClock, type Clock } from '#kernel';
+import { systemClock, type Clock, type PartitionId } from '#kernel';
 import {
   checkLimit,
   decodeCursor,
@@ -10,6 +10,7 @@ import {
   type ArchiveEntry,
   type ArchivePage,
   type ArchivePosition,
+  type ArchiveProgress,
   type ArchiveQuery,
   type ErasedKey,
 } from '../archive.js';
@@ -22,6 +23,8 @@ interface Stored extends ArchivePosition {
 /** The archive as a map; passes the same suite as the real ones. */
 export class InMemoryArchive implements Archive {
   readonly #entries = new Map<string, Stored>();
+  /** The progress by view, and then by partition and host. */
+  readonly #progress = new Map<string, Map<string, ArchiveProgress>>();
   readonly #clock: Clock;
 
   constructor(clock: Clock = systemClock) {
@@ -86,6 +89,32 @@ export class InMemoryArchive implements Archive {
 
   async remove(view: string): Promise<void> {
     for (const [id, { entry }] of this.#entries) if (entry.view === view) this.#entries.delete(id);
+    this.#progress.delete(view);
+  }
+
+  async progress(view: string, partition: PartitionId): Promise<ArchiveProgress[]> {
+    return [...(this.#progress.get(view) ?? [])].flatMap(([id, each]) =>
+      id.startsWith(`${partition} `) ? [each] : [],
+    );
+  }
+
+  async noteProgress(view: string, partition: PartitionId, progress: ArchiveProgress): Promise<void> {
+    const ofView = this.#progress.get(view) ?? new Map<string, ArchiveProgress>();
+    const id = `${partition} ${progress.host}`;
+    if ((ofView.get(id)?.archivedUntil ?? 0) <= progress.archivedUntil)
+      this.#progress.set(view, ofView.set(id, progress));
+  }
+
+  /** Returns a function that puts the archive back into its present state, as the restore of a database does. */
+  dump(): () => void {
+    const entries = [...this.#entries];
+    const progress = structuredClone([...this.#progress]);
+    return () => {
+      this.#entries.clear();
+      this.#progress.clear();
+      for (const [id, stored] of entries) this.#entries.set(id, stored);
+      for (const [view, ofView] of progress) this.#progress.set(view, new Map(ofView));
+    };
   }
 
   async erase(viewPrefix: string, keys: readonly ErasedKey[]): Promise<void> {

@@ -1,2 +1,2 @@
 export { InMemoryArchive } from './in-memory-archive.js';
-export { InMemorySnapshotCatalog } from './in-memory-snapshot-catalog.js';
+export { inMemoryCatalog } from './in-memory-catalog.js';

@@ -3,7 +3,6 @@ import { TidelineError, asOffset } from '#kernel';
 import { Apply, View, type ViewEvent } from '#views';
 import { encodeBatch } from '#wire';
 import { Observable } from 'rxjs';
-import { InMemorySnapshotCatalog } from '../../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../../libs/storage/src/testing/index.js';
 import { SnapshotStore } from '../../snapshots/snapshot-store.js';
@@ -42,7 +41,6 @@ const start = async () => {
   const clockOffset = { ms: 0 };
   const store = new SnapshotStore({
     fileSystem: new MemoryFileSystem(time),
-    catalog: new InMemorySnapshotCatalog(),
     directory: '/snapshots',
     host: 'here',
     kept: 2,

@@ -1,6 +1,5 @@
 import {
   TidelineError,
-  asLogTime,
   asOffset,
   pause,
   repeatWithin,
@@ -11,6 +10,7 @@ import {
   type ClusterProblem,
 } from '#kernel';
 import { ViewState, type MapViewOptions } from '#maps';
+import type { SnapshotSource } from '#snapshots';
 import {
   IndexedTable,
   isLasting,
@@ -28,7 +28,7 @@ import type { Tally } from '../../memory/accounts.js';
 import { buildIndexesOf, declareIndexes } from './index-building.js';
 import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHalt, type PartitionHost } from '../hosted-partition.js';
-import type { SnapshotSource, SnapshotStore } from '../../snapshots/snapshot-store.js';
+import type { SnapshotStore } from '../../snapshots/snapshot-store.js';
 import type { HostedView } from '../hosted-view.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
 import { restoreIndexes } from './stored-indexes.js';
@@ -58,7 +58,7 @@ export interface PartitionStartOptions {
   readonly sources: StartSources;
   /** Null: every start reads the log from its beginning. */
   readonly store: SnapshotStore | null;
-  /** Null if the view has no archive, or there are no other hosts to copy from. */
+  /** Null if the view has no archive, or the host keeps no snapshots. */
   readonly copy: ArchiveCopy | null;
 }
 
@@ -229,13 +229,12 @@ export class PartitionStart {
 
   /** Starts the archive copy, reads the stored indexes, and builds those of a projection's functions, before the view applies records. */
   private async prepare(build: Build, start: Start): Promise<void> {
-    const { host, store, copy, source, hosted } = this.options;
-    const { view, archiveIncomplete } = start;
+    const { host, copy, source, hosted } = this.options;
+    const { view, archive } = start;
     if (build.cancelled) return;
-    if (copy !== null && archiveIncomplete) {
-      const archivedUntil = (await store!.archivedUntil(source)) ?? asLogTime(0);
+    if (copy !== null && archive !== undefined) {
+      await copy.resume(archive, { offset: view.offset, logTime: view.logTime });
       if (build.cancelled) return;
-      copy.begin(archivedUntil, { offset: view.offset, logTime: view.logTime });
     }
     build.start = start;
     const projection = hosted.definition && projectionOf(hosted.definition, view, source.partition);
@@ -358,6 +357,24 @@ export class PartitionStart {
     if (ofQueries !== null) return { code: 'view-stalled', detail: `${sources.name} refuses queries: ${ofQueries}` };
     const change = served?.codeChange;
     return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source, change) } : null;
+  }
+
+  /** The problems of the snapshots and of the archive, which leave the view's answers as they are. */
+  get storageProblems(): ClusterProblem[] {
+    const { served, sources, copy } = this;
+    const problems: ClusterProblem[] = [];
+    if (served?.snapshotFailure) {
+      const detail = `${sources.name} gets no snapshot, so its log is not trimmed and a restart takes longer: ${served.snapshotFailure}`;
+      problems.push({ code: 'snapshot-failing', detail });
+    }
+    if (copy?.gap) {
+      const [from, until] = [copy.gap.from, copy.gap.until].map((time) => new Date(time).toISOString());
+      const detail =
+        `the archive of ${sources.name} lacks the entries that expired ${copy.gap.from === 0 ? 'before' : `between ${from} and`} ${until}, ` +
+        'because its database was replaced or restored, and no other node has them';
+      problems.push({ code: 'archive-gap', detail });
+    }
+    return problems;
   }
 
   /** A number that changes while the view is loaded or catches up. Attempts that keep failing do not count. */

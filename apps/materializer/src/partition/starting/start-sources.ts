@@ -1,4 +1,3 @@
-import type { SnapshotEntry } from '#catalog';
 import { stableOffsetOf, type CommandLog, type ExternalTopic, type Target } from '#command-log';
 import {
   TidelineError,
@@ -15,11 +14,12 @@ import {
   type TurnBudget,
 } from '#kernel';
 import { MapView, ViewState, orderUses, type MapViewOptions } from '#maps';
+import { NO_ARCHIVE, type ArchiveState, type SnapshotSource } from '#snapshots';
 import { isLasting, lastingRefusal } from '#views';
 import { snapshotServiceV1 } from '#wire';
 import type { PeerHosts, PeerSnapshot } from '../../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../../snapshots/snapshot-loader.js';
-import type { SnapshotSource, SnapshotStore } from '../../snapshots/snapshot-store.js';
+import type { SnapshotEntry, SnapshotStore } from '../../snapshots/snapshot-store.js';
 import type { StartRecords } from './start-records.js';
 import { outdatedBy } from '../external-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
@@ -27,6 +27,8 @@ import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 const LOG_END_RETRY_MS = 200;
 /** How long a start waits for connections to the other hosts, to learn of their snapshots. */
 const PEERS_WAIT_MS = 1_000;
+/** A damaged snapshot is read again only after this long, because it may be large, and a start is retried every few seconds. */
+const DAMAGED_RETRY_MS = 30_000;
 
 /** Constraints on the snapshot that a view is built from. */
 export interface Wanted {
@@ -49,8 +51,8 @@ export interface Start {
   readonly view: MapView;
   /** The source's name in logs and in GET /v1/views. */
   readonly name: string;
-  /** True if entries removed before this offset may be only in other hosts' archives. */
-  readonly archiveIncomplete: boolean;
+  /** The state of this host's archive at that offset, for a start from a snapshot. */
+  readonly archive?: ArchiveState;
   /** True for a view that was made at a fence, and so is in no snapshot yet. */
   readonly isShare?: true;
   /** True for another host's snapshot, which is not kept on this host's disk. */
@@ -147,7 +149,7 @@ export class StartSources {
   }
 
   empty(): Start {
-    return { view: new MapView(this.options.mapOptions), name: 'the beginning of the log', archiveIncomplete: false };
+    return { view: new MapView(this.options.mapOptions), name: 'the beginning of the log' };
   }
 
   get inheritance(): ParentShare | null {
@@ -159,7 +161,7 @@ export class StartSources {
   }
 
   async ofShare(share: ViewState): Promise<Start> {
-    return { view: await this.viewOf(share), name: 'the fence of a split', archiveIncomplete: false, isShare: true };
+    return { view: await this.viewOf(share), name: 'the fence of a split', isShare: true };
   }
 
   private async viewOf(state: ViewState): Promise<MapView> {
@@ -200,9 +202,34 @@ export class StartSources {
     const candidates = await this.candidates();
     const snapshot = await this.snapshot(wanted, request, candidates);
     if (snapshot !== null) return version?.insteadOf?.(snapshot, this, request) ?? snapshot;
+    const failed = candidates.flatMap(({ name, own }) => {
+      const failure = own && this.options.store!.failureAt(own);
+      return failure ? [{ ...failure, name }] : [];
+    });
+    const unread = failed.find(({ isLasting: isDamage }) => !isDamage);
+    if (unread !== undefined)
+      return this.insteadOfUnread(`the ${unread.name} cannot be read: ${unread.reason}`, wanted, request);
     const start = await (version?.find(this, wanted, request) ?? this.whole(wanted, request));
     if (start !== null) return start;
-    throw this.cannotBeBuilt(candidates);
+    throw this.cannotBeBuilt(
+      candidates,
+      failed.map(({ name, reason }) => `the ${name} cannot be used, since ${reason}`),
+    );
+  }
+
+  /**
+   * Returns a start that has all that the unread snapshot has, which only a whole log gives. Any other start, such as a projection that begins
+   * again at the retained events, would replace that snapshot because of an error that may pass.
+   */
+  private async insteadOfUnread(why: string, wanted: Wanted, request: StartRequest): Promise<Start> {
+    const { version } = this;
+    const hasOwnLog = version === null || this.options.external === null;
+    const whole = hasOwnLog ? await (version?.whole(this, wanted, request) ?? this.whole(wanted, request)) : null;
+    if (whole !== null) return whole;
+    throw new TidelineError(
+      'not-ready',
+      `${this.name} waits, because ${why}. Nothing is lost, and the node tries again every few seconds`,
+    );
   }
 
   async whole(wanted: Wanted, request: StartRequest): Promise<Start | null> {
@@ -247,7 +274,7 @@ export class StartSources {
       // If the log was lost or replaced, older snapshots do not belong to it either.
       if (!(await this.isWithinLog(candidate, request))) return null;
       const { name, own } = candidate;
-      return { view, name, archiveIncomplete: own?.archiveIncomplete ?? true, isFetched: own === null };
+      return { view, name, archive: own ?? { ...NO_ARCHIVE, archiveIncomplete: true }, isFetched: own === null };
     }
     return null;
   }
@@ -278,23 +305,25 @@ export class StartSources {
     return false;
   }
 
-  private cannotBeBuilt(candidates: readonly Candidate[]): TidelineError {
+  private cannotBeBuilt(candidates: readonly Candidate[], damage: readonly string[]): TidelineError {
     const { connected = 0, count = 0 } = this.options.peers ?? {};
-    const newest = Math.max(0, ...candidates.map(({ offset }) => offset));
-    const best = candidates.length === 0 ? 'there is no snapshot' : `the newest snapshot is at offset ${newest}`;
+    const intact = candidates.filter(({ own }) => own === null || this.options.store!.failureAt(own) === null);
+    const newest = Math.max(0, ...intact.map(({ offset }) => offset));
+    const none = damage.length === 0 ? 'there is no snapshot' : 'there is no intact snapshot';
+    const best = intact.length === 0 ? none : `the newest snapshot is at offset ${newest}`;
     const message =
       `${this.name} cannot be built: its log begins at offset ${this.logStartOffset} and ${best}, here or on the ` +
-      `${connected} of ${count} other hosts that answer; a host with a newer snapshot makes it possible`;
+      `${connected} of ${count} other hosts that answer; ${[...damage, 'a host with a newer snapshot makes it possible'].join('; ')}`;
     return lastingRefusal(this.version === null ? message : `${message}. If no host has one, ${this.version.wayOn}`);
   }
 
-  /** Returns the usable snapshots, cheapest first. */
+  /** Returns the snapshots that may be usable, cheapest first. */
   private async candidates(): Promise<Candidate[]> {
     const { store, peers, source, external, clock } = this.options;
     if (store === null) return [];
     // A map view can be loaded again, but a projection's snapshot may be all that is left of its events.
     const notBefore = this.version === null ? clock.wallMs() - (external?.snapshotAgeMsMax ?? Infinity) : -Infinity;
-    const own = (await store.list(source)).filter(({ verified, createdAt }) => verified && createdAt >= notBefore);
+    const own = (await store.list(source)).filter(({ isWrong, createdAt }) => !isWrong && createdAt >= notBefore);
     // Each host reads an external topic independently, and uses another's snapshot only if Kafka lacks events.
     const others = external === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
@@ -314,8 +343,9 @@ export class StartSources {
 
   /** Returns null if the request was cancelled, or if the snapshot is unusable, which is reported. */
   private async read(candidate: Candidate, request: StartRequest): Promise<MapView | null> {
-    const { store, report, mapOptions, external, source, topic } = this.options;
-    if (request.cancelled) return null;
+    const { store, report, mapOptions, external, source, topic, clock } = this.options;
+    const failure = candidate.own && store!.failureAt(candidate.own);
+    if (request.cancelled || (failure?.isLasting && clock.monotonicMs() - failure.atMs < DAMAGED_RETRY_MS)) return null;
     request.reading(candidate.name, candidate.offset);
     let from: SnapshotBytes | null = null;
     try {
@@ -326,12 +356,15 @@ export class StartSources {
       const outdated =
         external !== null && source.view === topic ? outdatedBy(view, mapOptions.defaultTtlMs ?? null) : null;
       if (outdated !== null) throw new TidelineError('unsupported-version', outdated);
+      if (candidate.own) store!.noteRead(candidate.own);
       return view;
     } catch (error) {
       if (request.cancelled) return null;
-      const reason = `it is skipped: ${toTidelineError(error).message}`;
-      if (candidate.own) await store!.reject(candidate.own, reason);
-      else report(new TidelineError('storage-damaged', `${candidate.name}: ${reason}`));
+      if (candidate.own) store!.noteFailure(candidate.own, error);
+      else
+        report(
+          new TidelineError('storage-damaged', `${candidate.name}: it is skipped: ${toTidelineError(error).message}`),
+        );
       return null;
     } finally {
       from?.close();

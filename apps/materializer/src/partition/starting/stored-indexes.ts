@@ -3,10 +3,10 @@
  * partition are frozen in the same turn as its snapshot, and their file is used only with that snapshot.
  */
 import { FrozenState } from '#maps';
+import type { SnapshotSource } from '#snapshots';
 import { codeKeyOf, type IndexedTable, type ProjectionDefinition } from '#views';
 import { fileOfIndexes, type CacheHead, type SourcePosition } from '../../snapshots/cache-folder.js';
 import type { SnapshotPace } from '../../snapshots/snapshot-pace.js';
-import type { SnapshotSource } from '../../snapshots/snapshot-store.js';
 import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 import { CACHE_IS_OFF, type ViewCache } from './view-cache.js';
 

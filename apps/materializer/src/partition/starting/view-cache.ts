@@ -1,10 +1,10 @@
 import { LEVEL_OF, THIS_PROGRAM, toTidelineError, type Offset } from '#kernel';
 import { Unstorable, type FrozenState } from '#maps';
+import type { SnapshotSource } from '#snapshots';
 import { Subject } from 'rxjs';
 import type { Account } from '../../memory/accounts.js';
 import { fileOfIndexes, type CacheFolder, type CacheHead, type SourcePosition } from '../../snapshots/cache-folder.js';
 import type { SnapshotPace } from '../../snapshots/snapshot-pace.js';
-import type { SnapshotSource } from '../../snapshots/snapshot-store.js';
 import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 
 /** Raise this with any change of what is frozen, so that two builds of one version do not read each other's files. */

@@ -1,0 +1,89 @@
+import { afterEach, describe, expect, test } from '@jest/globals';
+import { TidelineError } from '#kernel';
+import { FailingArchive, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
+
+const cleanups: (() => Promise<void> | void)[] = [];
+afterEach(async () => {
+  for (const close of cleanups.splice(0).toReversed()) await close();
+});
+
+/** These hosts have archived `first` and `second`, each before a snapshot. `restore` takes host one's database back to between them. */
+const withArchives = async (names: readonly Name[], { isShared = false } = {}) => {
+  const world = await startHosts(cleanups);
+  const { time, disks, members, append, snapshot } = world;
+  members.next(names);
+  if (isShared) disks.two.archive = disks.one.archive;
+  const hosts: Host[] = [];
+  for (const name of names) hosts.push(await world.host(name));
+  const archive = async (key: string): Promise<void> => {
+    await append(put(key, '1', 500));
+    await time.advance(2000);
+    await append(put('live', key));
+    await time.advance(10);
+    for (const host of hosts) await snapshot(host);
+  };
+  await archive('first');
+  const restore = disks.one.archive.dump();
+  await archive('second');
+  return { ...world, hosts, restore, archive };
+};
+
+const problemsOf = ({ views }: Host): string[] => views.hosted.problems.map(({ code, detail }) => `${code}: ${detail}`);
+
+describe('an archive whose database has lost entries', () => {
+  test.each(['stopped', 'running'])('gets them back from another host, if it was %s meanwhile', async (state) => {
+    const { time, hosts, host, restore, archive, archived } = await withArchives(['one', 'two']);
+    if (state === 'stopped') await hosts[0].crash();
+    restore();
+    if (state === 'stopped') hosts[0] = await host('one');
+    await archive('third');
+    await time.advance(1000);
+    expect(await archived('one')).toHaveLength(3);
+    expect(problemsOf(hosts[0])).toEqual([]);
+  });
+
+  test('is reported if the other host has the same database', async () => {
+    const { time, hosts, host, restore } = await withArchives(['one', 'two'], { isShared: true });
+    await hosts[0].crash();
+    restore();
+    const one = await host('one');
+    await time.advance(10_000);
+    expect(problemsOf(one)).toEqual([expect.stringMatching(/^archive-gap: .* expired between /)]);
+  });
+
+  test('is reported by a sole host for a week, also after restarts, while the view serves', async () => {
+    const { time, disks, hosts, host, get, list, snapshot, append } = await withArchives(['one']);
+    await hosts[0].crash();
+    disks.one.archive = new FailingArchive(time);
+    let one = await host('one');
+    expect([await get(one, 'live'), await list(one)]).toEqual(['second', 0]);
+    await append(put('live', 'third'));
+    await time.advance(10);
+    await snapshot(one);
+    await one.crash();
+    one = await host('one');
+    expect(problemsOf(one)).toEqual([expect.stringMatching(/^archive-gap: .* expired before /)]);
+    const now = time.wallMs();
+    time.wallMs = () => now + 7 * 24 * 3_600_000;
+    expect(problemsOf(one)).toEqual([]);
+  });
+});
+
+test('while the database is down, a view with an archive starts and takes snapshots, and its archive is whole afterwards', async () => {
+  const { time, disks, hosts, host, get, list, snapshot, append } = await withArchives(['one']);
+  await hosts[0].crash();
+  const { archive } = disks.one;
+  const { progress } = archive;
+  archive.progress = () => Promise.reject(new TidelineError('not-ready', 'the database is down'));
+  let one = await host('one');
+  await append(put('live', 'third'));
+  await time.advance(10);
+  await snapshot(one);
+  await one.crash();
+  one = await host('one');
+  expect(await get(one, 'live')).toBe('third');
+  await expect(list(one)).rejects.toMatchObject({ code: 'not-ready' });
+  archive.progress = progress;
+  await time.advance(6000);
+  expect([await list(one), problemsOf(one)]).toEqual([2, []]);
+});
