@@ -231,16 +231,52 @@ const upgradeWhileCounting: typeof upgrade = async (nodes, beforeStop) => {
   expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
 };
 
+/**
+ * Lets this release trim the only replica of a topic, kills that node, and starts the earlier release on its directory. Returns a check
+ * that the topic has its entry and its archive.
+ */
+const upgradeAndGoBack = async (nodes: readonly LaunchedProcess[]): Promise<() => Promise<void>> => {
+  const settings = { name: 'lone', copies: 1, retention: { ms: 1000 }, view: { archive: true } };
+  await ask(nodes[0], '/v1/topics', 'POST', settings);
+  const [holder] = (await statusOf(nodes[0])).topics.find(({ name }) => name === 'lone')!.partitions[0].replicas;
+  const node = nodes[holder - 1];
+  const restartWith = async (dist: string, signal: NodeJS.Signals): Promise<void> => {
+    await node.stop(signal);
+    node.dist = dist;
+    node.start();
+    await ready(node);
+  };
+  const client = await connect(node);
+  await client.set('lone', 'gone', '1', { ttlMs: 1 });
+  await restartWith(SERVERS, 'SIGTERM');
+  await client.set('lone', 'kept', '2');
+  const { lastOffset } = await client.extent('lone', 0);
+  await untilTrue('the log to be trimmed', async () => {
+    await client.set('lone', 'other', '3');
+    await pause(500);
+    return (await client.extent('lone', 0)).firstOffset > lastOffset;
+  });
+  await restartWith(machines.dist, 'SIGKILL');
+  const expectWhole = async (): Promise<void> => {
+    expect((await client.get('lone', 'kept'))?.text()).toBe('2');
+    expect(await jsonOf(node, '/v1/views/lone/archive')).toMatchObject({ entries: [{ key: 'gone' }] });
+  };
+  await expectWhole();
+  return expectWhole;
+};
+
 for (const [tag, version, variable] of [
   ['', '0.6.0', 'TIDELINE_TEST_RELEASE_060'],
   ['[versions] ', '0.5.0', 'TIDELINE_TEST_RELEASE_050'],
 ]) {
   const folder = process.env[variable];
   (folder === undefined ? test.skip : test)(
-    `${tag}the manual's rolling upgrade from ${version} (built in ${variable}) refuses no write and no read of a projection`,
+    `${tag}the manual's rolling upgrade from ${version} (built in ${variable}) can be taken back, and refuses no write and no read of a projection`,
     async () => {
-      const nodes = await startRelease(version, folder!);
+      const nodes = await startRelease(version, folder!, '', '--snapshot-interval-ms', '1s');
+      const expectWhole = await upgradeAndGoBack(nodes);
       await upgradeWhileCounting(nodes);
+      await expectWhole();
       expect((await statusOf(nodes[0])).problems).toEqual([]);
     },
   );

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -208,7 +208,7 @@ test('a split cluster is restored into one node that the other programs replace,
 });
 
 (POSTGRES === undefined ? describe.skip : describe)('with Postgres', () => {
-  test('a restore needs an empty database and fills it, and a salvage goes on with the old one', async () => {
+  test('a restore fills another database, a copy of that cluster gets its own archive in the old one, and a salvage takes the old archive over', async () => {
     const server = await new DataSource({ type: 'postgres', url: POSTGRES! }).initialize();
     const databases = ['old', 'new'].map((name) => `backup_${name}_${process.pid}`);
     for (const name of databases) await server.query(`CREATE DATABASE ${name}`);
@@ -222,8 +222,23 @@ test('a split cluster is restored into one node that the other programs replace,
       const used = await runTideline(['restore', root, '--data-dir', restored, '--catalog-url', oldUrl]);
       expect(used).toMatchObject({ code: 1, stderr: expect.stringContaining('is not empty: name a new one') });
       await askTideline(['restore', root, '--data-dir', restored, '--catalog-url', newUrl]);
-      await expectTrimmed((await start(restored, { 'catalog-url': newUrl })).basePort, entries);
-      expect((await runTideline(['salvage', '--data-dir', dataDir, '--yes'])).stderr).toContain('--catalog-url');
+      const first = await start(restored, { 'catalog-url': newUrl });
+      await expectTrimmed(first.basePort, entries);
+      await first.stop();
+
+      const { basePort: staging } = await start(restored, { 'catalog-url': oldUrl });
+      expect(await entriesOf(staging, 'carts')).toEqual(entries);
+      await untilTrue('the warning', async () =>
+        (await rest(staging, 'GET', '/cluster')).problems.some(({ code }: Json) => code === 'archive-gap'),
+      );
+      expect(await rest(staging, 'GET', '/views/carts/archive')).toMatchObject({ entries: [] });
+      await askTideline(['topic', 'delete', 'carts', '--yes', '-a', `127.0.0.1:${staging + 1}`]);
+      await untilTrue(
+        'the removal',
+        async () => !readdirSync(join(restored, 'snapshots'), { recursive: true }).join().includes('carts'),
+      );
+
+      expect((await runTideline(['salvage', '--data-dir', dataDir])).stderr).toContain("pass the node's --catalog-url");
       await askTideline(['salvage', '--data-dir', dataDir, '--catalog-url', oldUrl, '--yes']);
       await expectTrimmed((await start(dataDir, { 'catalog-url': oldUrl })).basePort, entries);
     } finally {

@@ -209,6 +209,16 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
   const format = formatOf(command);
   const { salvageDirectory } = await import('#backup');
   const site = await siteOf(options);
+  const takesOverArchive = options.catalogUrl?.startsWith('postgres') === true;
+  const has = (name: string): boolean => existsSync(join(site.dataDir, name));
+  if (takesOverArchive)
+    note(
+      'the new cluster takes the archive in --catalog-url away from the old one. If the old cluster still runs, leave that option out',
+    );
+  else if (!options.catalogUrl && has('snapshots') && !has('catalog.sqlite'))
+    note(
+      `${site.dataDir} has no catalog.sqlite. If the archive is in PostgreSQL, pass the node's --catalog-url, or the new cluster begins an empty one`,
+    );
   let surveyed: Survey | null = null;
   const confirm = async (survey: Survey): Promise<void> => {
     surveyed = survey;
@@ -216,7 +226,7 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
     else if (!options.yes) printObject(format, { ...survey });
     if (!options.yes) await confirmClusterId('salvage', survey.clusterId);
   };
-  const clusterId = await salvageDirectory({ ...site, confirm });
+  const clusterId = await salvageDirectory({ ...site, confirm, takesOverArchive });
   if (format === 'json') return printObject(format, { ...surveyed!, newClusterId: clusterId });
   console.log(`${site.dataDir} is the only node of the new cluster ${clusterId}\n${nextSteps(site.dataDir)}`);
 };

@@ -271,7 +271,11 @@ class Restore {
         (await owners.isClaimed(scopeOf(view))) ||
         (await archive.query({ view, limit: 1 })).entries.length > 0 ||
         (await legacySnapshots.list(this.placeOf(partition, partition.topic.name))).length > 0;
-      if (isUsed) throw new TidelineError('bad-option', 'the database of --catalog-url is not empty: name a new one');
+      if (isUsed)
+        throw new TidelineError(
+          'bad-option',
+          'the database of --catalog-url is not empty: name a new one, or one that the cluster of this backup has not used',
+        );
     }
   }
 

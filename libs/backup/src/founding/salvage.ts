@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { topicIdOf } from '#command-log';
 import { META_GROUP, TidelineError, type GroupId, type NodeId, type Offset } from '#kernel';
-import { snapshotFolderOf, snapshotSourcesIn, snapshotsDirectoryOf } from '#snapshots';
+import { addPredecessor, snapshotFolderOf, snapshotSourcesIn, snapshotsDirectoryOf } from '#snapshots';
 import {
   META_FILE,
   createPath,
@@ -19,6 +19,8 @@ import { DirectorySurvey, type Finding, type Survey } from './survey.js';
 const CACHE_FOLDER = 'cache';
 
 export interface SalvageOptions extends Site {
+  /** True lets the new cluster take over the old one's archive in a database that clusters share. */
+  readonly takesOverArchive?: boolean;
   /** Receives the survey before anything is changed. If it rejects, the salvage stops. */
   readonly confirm: (survey: Survey) => Promise<void>;
 }
@@ -39,6 +41,7 @@ export const salvageDirectory = async (options: SalvageOptions): Promise<string>
       throw refuse('has no logs: salvage the directory of a node that has');
     const survey = new DirectorySurvey(options, membership);
     await options.confirm(await survey.run());
+    if (options.takesOverArchive) addPredecessor(fs, snapshotsDirectoryOf(dataDir), membership.clusterId);
     return await new Salvage(options, survey).found();
   } finally {
     lock.release();

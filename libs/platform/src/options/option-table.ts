@@ -420,7 +420,7 @@ export const OPTION_TABLE = {
     VIEW,
     kind.catalogUrl,
     (basis) => `sqlite:${join(basis['data-dir'], 'catalog.sqlite')}`,
-    'database that stores the archive and the list of snapshots',
+    'database that stores the archive of expired entries',
     { fallbackText: 'sqlite:DATA-DIR/catalog.sqlite', secret: true },
   ),
   'snapshot-interval-ms': view(
