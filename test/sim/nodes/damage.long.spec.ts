@@ -50,7 +50,8 @@ const keysOn = async (node: SeededNode) => {
     return KEYS.filter((_, sale) => entries[sale] !== null);
   };
   const log: string[] = [];
-  for (let from = 0, end = 0; from <= end;) {
+  const { firstOffset } = await client.extent('sales', 0);
+  for (let from: number = firstOffset, end = from; from <= end;) {
     const { records, nextOffset, commitOffset } = await client.fetch('sales', { from });
     log.push(...records.map(({ key }) => String(key)));
     from = nextOffset;

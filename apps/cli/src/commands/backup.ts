@@ -231,7 +231,8 @@ const salvage = async (command: Command, options: DirectoryOptions & { yes?: boo
   console.log(`${site.dataDir} is the only node of the new cluster ${clusterId}\n${nextSteps(site.dataDir)}`);
 };
 
-const hasLoss = ({ lost, viewLosses }: SurveyedPartition): boolean => lost.length > 0 || viewLosses.length > 0;
+const hasLoss = ({ lost, viewLosses }: SurveyedPartition): boolean =>
+  lost.length > 0 || viewLosses.some(({ lacks }) => lacks.length > 0);
 
 const lackOf = (surveyed: SurveyedPartition): string | null => {
   const { log, damage, lacksJournal, view } = surveyed;

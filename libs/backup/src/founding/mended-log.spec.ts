@@ -36,6 +36,7 @@ import {
   type OffsetRange,
 } from '#wire';
 import { MemoryFileSystem } from '../../../storage/src/testing/index.js';
+import { lostHistoryOf } from '../format/lost-offsets.js';
 import { withLog, type Site } from './found-cluster.js';
 import { CopyChoice } from './kept-copy.js';
 import { MendedLog } from './mended-log.js';
@@ -206,4 +207,23 @@ test('a log keeps its start if no snapshot has lost records, or if its map view 
   const viewLosses = [{ view: 't', lacks: [range(40, 49), range(70, 79)] }];
   expect(coverOf('t@20', 't@30')).toEqual({ kept: ['t@20', 't@30'], trimmedUpTo: 0, viewLosses });
   expect(coverOf('p@90')).toEqual({ kept: [], trimmedUpTo: 0, viewLosses });
+});
+
+test("an intact child of a split counts as trimmed at its birth if its snapshot has its parent's lost records", () => {
+  const topic = {
+    name: 't',
+    view: { kind: 'map' },
+    splits: [{ from: 1, to: 2, fences: [60] }],
+  } as unknown as TopicEntry;
+  const lost = lostHistoryOf(topic, 1, (partition) => (partition === 0 ? [range(40, 49), range(70, 79)] : []));
+  const log = { firstOffset: 1, lastOffset: asOffset(100), logTime: 1 };
+  const child = { topic, partition: 1, lost, copy: { copy, log, lost: [], damage: null, isCut: false, spare: [] } };
+  expect(coverLosses({ kept: [{ view: 't', offset: asOffset(61) }], dropped: [] }, child)).toMatchObject({
+    trimmedUpTo: 61,
+    viewLosses: [{ view: 't', lacks: [] }],
+  });
+  expect(coverLosses({ kept: [], dropped: [] }, child)).toMatchObject({
+    trimmedUpTo: 0,
+    viewLosses: [{ view: 't', lacks: [range(40, 49)] }],
+  });
 });

@@ -11,7 +11,7 @@ export const adviceWithoutPeers = (state: StateRecord | null): string => {
   const salvage = `tideline salvage keeps the records before the loss, or ${RESTORE_BACKUP}`;
   if (state?.journalFrom)
     return `stop the node, and put intact copies of the journal's files back into the folder journal. Without such copies, ${salvage}`;
-  return state?.mayLackChunks ? salvage : RESTORE_BACKUP;
+  return state?.mayLackChunks ? salvage : `tideline salvage keeps the intact records, or ${RESTORE_BACKUP}`;
 };
 
 /** Advice for a log that has lost its node's vote or acknowledged entries. */
