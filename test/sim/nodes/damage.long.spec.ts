@@ -85,7 +85,9 @@ test(
     await cluster.ready();
     const problems = async () => (await call<Cluster>(node, '/v1/cluster')).problems;
     await untilTrue('the scrub to find the damage', async () => (await problems()).length > 0, 30_000);
-    expect(await problems()).toMatchObject([{ code: 'copy-damaged', detail: expect.stringContaining('sales/0') }]);
+    expect(await problems()).toMatchObject([
+      { code: 'copy-damaged', detail: expect.stringMatching(/sales\/0 is damaged at offsets \d+/) },
+    ]);
     await node.stop();
 
     const { lost, viewLosses } = await salvage(cluster, node);

@@ -96,6 +96,15 @@ describe('the scrub', () => {
     scrub.stop();
   });
 
+  test('goes on at once behind a range that is known to be damaged', () => {
+    const damage = new TidelineError('storage-damaged', 'bad', { details: { nextOffset: 71 } });
+    const log = logOf((from) => (from === 41 ? damage : null));
+    const { time, scrub } = scrubOf(new Map([[1, log]]));
+    time.runUntil(() => scrub.rounds === 1, 10_000);
+    expect(log.reads).toEqual([1, 11, 21, 31, 41, 71, 81, 91]);
+    scrub.stop();
+  });
+
   test('skips ahead when the log is trimmed, and drops a closed group', () => {
     let start = 1;
     const trimmed = logOf(

@@ -20,9 +20,9 @@ export const SCRUB_PACE: ScrubPace = {
   pauseMs: 25,
   intervalMs: 24 * 3600 * 1000,
 };
-/** Delay before a failed read is retried, which gives the repair time. */
+/** Delay before a failed read is retried, since its cause may pass. */
 const RETRY_MS = 1000;
-/** Retries after which the scrub goes on behind a damaged range. After any other error, the rest of the group waits for the next round. */
+/** Retries after which the rest of a group waits for the next round. */
 const RETRIES_MAX = 60;
 
 /**
@@ -101,12 +101,12 @@ export class LogScrub {
   }
 
   private handleReadError(error: TidelineError, group: ScrubbedGroup): void {
+    const { nextOffset } = error.details;
     // The log may have been trimmed in the meantime.
     if (error.code === 'offset-out-of-range' && group.logStartOffset > this.next) this.next = group.logStartOffset;
-    else if (++this.retries > RETRIES_MAX) {
-      this.retries = 0;
-      this.next = asOffset(Number(error.details['nextOffset'] ?? this.end + 1));
-    }
+    // The read has begun the repair of a damaged range. That may never end, so it must not hold up the search for further damage.
+    else if (typeof nextOffset === 'number') this.next = asOffset(nextOffset);
+    else if (++this.retries > RETRIES_MAX) this.next = asOffset(this.end + 1);
     this.after(RETRY_MS);
   }
 }
