@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { ClusterDescription } from '#command-log';
-import { asPartitionId, type Retention } from '#kernel';
+import { GROUPS_TOPIC, asOffset, asPartitionId, type Retention } from '#kernel';
 import { encodeBatch, encodeOp, type RecordInput } from '#wire';
 import { BehaviorSubject } from 'rxjs';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
@@ -16,13 +16,19 @@ interface Seen {
   readonly end: number;
   /** Whether any snapshot has the value of RECORD. */
   readonly hasValue: boolean;
+  /** Whether the view still answers with the result of the first record. */
+  readonly hasResult: boolean;
 }
 
 /** Appends one batch, and returns what is seen after 20 and after 60 minutes. */
-const afterOneRecord = async (retention: Retention, records: RecordInput[] = [RECORD]): Promise<Seen[]> => {
+const afterOneRecord = async (
+  retention: Retention,
+  records: RecordInput[] = [RECORD],
+  name = TOPIC,
+): Promise<Seen[]> => {
   const time = new VirtualTime();
-  const log = new MemoryCommandLog({ topics: [{ name: TOPIC }], clock: time, scheduler: time });
-  const topic = await time.until(log.topic(TOPIC));
+  const log = new MemoryCommandLog({ topics: [{ name }], clock: time, scheduler: time });
+  const topic = await time.until(log.topic(name));
   const described = (): ClusterDescription => {
     const { topics, ...cluster } = log.describe();
     return { ...cluster, topics: topics.map((each) => ({ ...each, retention })) };
@@ -46,18 +52,20 @@ const afterOneRecord = async (retention: Retention, records: RecordInput[] = [RE
     scheduler: time,
     snapshots: { store, intervalMs: 5 * 60_000 },
   });
-  await time.until(log.append({ topic: TOPIC, partition: 0 }, encodeBatch(records, { createTime: 1 })));
+  await time.until(log.append({ topic: name, partition: 0 }, encodeBatch(records, { createTime: 1 })));
   const seen: Seen[] = [];
   for (const minutes of [20, 40]) {
     await time.advance(minutes * 60_000);
-    const source = { topicId: topic.id, view: TOPIC, partition: asPartitionId(0) };
+    const source = { topicId: topic.id, view: name, partition: asPartitionId(0) };
     const snapshots = store.offsets(source);
     const files = await time.until(
       Promise.all(snapshots.map((offset) => store.piece(source, { offset, position: 0, length: 65_536 }))),
     );
     const hasValue = files.some(({ bytes }) => bytes.includes(RECORD.value));
     const [{ partitions }] = await host.reader.stats();
-    seen.push({ snapshots, end: partitions[0].offset, hasValue });
+    const first = { ...source, firstOffset: asOffset(1), lastOffset: asOffset(1), timeoutMs: 1000 };
+    const hasResult = await time.until(host.reader.results(first).then(Boolean, () => false));
+    seen.push({ snapshots, end: partitions[0].offset, hasValue, hasResult });
   }
   host.close();
   await log.close();
@@ -91,4 +99,11 @@ test('the value that GETDEL returned leaves the snapshots of an idle partition a
   expect([within.hasValue, after.hasValue]).toEqual([true, false]);
   // Two time records are for the result, and one for the second renewal after the last record's segment.
   expect(after.end).toBe(within.end + 3);
+});
+
+test('the topic of groups drops the results of its commands after minutes, unlike other topics that keep only their state', async () => {
+  const records = [{ key: RECORD.key, value: null, op: encodeOp('incr', []) }];
+  const [ofUsers] = await afterOneRecord('state', records);
+  const [ofGroups] = await afterOneRecord('state', records, GROUPS_TOPIC);
+  expect([ofUsers.hasResult, ofGroups.hasResult]).toEqual([true, false]);
 });
