@@ -25,6 +25,11 @@ export class QueueMemory {
   private block: Buffer | null = null;
   private used = 0;
 
+  /** Like `copy`, for bytes that belong to the caller. It does not copy those that nearly fill their buffer. */
+  keep(bytes: Buffer): Buffer {
+    return holdsMuchMore(bytes.buffer, bytes.length) ? this.copy(bytes) : bytes;
+  }
+
   copy(bytes: Uint8Array): Buffer {
     if (bytes.length > SHARED_BYTES_MAX) return ownCopy(bytes);
     if (this.block === null || this.used + bytes.length > BLOCK_BYTES) {

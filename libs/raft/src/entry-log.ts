@@ -17,7 +17,7 @@ const OWN_ENTRY_BYTES = 128;
 /** Memory that an entry takes besides its bytes: its objects and their allocation. */
 export const ENTRY_OVERHEAD_BYTES = 512;
 /** The number of evicted slots at the front of the arrays from which the arrays are compacted. */
-const COMPACT_AT = 4096;
+const COMPACT_AT = 256;
 
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 

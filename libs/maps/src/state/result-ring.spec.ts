@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { asLogTime, asOffset } from '#kernel';
 import { result } from '#wire';
+import { allocateElsewhere, heldBytes } from '../../../kernel/src/testing/index.js';
 import { AWAITED_BYTES_MAX, RESULTS_BYTES_MAX, RESULT_AWAITED_MS, ResultRing } from './result-ring.js';
 
 /** Bytes that the encoding adds to a value of the sizes used here. */
@@ -44,4 +45,13 @@ test('large results evict older ones after a while, and the last result stays wh
   add(5, RESULT_HEAD_BYTES + 7);
   expect([ring.length, ring.evictedThrough]).toEqual([1, 4]);
   expect(ring.range(asOffset(5), asOffset(5))).toMatchObject([{ value: result.bytes(Buffer.alloc(7)) }]);
+});
+
+test('small values that come one by one hold little more memory than their bytes', () => {
+  const ring = new ResultRing(1000);
+  for (let offset = 1; offset <= 200; offset++) {
+    allocateElsewhere();
+    addTo(ring, offset, 400);
+  }
+  expect(heldBytes(ring.list().map((kept) => kept.result.value as Buffer))).toBeLessThan(1.25 * 200 * 400);
 });

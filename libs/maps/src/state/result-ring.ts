@@ -1,4 +1,4 @@
-import { TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
+import { QueueMemory, TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
 import { decodeResult, encodeResult, type Result } from '#wire';
 import type { ApplyResult } from './entries.js';
 export const RESULTS_MAX = 65_536;
@@ -49,6 +49,7 @@ export class ResultRing {
   private start = 0;
   private size = 0;
   private valueBytes = 0;
+  private readonly memory = new QueueMemory();
 
   constructor(private readonly resultsMax: number) {}
 
@@ -58,7 +59,7 @@ export class ResultRing {
 
   /** Offsets rise from call to call. */
   add(firstOffset: Offset, lastOffset: Offset, result: ApplyResult): void {
-    const value = keptValue(result.value);
+    const value = keptValue(result.value, this.memory);
     this.valueBytes += bytesOf(value);
     while (this.size === this.resultsMax || (this.size > 0 && this.isTooLong)) this.evict();
     if (this.size === this.ring.length) this.grow();
@@ -153,7 +154,7 @@ export class ResultRing {
   }
 }
 
-const keptValue = (value: Result | null): KeptValue => {
+const keptValue = (value: Result | null, memory: QueueMemory): KeptValue => {
   if (value === null) return null;
   switch (value.tag) {
     case 'none':
@@ -163,7 +164,7 @@ const keptValue = (value: Result | null): KeptValue => {
     case 'double':
       return value;
     default:
-      return encodeResult(value);
+      return memory.keep(encodeResult(value));
   }
 };
 

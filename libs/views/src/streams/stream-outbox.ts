@@ -40,8 +40,8 @@ const copyOf = (record: StreamRecord, memory: QueueMemory): StreamRecord => {
   const { key, value, headers } = record;
   return {
     ...record,
-    key: key && memory.copy(key),
-    value: value && memory.copy(value),
+    key: key && memory.keep(key),
+    value: value && memory.keep(value),
     headers:
       headers === ONLY_JSON ? headers : headers.map((each) => ({ name: each.name, value: memory.copy(each.value) })),
   };
