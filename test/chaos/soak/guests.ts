@@ -6,7 +6,7 @@ import { RespClient } from '../../support/resp-client.js';
 import { eventually } from '../life/agreement.js';
 import type { Application } from '../life/application.js';
 import type { LifeNode } from '../life/nodes.js';
-import type { Visit } from './visit.js';
+import { watchedViews, type Visit } from './visit.js';
 
 const STAY_MS = 300;
 const RECORD_MS_MAX = 60_000;
@@ -94,8 +94,7 @@ const passingTopic = (app: Application, node: LifeNode): Promise<void> =>
 /** The client closes while all of its streams are open. */
 const passingClient = (app: Application, node: LifeNode): Promise<void> =>
   withClient(node, async (client) => {
-    client.watch('balances').subscribe(IGNORED);
-    client.watch('takings').subscribe(IGNORED);
+    for (const view of watchedViews()) client.watch(view).subscribe(IGNORED);
     client.tail('payments').subscribe(IGNORED);
     client.live(() => client.view('board').find({ where: { state: app.newKey('state') } })).subscribe(IGNORED);
     client.fetch('quiet', { from: 1, maxWaitMs: 60_000 }).catch(IGNORED.error);

@@ -7,12 +7,10 @@ import { randomBelow } from '#kernel';
 import { service } from '../../e2e/grpc/grpc-client.js';
 import type { Application } from '../life/application.js';
 import { PORTS } from '../life/nodes.js';
-import type { Visit } from './visit.js';
+import { watchedViews, type Visit } from './visit.js';
 
 /** A caller leaves at once, while the node prepares its answer, or in the middle of a stream. */
 const STAYS_MS = [0, 0, 2, 10, 300];
-/** These have a map view, a projection and a derived view. */
-const VIEWS = ['payments', 'balances', 'takings'];
 
 const anyOf = <T>({ rng }: Application, items: readonly T[]): T => items[randomBelow(rng, items.length)];
 
@@ -45,10 +43,10 @@ const WEB_SOCKET = [
 ];
 
 const restRequests = (app: Application): string[] => [
-  http(`GET /v1/views/${anyOf(app, VIEWS)}/watch`),
+  http(`GET /v1/views/${anyOf(app, watchedViews())}/watch`),
   http('GET /v1/topics/payments/tail?from=earliest'),
   http('GET /v1/topics/payments/tail', ...WEB_SOCKET),
-  http(`GET /v1/views/${anyOf(app, VIEWS)}/entries`),
+  http(`GET /v1/views/${anyOf(app, watchedViews())}/entries`),
   http(`GET /v1/views/${app.newKey('unknown')}/watch`),
   `${http('PUT /v1/views/default/entries/cut', 'Content-Length: 100000')}the beginning`,
 ];
@@ -59,9 +57,9 @@ const nest = (cmd: string, data: object): string => {
 };
 
 const nestRequests = (app: Application): string[] => [
-  nest('watch', { view: anyOf(app, VIEWS) }),
+  nest('watch', { view: anyOf(app, watchedViews()) }),
   nest('tail', { topic: 'payments' }),
-  nest('scan', { view: anyOf(app, VIEWS) }),
+  nest('scan', { view: anyOf(app, watchedViews()) }),
 ];
 
 const redisRequests = (app: Application): string[] => {
@@ -96,7 +94,11 @@ const grpcLeavers: Visit = {
     const session = connectHttp2(`http://${node.addressAt(PORTS.grpc)}`);
     await once(session, 'connect');
     session.on('error', () => undefined);
-    const requests = { Watch: { view: anyOf(app, VIEWS) }, Tail: { topic: 'payments' }, Scan: { view: 'payments' } };
+    const requests = {
+      Watch: { view: anyOf(app, watchedViews()) },
+      Tail: { topic: 'payments' },
+      Scan: { view: 'payments' },
+    };
     const calls = Object.entries(requests).map(([method, request]) => {
       const message = service[method].requestSerialize(request);
       const head = Buffer.alloc(5);

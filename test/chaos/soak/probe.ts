@@ -14,7 +14,7 @@ const sample = async (): Promise<ProcessSample> => {
   gc!();
   const { rss, arrayBuffers } = process.memoryUsage();
   const { user, system } = process.cpuUsage();
-  // The compiler adds machine code for hours, as more functions become hot.
+  // Machine code has spaces of its own, which grow whenever a function runs for the first time.
   const spaces = getHeapSpaceStatistics().filter(({ space_name: name }) => !name.startsWith('code_'));
   return {
     heap: spaces.reduce((sum, space) => sum + space.space_used_size, 0),

@@ -44,8 +44,18 @@ const NODE_OPTIONS = [
   '--election-timeout-ms=5s',
 ];
 
-/** V8 would otherwise drop the bytecode of idle functions and compile it again, which shows as noise in the heap. */
-const V8_FLAGS = ['--expose-gc', '--no-flush-bytecode', '--single-threaded-gc', '--no-turbo-inlining'];
+/**
+ * V8 would otherwise add optimized code and feedback to the heap for hours, and drop the bytecode of idle functions. That noise is larger
+ * than a small leak.
+ */
+const V8_FLAGS = [
+  '--expose-gc',
+  '--no-flush-bytecode',
+  '--no-opt',
+  '--always-sparkplug',
+  '--no-lazy-feedback-allocation',
+  '--single-threaded-gc',
+];
 
 export interface SoakOptions {
   readonly minutes: number;

@@ -9,6 +9,20 @@ export interface Visit {
   run(app: Application, node: LifeNode): Promise<unknown>;
 }
 
+/** Each set has a topic's own view, a projection and a derived view. */
+const VIEW_SETS = [
+  ['payments', 'balances', 'takings'],
+  ['usage', 'usage-totals', 'visit-totals'],
+];
+const VIEW_SET_MS = 6 * 60_000;
+
+/**
+ * Returns the views that visitors watch at present. A node keeps a view's last 16,384 changes until five minutes after its last watch, and
+ * this load would take hours to reach that bound. So the sets take turns.
+ */
+export const watchedViews = (): readonly string[] =>
+  VIEW_SETS[Math.floor(performance.now() / VIEW_SET_MS) % VIEW_SETS.length];
+
 /** A stall of the machine can fail any visit. A run in which more than this share fails has not tested what it claims. */
 const FAILED_SHARE_MAX = 0.1;
 
