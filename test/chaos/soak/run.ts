@@ -26,7 +26,7 @@ import { QUARTERS } from './trend.js';
 import { visitors } from './visit.js';
 
 const NODES = 3;
-const TURN_MS = 1_000;
+const TURN_MS = 1_250;
 /** A sample costs two full collections, so a long run takes no more of them than this. */
 const SAMPLES_MAX = 120;
 const SAMPLE_MS_MIN = 5_000;
