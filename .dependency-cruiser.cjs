@@ -71,7 +71,7 @@ const layers = {
     'snapshots',
     'memory',
   ],
-  'libs/backup': ['taking', 'founding', 'format'],
+  'libs/backup': ['verifying', 'taking', 'founding', 'format'],
   'libs/client': ['transactions', 'rounds', 'live', 'producer', 'routing'],
   'libs/maps': ['testing', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
   'libs/replica': ['group', 'log-state', 'peers'],

@@ -3,10 +3,10 @@ import type * as postgres from '#postgres';
 
 export { startStandalone } from '#apps/standalone';
 export * from '#backup';
-export { openCatalog } from '#catalog';
+export { catalogDamage, openCatalog } from '#catalog';
 export { loadOptions, machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
 export { SqliteDatabase } from '#sqlite';
-export { nodeFileSystem, verifyDataDirectory } from '#storage';
+export { nodeFileSystem } from '#storage';
 export { bundleViews, releaseInFiles } from '#view-files';
 export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';
 export { startTestNode } from './testing.js';

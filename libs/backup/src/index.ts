@@ -7,3 +7,4 @@ export { SourceConnection, type BackupSource } from './taking/source.js';
 export { isBackup, verifyBackup, type BackupReport } from './verify.js';
 export type { PartitionLoss, ViewLoss } from './format/lost-offsets.js';
 export type { UnsavedPartition } from './format/manifest-v2.js';
+export { verifyNodeDirectory } from './verifying/node-directory.js';

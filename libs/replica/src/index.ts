@@ -28,3 +28,4 @@ export {
   type PeerReceiver,
   type TcpPeerNetworkOptions,
 } from './peers/tcp-peer-network.js';
+export type { Bookmarks } from './log-state/bookmarks.js';

@@ -3,7 +3,7 @@ import { TidelineError } from '#kernel';
 
 /** The part of `node:sqlite` that we use. All of it is in Node 22.13. */
 export interface Driver {
-  readonly DatabaseSync: new (path: string) => DriverDatabase;
+  readonly DatabaseSync: new (path: string, options?: { readonly readOnly: boolean }) => DriverDatabase;
 }
 
 export interface DriverDatabase {

@@ -6,6 +6,7 @@ export interface SqliteOptions {
   /** Time that a statement waits for another connection to release the file, ms. Default 0. */
   readonly timeout?: number;
   readonly fileMustExist?: boolean;
+  readonly readOnly?: boolean;
 }
 
 export interface SqliteStatement {
@@ -28,10 +29,10 @@ export class SqliteDatabase {
   readonly #database: DriverDatabase;
 
   /** Opens or creates a file, or `:memory:`. @throws TidelineError `not-ready` if there is no driver for this platform */
-  constructor(path: string, { timeout = 0, fileMustExist = false }: SqliteOptions = {}) {
+  constructor(path: string, { timeout = 0, fileMustExist = false, readOnly = false }: SqliteOptions = {}) {
     const { DatabaseSync } = sqliteDriver();
     if (fileMustExist && !existsSync(path)) throw sqliteError('CANTOPEN', 'unable to open database file');
-    this.#database = withNamedErrors(() => new DatabaseSync(path));
+    this.#database = withNamedErrors(() => new DatabaseSync(path, { readOnly }));
     this.exec(`PRAGMA busy_timeout = ${timeout}`);
     // Without these, a sync on macOS leaves the data in the drive's cache. The other systems ignore them.
     this.exec('PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON');

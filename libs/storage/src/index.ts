@@ -9,9 +9,10 @@ export {
   type CopyFolder,
   type DataDirectory,
   type Membership,
+  type NodeMeta,
   type OpenDataDirectory,
 } from './directory/data-directory.js';
-export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory } from './directory/directory-runs.js';
+export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory, runIdsOf } from './directory/directory-runs.js';
 export { replayJournal, salvageJournal } from './directory/journal-replay.js';
 export { LogEnds } from './directory/log-ends.js';
 export { DiskReserve, isNoSpace, type DiskReserveOptions } from './disk/disk-reserve.js';
@@ -25,11 +26,15 @@ export { writeWholeSync } from './disk/whole-file.js';
 export { Journal, type JournalLimits } from './journal/journal.js';
 export { STATE_FILE } from './log/state-file.js';
 export { LogRemains } from './log/log-remains.js';
-export { lostLog } from './log/lost-log.js';
+export { adviceOnLost, lostLog } from './log/lost-log.js';
 export * from './log/partition-log.js';
 export { openPartitionLog, type OpenPartitionLog } from './log/segmented-log.js';
 export {
+  directoryProblem,
+  lockUnlessInUse,
+  unreadable,
   verifyDataDirectory,
+  verifyLogs,
   type DirectoryProblem,
   type DirectoryReport,
   type GroupReport,

@@ -1,4 +1,5 @@
 import type { BackupReport } from '#backup';
+import { systemClock, systemRng } from '#kernel';
 import type { DirectoryReport } from '#storage';
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-code.js';
@@ -14,21 +15,32 @@ export const registerVerifyCommand = (program: Command): void => {
     .addHelpText(
       'after',
       `
+For a data directory it reads the logs, the snapshots and catalog.sqlite, and names each missing or older log and
+each view that the node could not build. It needs no database, and exits with 1 if it finds damage.
 For a backup it lists the times that can be restored and what each run lacks, and exits with 4 if the last run
 is incomplete.`,
     )
     .argument('<directory>')
     .action(async (directory: string, _options: unknown, command: Command) => {
-      const { nodeFileSystem, verifyDataDirectory } = await import('#storage');
+      const { nodeFileSystem } = await import('#storage');
       const { isBackup, verifyBackup } = await import('#backup');
       const report = isBackup(nodeFileSystem, directory)
         ? await verifyBackup({ fs: nodeFileSystem, root: directory }, startProgress)
-        : verifyDataDirectory(nodeFileSystem, directory);
+        : await verifyNode(directory);
       if (formatOf(command) === 'json') console.log(JSON.stringify(report, null, 2));
       else for (const line of 'runs' in report ? backupLines(report) : reportLines(report)) console.log(line);
       if (!report.ok) process.exitCode = ExitCode.Failed;
       else if ('runs' in report && !isComplete(report)) process.exitCode = ExitCode.Incomplete;
     });
+};
+
+const verifyNode = async (dataDir: string): Promise<DirectoryReport> => {
+  const [{ nodeFileSystem: fs }, { verifyNodeDirectory }, { catalogDamage }] = await Promise.all([
+    import('#storage'),
+    import('#backup'),
+    import('#catalog'),
+  ]);
+  return verifyNodeDirectory({ fs, dataDir, clock: systemClock, rng: systemRng, catalogDamage });
 };
 
 const reportLines = (report: DirectoryReport): string[] => {

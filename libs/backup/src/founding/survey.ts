@@ -8,6 +8,7 @@ import {
   snapshotSourcesIn,
   snapshotsDirectoryOf,
   type SnapshotFile,
+  type SnapshotSource,
 } from '#snapshots';
 import { OverlayFileSystem, groupDirectoryName, salvageJournal } from '#storage';
 import { lostHistoryOf } from '../format/lost-offsets.js';
@@ -40,6 +41,13 @@ export interface IntactSnapshot extends SnapshotFile {
   readonly logTime: number;
 }
 
+/** The snapshots of one view in one partition. */
+export interface ViewSnapshots {
+  readonly source: SnapshotSource;
+  readonly intact: readonly IntactSnapshot[];
+  readonly damaged: readonly { readonly path: string; readonly reason: string }[];
+}
+
 export interface Finding extends SurveyedPartition, KeptCopy, SnapshotCover {
   readonly kept: readonly IntactSnapshot[];
   readonly dropped: readonly IntactSnapshot[];
@@ -53,7 +61,7 @@ export class DirectorySurvey {
   readonly latest = { logTime: 0, offset: 0 };
   readonly copies: CopyChoice;
   /** Opening a log repairs it, so the survey opens it through an overlay that writes nothing. */
-  private readonly dryRun: Site;
+  readonly dryRun: Site;
 
   constructor(
     private readonly site: Site,
@@ -108,7 +116,7 @@ export class DirectorySurvey {
     return { clusterId, node, others: nodes.map(({ id }) => id), users: metadata.users.all.size, partitions };
   }
 
-  private async readMetadata(): Promise<void> {
+  async readMetadata(): Promise<void> {
     const copy = { group: META_GROUP, name: this.membership.nodeId, validate: 'all' as const };
     await withLog(this.dryRun, copy, async (log) => {
       for await (const run of log.read()) this.metadata.apply(run);
@@ -128,19 +136,32 @@ export class DirectorySurvey {
 
   private async snapshotsOf(topicId: string, partition: number): Promise<IntactSnapshot[]> {
     const { fs, dataDir } = this.site;
-    const directory = snapshotsDirectoryOf(dataDir);
     const intact: IntactSnapshot[] = [];
-    for (const source of snapshotSourcesIn(fs, directory, topicId).filter((each) => each.partition === partition)) {
-      for (const file of snapshotFilesIn(fs, snapshotFolderOf(directory, source)).filter(({ isWrong }) => !isWrong)) {
-        try {
-          const { logTime } = await checkSnapshot(fs, file);
-          intact.push({ ...file, view: source.view, logTime });
-        } catch (error) {
-          if (!isTidelineError(error, 'storage-damaged')) throw error;
-        }
+    for (const source of snapshotSourcesIn(fs, snapshotsDirectoryOf(dataDir), topicId))
+      if (source.partition === partition) intact.push(...(await this.snapshotsOfView(source)).intact);
+    return intact;
+  }
+
+  /** Checks all checksums. An error that says nothing about a file's bytes goes to `onError`, or else is thrown. */
+  async snapshotsOfView(
+    source: SnapshotSource,
+    onError?: (path: string, error: unknown) => void,
+  ): Promise<ViewSnapshots> {
+    const { fs, dataDir } = this.site;
+    const intact: IntactSnapshot[] = [];
+    const damaged: ViewSnapshots['damaged'][number][] = [];
+    for (const file of snapshotFilesIn(fs, snapshotFolderOf(snapshotsDirectoryOf(dataDir), source))) {
+      if (file.isWrong) continue;
+      try {
+        const { logTime } = await checkSnapshot(fs, file);
+        intact.push({ ...file, view: source.view, logTime });
+      } catch (error) {
+        if (isTidelineError(error, 'storage-damaged')) damaged.push({ path: file.path, reason: error.message });
+        else if (onError === undefined) throw error;
+        else onError(file.path, error);
       }
     }
-    return intact;
+    return { source, intact, damaged };
   }
 }
 

@@ -12,6 +12,7 @@ import {
 import { encodeConfiguration } from '#raft';
 import type { PartitionLog, PersistRequest } from '#storage';
 import { ControlKind, batchLastOffset, encodeControlBatch, forEachBatch, stampBatch } from '#wire';
+import type { Bookmarks } from './bookmarks.js';
 import { decodeCheckpoint, encodeCheckpoint } from './checkpoint-v1.js';
 import { baseOf, recoverState, type LogBase } from './log-base.js';
 import { LogState } from './log-state.js';
@@ -76,6 +77,10 @@ export class OfflineLog {
   /** The log's last fence or birth. */
   get split(): LogState['split'] {
     return this.state.split;
+  }
+
+  get bookmarks(): Bookmarks {
+    return this.state.sessions.bookmarks;
   }
 
   get openTransactions(): readonly OpenTransaction[] {

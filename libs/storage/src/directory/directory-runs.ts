@@ -113,13 +113,13 @@ export class DirectoryRuns {
   }
 }
 
-/** Returns the ids of the runs before the directory's last one. It changes nothing. */
-export const earlierRuns = (fs: FileSystem, directory: string): number[] => {
+/** Returns the ids of the directory's last runs, oldest first. It changes nothing. */
+export const runIdsOf = (fs: FileSystem, directory: string): number[] => {
   const path = `${directory}/${RUNS_FILE}`;
   if (!fs.existsSync(path)) return [];
   const file = fs.openSync(path, { readOnly: true });
   try {
-    return (newestSlot(file)?.news.own.runs ?? []).slice(0, -1).map(({ id }) => id);
+    return (newestSlot(file)?.news.own.runs ?? []).map(({ id }) => id);
   } finally {
     file.closeSync();
   }

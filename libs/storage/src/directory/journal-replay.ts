@@ -14,7 +14,7 @@ import { StateFile, readStateSync, type StateRecord } from '../log/state-file.js
 import { framePosition, frameSegment, parseSegmentFileName, segmentFileName } from '../segment/format.js';
 import { scanSegment } from '../segment/scan.js';
 import { parseGroupDirectoryName } from './data-directory.js';
-import { earlierRuns } from './directory-runs.js';
+import { runIdsOf } from './directory-runs.js';
 
 /** The folder of one log. */
 interface LogFolder {
@@ -97,7 +97,9 @@ export const salvageJournal = (fs: FileSystem, dataDirectory: string): string[] 
 /** Returns the earlier runs whose journals are gone. A log that still names one of them has not got all its records from it. */
 export const runsWithoutJournal = (fs: FileSystem, dataDirectory: string): number[] => {
   const files = listJournalFiles(fs, dataDirectory);
-  return earlierRuns(fs, dataDirectory).filter((run) => !files.some((file) => file.run === run));
+  return runIdsOf(fs, dataDirectory)
+    .slice(0, -1)
+    .filter((run) => !files.some((file) => file.run === run));
 };
 
 /** Lets a dry run check the segments of a running node, whose journal changes too quickly to be read together with them. */

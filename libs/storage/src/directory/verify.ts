@@ -1,6 +1,6 @@
-import { NO_NODE, TidelineError, asOffset, type GroupId, type NodeId, type Offset } from '#kernel';
+import { NO_NODE, TidelineError, asOffset, isTidelineError, type GroupId, type NodeId, type Offset } from '#kernel';
 import type { FileSystem } from '../disk/file-system.js';
-import { namesWithoutStrays } from '../disk/folders.js';
+import { isMissing, namesWithoutStrays } from '../disk/folders.js';
 import { OverlayFileSystem } from '../disk/overlay-file-system.js';
 import {
   CHECKPOINTS_KEPT,
@@ -15,9 +15,9 @@ import { recoverPartition, type Found } from '../log/recovery.js';
 import { STATE_FILE, StateFile, freshState, inspectState, readStateSync, type StateRecord } from '../log/state-file.js';
 import { OffsetIndex, indexPath } from '../segment/offset-index.js';
 import type { Segment } from '../segment/segment.js';
-import { META_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
+import { META_FILE, UNFINISHED_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
 import { JournalReplay, ignoreJournal, runsWithoutJournal } from './journal-replay.js';
-import { LogEnds } from './log-ends.js';
+import { LOG_ENDS_FILE, LogEnds } from './log-ends.js';
 
 /** `damage`: data has changed, and the node must not be trusted with it. `warning`: the next start resolves the problem. */
 export type ProblemSeverity = 'damage' | 'warning';
@@ -69,83 +69,121 @@ const OTHER_PROGRAM = 'use the program that wrote it';
 /** The indexes built here are discarded, so they can be sparse. */
 const INDEX_INTERVAL_BYTES = 1024 ** 2;
 
+/** Completes a problem whose place is known only in part. */
+export const directoryProblem = ({
+  severity,
+  file,
+  ...rest
+}: Pick<DirectoryProblem, 'severity' | 'file' | 'what' | 'advice'> & Partial<DirectoryProblem>): DirectoryProblem => ({
+  severity,
+  file,
+  position: null,
+  group: null,
+  fromOffset: null,
+  toOffset: null,
+  ...rest,
+});
+
 /**
- * Reads everything in a data directory and reports its problems. It changes nothing, but holds the lock while it runs.
- * @throws TidelineError `bad-option` when there is no such directory
+ * Returns the problem for a file that could not be checked, because the disk has failed or another release has written it. That never passes
+ * as intact. @throws the error, if it is of neither kind
  */
-export const verifyDataDirectory = (fs: FileSystem, directory: string): DirectoryReport => {
+export const unreadable = (place: string, error: unknown, group: GroupId | null = null): DirectoryProblem => {
+  const { code, message, path: file = place } = error as NodeJS.ErrnoException;
+  if (isTidelineError(error, 'unsupported-version'))
+    return directoryProblem({ severity: 'damage', file, group, what: message, advice: OTHER_PROGRAM });
+  if (!/^(E|SQLITE_)[A-Z]+$/.test(code ?? '')) throw error;
+  const advice = "check the disk and this user's permissions, and verify again. The file itself may be intact";
+  return directoryProblem({ severity: 'damage', file, group, what: `it cannot be read: ${message}`, advice });
+};
+
+/** Locks a data directory, or returns null if a process uses it. @throws TidelineError `bad-option` when there is no such directory */
+export const lockUnlessInUse = (fs: FileSystem, directory: string): { release(): void } | null => {
   if (!fs.existsSync(directory)) throw new TidelineError('bad-option', `${directory} does not exist`);
-  const problems: DirectoryProblem[] = [];
-  let lock: { release(): void } | null = null;
   try {
-    lock = fs.lockSync(directory);
+    return fs.lockSync(directory);
   } catch (error) {
-    if (!(error instanceof TidelineError && error.code === 'directory-locked')) throw error;
+    if (isTidelineError(error, 'directory-locked')) return null;
+    throw error;
   }
+};
+
+/** Runs `verifyLogs`, and holds the lock meanwhile. @throws TidelineError `bad-option` when there is no such directory */
+export const verifyDataDirectory = (fs: FileSystem, directory: string): DirectoryReport => {
+  const lock = lockUnlessInUse(fs, directory);
   try {
-    const meta = verifyMeta(fs, directory, problems);
-    const journal = lock === null ? null : verifyJournal(fs, directory, problems);
-    const pastRuns = lock === null ? runsWithoutJournal(fs, directory) : [];
-    const ends = meta && new LogEnds(fs, directory, meta);
-    const groups: GroupReport[] = [];
-    for (const name of fs.readdirSync(directory)) {
-      const copy = parseGroupDirectoryName(name, meta?.membership?.nodeId ?? NO_NODE);
-      if (copy === null) continue;
-      const verifier = new GroupVerifier(fs, `${directory}/${name}`, copy.group, problems);
-      groups.push(verifier.run(journal, pastRuns, ends?.endOf(copy) ?? null));
-    }
-    return {
-      directory,
-      inUse: lock === null,
-      nodeId: meta?.membership?.nodeId ?? null,
-      clusterId: meta?.membership?.clusterId ?? null,
-      version: meta?.version ?? null,
-      groups,
-      problems,
-      ok: !problems.some((problem) => problem.severity === 'damage'),
-    };
+    return verifyLogs(fs, directory, lock === null);
   } finally {
     lock?.release();
   }
 };
 
+/**
+ * Reads node.meta, the journal and each log that is in a data directory, and reports their problems. It changes nothing. Only the metadata
+ * tells which logs and snapshots should be there, so libs/backup checks those.
+ */
+export const verifyLogs = (fs: FileSystem, directory: string, inUse: boolean): DirectoryReport => {
+  const problems: DirectoryProblem[] = [];
+  const reading = <T>(path: string, read: () => T, group: GroupId | null = null): T | null => {
+    try {
+      return read();
+    } catch (error) {
+      // A running node deletes files at any time.
+      if (!(inUse && isMissing(error))) problems.push(unreadable(path, error, group));
+      return null;
+    }
+  };
+  const meta = reading(`${directory}/${META_FILE}`, () => verifyMeta(fs, directory, problems));
+  const journal = inUse ? null : reading(directory, () => verifyJournal(fs, directory, problems));
+  const pastRuns = (inUse && reading(directory, () => runsWithoutJournal(fs, directory))) || [];
+  const ends = meta && reading(`${directory}/${LOG_ENDS_FILE}`, () => new LogEnds(fs, directory, meta));
+  const groups: GroupReport[] = [];
+  for (const name of reading(directory, () => fs.readdirSync(directory)) ?? []) {
+    const file = `${directory}/${name}`;
+    if (name === UNFINISHED_FILE) {
+      const what = 'tideline restore or tideline salvage was interrupted, and no node starts on half of the data';
+      problems.push(directoryProblem({ severity: 'damage', file, what, advice: 'run that command again' }));
+    }
+    const copy = parseGroupDirectoryName(name, meta?.membership?.nodeId ?? NO_NODE);
+    if (copy === null) continue;
+    const verifier = new GroupVerifier(fs, file, copy.group, problems);
+    const group = reading(file, () => verifier.run(journal, pastRuns, ends?.endOf(copy) ?? null), copy.group);
+    if (group !== null) groups.push(group);
+  }
+  return {
+    directory,
+    inUse,
+    nodeId: meta?.membership?.nodeId ?? null,
+    clusterId: meta?.membership?.clusterId ?? null,
+    version: meta?.version ?? null,
+    groups,
+    problems,
+    ok: !problems.some((problem) => problem.severity === 'damage'),
+  };
+};
+
 const verifyMeta = (fs: FileSystem, directory: string, problems: DirectoryProblem[]): NodeMeta | null => {
   const file = `${directory}/${META_FILE}`;
-  const bad = (what: string, advice: string): null => {
-    const nowhere = { position: null, group: null, fromOffset: null, toOffset: null };
-    problems.push({ severity: 'damage', file, ...nowhere, what, advice });
+  const bad = (what: string): null => {
+    problems.push(directoryProblem({ severity: 'damage', file, what, advice: NEW_NODE }));
     return null;
   };
-  if (!fs.existsSync(file)) return bad('the file is missing: this is no data directory, or not a whole one', NEW_NODE);
+  if (!fs.existsSync(file)) return bad('the file is missing: this is no data directory, or not a whole one');
   try {
     return readNodeMeta(fs, directory);
   } catch (error) {
-    const isNewer = error instanceof TidelineError && error.code === 'unsupported-version';
-    return bad((error as Error).message, isNewer ? OTHER_PROGRAM : NEW_NODE);
+    if (error instanceof TidelineError && error.code !== 'unsupported-version') return bad(error.message);
+    throw error;
   }
 };
 
 /** Damage of the journal is only a warning, because the segments may have its records. A log that does lack some is reported as damaged. */
-const verifyJournal = (fs: FileSystem, directory: string, problems: DirectoryProblem[]): JournalReplay | null => {
-  const noLog = { group: null, fromOffset: null, toOffset: null };
-  try {
-    const journal = new JournalReplay(fs, directory);
-    const advice = 'check the disk; each log that lacks records because of this is listed as damaged';
-    for (const { file, position, reason: what } of journal.damage)
-      problems.push({ severity: 'warning', file, position, ...noLog, what, advice });
-    return journal;
-  } catch (error) {
-    if (!(error instanceof TidelineError)) throw error;
-    problems.push({
-      severity: 'damage',
-      file: directory,
-      position: null,
-      ...noLog,
-      what: error.message,
-      advice: OTHER_PROGRAM,
-    });
-    return null;
-  }
+const verifyJournal = (fs: FileSystem, directory: string, problems: DirectoryProblem[]): JournalReplay => {
+  const journal = new JournalReplay(fs, directory);
+  const advice = 'check the disk; each log that lacks records because of this is listed as damaged';
+  for (const { file, position, reason: what } of journal.damage)
+    problems.push(directoryProblem({ severity: 'warning', file, position, what, advice }));
+  return journal;
 };
 
 interface Details {
