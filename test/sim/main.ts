@@ -14,6 +14,7 @@
  *     npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
  *     npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
  *     npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
+ *     npm run sim -- --verify --seeds 50 [--only snapshot]     a whole node whose files are harmed, and what verify says of them
  */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -57,6 +58,7 @@ const { values: options } = parseArgs({
     publish: { type: 'boolean', default: false },
     time: { type: 'boolean', default: false },
     restarts: { type: 'boolean', default: false },
+    verify: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -79,7 +81,7 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
 const kind =
-  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts'] as const).find((name) => options[name]) ??
+  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts', 'verify'] as const).find((name) => options[name]) ??
   (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
 const mutants: Readonly<Record<string, readonly Replacement[]>> =
@@ -93,13 +95,14 @@ const mutants: Readonly<Record<string, readonly Replacement[]>> =
         publish: PUBLISH_MUTANTS,
         time: TIME_MUTANTS,
         restarts: RESTART_MUTANTS,
+        verify: {},
       }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time or --restarts');
+  reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts or --verify');
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -148,6 +151,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const restarts = (await import(
     join(program, 'nodes', 'restarts', 'run.js')
   )) as typeof import('./nodes/restarts/run.js');
+  const verify = (await import(join(program, 'nodes', 'verify', 'run.js'))) as typeof import('./nodes/verify/run.js');
   const names = {
     nodes: CHORE_NAMES,
     intake: FAULT_NAMES,
@@ -156,6 +160,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     publish: publish.FAULT_NAMES,
     time: time.FAULT_NAMES,
     restarts: restarts.FAULT_NAMES,
+    verify: verify.FAULT_NAMES,
   }[kind!];
   const runOne = {
     nodes: runLife,
@@ -165,6 +170,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     publish: publish.runPublish,
     time: time.runTime,
     restarts: restarts.runRestarts,
+    verify: verify.runVerify,
   }[kind!];
   const { only, verbose } = options;
   if (only !== undefined && !names.includes(only))
