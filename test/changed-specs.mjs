@@ -113,6 +113,8 @@ export const AREAS = {
       'processes/backup/',
       'processes/command',
       'processes/deployments',
+      'releases/verify',
+      'sim/nodes/verify/',
     ],
   },
   'the manual': {

@@ -44,7 +44,8 @@ export type Harm = (typeof HARMS)[number];
 
 const kindOf = (path: string): string => {
   const kind = Object.keys(FILES).find((name) => new RegExp(`^${FILES[name]}$`).test(path));
-  if (kind === undefined) throw new Error(`${path} is of an unknown kind: add it to file-faults.ts and to docs/backup.md`);
+  if (kind === undefined)
+    throw new Error(`${path} is of an unknown kind: add it to file-faults.ts and to docs/backup.md`);
   return kind;
 };
 

@@ -23,7 +23,10 @@ const NOTES_SHOWN = 60;
 
 export const FAULT_NAMES = KINDS;
 
-export const verifyNode = ({ simulation: { clock, rng } }: SeededCluster, { disk, name }: SeededNode): Promise<DirectoryReport> => {
+export const verifyNode = (
+  { simulation: { clock, rng } }: SeededCluster,
+  { disk, name }: SeededNode,
+): Promise<DirectoryReport> => {
   if (disk.isDown) disk.restart();
   // The catalog of a seeded node is not on its disk.
   const site = { fs: disk, dataDir: `${FOLDER}/${name}`, clock, rng, scheduler: systemScheduler };
@@ -108,9 +111,11 @@ const play = async (cluster: SeededCluster, seed: number, only: string | undefin
     for (const fault of faults) {
       const text = `${fault.place} is ${fault.harm}`;
       simulation.note(`fault: ${text}`);
-      const outcome = await judge(cluster, shop, withFault(simulation, { newest, older }, fault), expected).catch((error: Error) => {
-        throw new Error(`${text}: ${error.message}`, { cause: error });
-      });
+      const outcome = await judge(cluster, shop, withFault(simulation, { newest, older }, fault), expected).catch(
+        (error: Error) => {
+          throw new Error(`${text}: ${error.message}`, { cause: error });
+        },
+      );
       counts.faults[kind] = (counts.faults[kind] ?? 0) + 1;
       counts.coverage[outcome] = (counts.coverage[outcome] ?? 0) + 1;
     }

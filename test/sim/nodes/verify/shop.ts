@@ -43,7 +43,8 @@ export class Shop {
   ) {}
 
   async create(): Promise<void> {
-    for (const [name, settings] of Object.entries(TOPICS)) await call(this.node, '/v1/topics', { body: { name, ...settings } });
+    for (const [name, settings] of Object.entries(TOPICS))
+      await call(this.node, '/v1/topics', { body: { name, ...settings } });
   }
 
   /** Changes every topic and view. Each round also has a key of its own, which no later write restores. */
@@ -60,14 +61,22 @@ export class Shop {
   }
 
   async split(): Promise<void> {
-    const { code, stderr } = await this.cluster.tideline(this.node, 'topic', 'alter', 'split', '--partitions=2', '--yes');
+    const { code, stderr } = await this.cluster.tideline(
+      this.node,
+      'topic',
+      'alter',
+      'split',
+      '--partitions=2',
+      '--yes',
+    );
     if (code !== 0) throw new Error(stderr);
   }
 
   /** Writes, and waits until the logs with a retention have lost the rounds before. */
   async writeAndTrim(): Promise<void> {
     const client = await TidelineClient.connect({ addresses: [this.node.nativeAddress] });
-    const extents = () => Promise.all(['sales', 'trimmed', 'compacted', 'split'].map((topic) => client.extent(topic, 0)));
+    const extents = () =>
+      Promise.all(['sales', 'trimmed', 'compacted', 'split'].map((topic) => client.extent(topic, 0)));
     const before = await extents();
     await untilTrue(
       'the logs to be trimmed',
@@ -89,8 +98,14 @@ export class Shop {
     const offsets = ({ partitions }: { partitions: PartitionProgress[] }): unknown =>
       partitions.map(({ committedOffset }) => committedOffset);
     const questions: [string, (body: never) => unknown][] = [
-      ...[...MAPS, 'counts', 'total'].map((view): [string, typeof entries] => [`/v1/views/${view}/entries?values=true&limit=1000`, entries]),
-      ...['plain', 'viewless', 'windows'].map((topic): [string, typeof records] => [`/v1/topics/${topic}/records?from=earliest&limit=1000`, records]),
+      ...[...MAPS, 'counts', 'total'].map((view): [string, typeof entries] => [
+        `/v1/views/${view}/entries?values=true&limit=1000`,
+        entries,
+      ]),
+      ...['plain', 'viewless', 'windows'].map((topic): [string, typeof records] => [
+        `/v1/topics/${topic}/records?from=earliest&limit=1000`,
+        records,
+      ]),
       ['/v1/views/archived/archive', entries],
       ['/v1/groups/billing', offsets],
     ];
@@ -107,11 +122,17 @@ export class Shop {
   assertWhole(answers: Answers): void {
     const own = Array.from({ length: this.rounds }, (_, i) => i + 1);
     const rows = (ofKey: number, ofRound: (round: number) => number): string =>
-      JSON.stringify([...KEYS.map((key) => `${key}=${ofKey}`), ...own.map((round) => `round-${round}=${ofRound(round)}`)].toSorted());
+      JSON.stringify(
+        [...KEYS.map((key) => `${key}=${ofKey}`), ...own.map((round) => `round-${round}=${ofRound(round)}`)].toSorted(),
+      );
     for (const [path, answer] of Object.entries(answers)) {
       const [, , kind, name] = path.split('/');
       const isMap = kind === 'views' && MAPS.includes(name);
-      const expected = isMap ? rows(this.rounds, (round) => round) : name === 'counts' ? rows(APPENDS * this.rounds, () => APPENDS) : null;
+      const expected = isMap
+        ? rows(this.rounds, (round) => round)
+        : name === 'counts'
+          ? rows(APPENDS * this.rounds, () => APPENDS)
+          : null;
       const isWhole = expected === null ? answer?.startsWith('[') && answer !== '[]' : answer === expected;
       if (!isWhole) throw new Error(`the intact node answers ${path} with ${answer}`);
     }
