@@ -251,7 +251,7 @@ const lackOf = (surveyed: SurveyedPartition): string | null => {
     : `everything (${why}); it starts empty`;
 };
 
-const printSurvey = ({ clusterId, node, others, users, partitions }: Survey): void => {
+const printSurvey = ({ clusterId, node, others, users, unnamedLogs, partitions }: Survey): void => {
   console.log(
     `node ${node} of cluster ${clusterId}: ${countText(users, 'user')}, ${countText(partitions.length, 'partition')}`,
   );
@@ -266,6 +266,10 @@ const printSurvey = ({ clusterId, node, others, users, partitions }: Survey): vo
     };
   };
   printRows('table', partitions.map(rowOf));
+  if (unnamedLogs > 0)
+    console.log(
+      `the metadata's log is too old to know the topics of ${countText(unnamedLogs, 'log')}, whose files go to the folder unused`,
+    );
   console.log(
     'Writes after these times are lost, even acknowledged ones. Of several disks, salvage the one with the latest.',
   );

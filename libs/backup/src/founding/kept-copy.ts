@@ -15,7 +15,7 @@ export interface KeptCopy {
   readonly log: { readonly firstOffset: number; readonly lastOffset: Offset; readonly logTime: number } | null;
   /** Why a log that is on the disk cannot be used as it is; null if there is no such log. If `log` is set, its intact batches are kept. */
   readonly damage: string | null;
-  /** The offsets within `log` whose records are lost. */
+  /** The offsets within `log` or after it whose records are lost. */
   readonly lost: readonly OffsetRange[];
   /** Whether the copy goes on after the last offset of `log`, with batches that do not fit the topic's splits. */
   readonly isCut: boolean;
@@ -40,7 +40,7 @@ interface Candidate extends Omit<KeptCopy, 'spare'> {
 
 /** Chooses what a salvage keeps of the logs on a disk. */
 export class CopyChoice {
-  private readonly folders: readonly CopyFolder[];
+  readonly folders: readonly CopyFolder[];
 
   constructor(private readonly options: CopyChoiceOptions) {
     const { dryRun, node } = options;

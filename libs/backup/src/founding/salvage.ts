@@ -73,6 +73,7 @@ class Salvage {
       copies.set(copy.group, isRewritten ? await this.rewrite(finding, log.lastOffset) : copy.name);
     }
     this.removeUnbornSnapshots();
+    this.setAsideUnnamed();
     const { clusterId, nodeId: node } = membership;
     return foundCluster(site, { clusterId, node, metadata, copies, latest });
   }
@@ -101,9 +102,25 @@ class Salvage {
 
   /** Moves the files of a copy to a folder that no node reads or deletes. */
   private setAside({ group, name }: CopyFolder): void {
-    const { fs, dataDir, clock } = this.site;
     const folder = groupDirectoryName(group, name);
-    const [from, to] = [`${dataDir}/${folder}`, `${dataDir}/unused/${clock.wallMs()}-${folder}`];
+    this.moveToUnused(`${this.site.dataDir}/${folder}`, folder);
+  }
+
+  /** An older log of the metadata lacks the newest topics. Their files must go, because the next topics get the same groups and ids. */
+  private setAsideUnnamed(): void {
+    const { fs, dataDir } = this.site;
+    const directory = snapshotsDirectoryOf(dataDir);
+    for (const copy of this.survey.unnamedCopies) {
+      const topicId = topicIdOf(this.survey.membership.clusterId, copy.group);
+      for (const source of snapshotSourcesIn(fs, directory, topicId))
+        this.moveToUnused(snapshotFolderOf(directory, source), `${topicId}-${source.view}-${source.partition}`);
+      this.setAside(copy);
+    }
+  }
+
+  private moveToUnused(from: string, name: string): void {
+    const { fs, dataDir, clock } = this.site;
+    const to = `${dataDir}/unused/${clock.wallMs()}-${name}`;
     createPath(fs, to);
     for (const file of fs.readdirSync(from)) fs.renameSync(`${from}/${file}`, `${to}/${file}`);
     for (const changed of [to, from]) fs.syncDirectorySync(changed);

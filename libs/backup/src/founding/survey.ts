@@ -1,6 +1,6 @@
-import { ClusterMetadata } from '#cluster';
+import { ClusterMetadata, keptCopies } from '#cluster';
 import { topicIdOf } from '#command-log';
-import { META_GROUP, TidelineError, birthOf, isReservedName, isTidelineError, type NodeId } from '#kernel';
+import { META_GROUP, TidelineError, asOffset, birthOf, isReservedName, isTidelineError, type NodeId } from '#kernel';
 import {
   checkSnapshot,
   snapshotFilesIn,
@@ -10,8 +10,15 @@ import {
   type SnapshotFile,
   type SnapshotSource,
 } from '#snapshots';
-import { OverlayFileSystem, groupDirectoryName, salvageJournal } from '#storage';
-import { lostHistoryOf } from '../format/lost-offsets.js';
+import {
+  LogEnds,
+  OverlayFileSystem,
+  groupDirectoryName,
+  readNodeMeta,
+  salvageJournal,
+  type CopyFolder,
+} from '#storage';
+import { joinedRanges, lostHistoryOf } from '../format/lost-offsets.js';
 import { withLog, type Site } from './found-cluster.js';
 import { CopyChoice, type KeptCopy } from './kept-copy.js';
 import { coverLosses, type SnapshotCover } from './snapshot-cover.js';
@@ -32,6 +39,8 @@ export interface Survey {
   /** The other nodes, which the new cluster refuses. */
   readonly others: readonly NodeId[];
   readonly users: number;
+  /** The number of logs that are set aside, because the metadata's log is too old to name their topics. */
+  readonly unnamedLogs: number;
   readonly partitions: readonly SurveyedPartition[];
 }
 
@@ -72,11 +81,17 @@ export class DirectorySurvey {
     this.copies = new CopyChoice({ dryRun, node: membership.nodeId, metadata, noteEnd: this.note.bind(this) });
   }
 
+  /** The logs of partitions that were created after the end of the metadata's log. It is known after `run`. */
+  get unnamedCopies(): CopyFolder[] {
+    return this.copies.folders.filter(({ group }) => group >= this.metadata.nextGroup);
+  }
+
   async run(): Promise<Survey> {
     const { metadata, site } = this;
     const { clusterId, nodeId: node } = this.membership;
     await this.readMetadata();
     const shortened = salvageJournal(this.dryRun.fs, site.dataDir);
+    const ends = new LogEnds(site.fs, site.dataDir, readNodeMeta(site.fs, site.dataDir));
     for (const entry of metadata.topics.values()) {
       const { name: topic, partitions, view } = entry;
       const losses: KeptCopy['lost'][] = [];
@@ -90,6 +105,11 @@ export class DirectorySurvey {
             [found.copy, ...found.spare],
             'its log is trimmed, and there is no snapshot',
           );
+        const lacksJournal = shortened.includes(`${site.dataDir}/${groupDirectoryName(group, found.copy.name)}`);
+        // With other replicas, a view may be ahead of this node's log although nothing is lost.
+        const proofs = keptCopies(metadata.places.get(group)!).length === 1 ? snapshots : [];
+        const reached = Math.max(ends.endOf(found.copy)?.offset ?? 0, ...proofs.map(({ offset }) => offset));
+        if (!lacksJournal) found = withLostEnd(found, reached);
         losses.push(found.lost);
         const chosen = coverLosses(
           chooseSnapshots(snapshots, { ...found, isChild: birthOf(entry, partition) !== null }),
@@ -98,7 +118,6 @@ export class DirectorySurvey {
         const own = chosen.kept.filter((kept) => kept.view === topic);
         const origin = view.kind === 'map' ? originOfView(own, found.log) : null;
         for (const { offset, logTime } of chosen.kept) this.note(offset, logTime);
-        const lacksJournal = shortened.includes(`${site.dataDir}/${groupDirectoryName(group, found.copy.name)}`);
         this.findings.push({ topic, partition, ...found, ...chosen, lacksJournal, view: origin });
       }
     }
@@ -113,7 +132,9 @@ export class DirectorySurvey {
       lacksJournal,
       view,
     }));
-    return { clusterId, node, others: nodes.map(({ id }) => id), users: metadata.users.all.size, partitions };
+    const others = nodes.map(({ id }) => id);
+    const unnamedLogs = this.unnamedCopies.length;
+    return { clusterId, node, others, users: metadata.users.all.size, unnamedLogs, partitions };
   }
 
   async readMetadata(): Promise<void> {
@@ -164,6 +185,13 @@ export class DirectorySurvey {
     return { source, intact, damaged };
   }
 }
+
+/** An older copy of a log is intact, but has lost the offsets up to the one that the log is known to have reached. */
+const withLostEnd = (copy: KeptCopy, reached: number): KeptCopy => {
+  const { log, isCut, lost } = copy;
+  if (log === null || isCut || reached <= log.lastOffset) return copy;
+  return { ...copy, lost: joinedRanges([...lost, { from: asOffset(log.lastOffset + 1), to: asOffset(reached) }]) };
+};
 
 /**
  * A snapshot beyond the end of the log has writes that no other host could compute. It is kept only if its view has no other start,

@@ -1,15 +1,17 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import type { Cluster } from '#api';
+import { salvageDirectory, type Survey } from '#backup';
 import { TidelineClient } from '#client';
+import { systemScheduler } from '#kernel';
 import { untilTrue } from '../../../support/until-true.js';
 import { countsText } from '../../../support/views-file.js';
 import { startOneNode } from '../features/one-node.js';
-import { call } from '../rest-calls.js';
+import { ask, call } from '../rest-calls.js';
 import { FOLDER, onSeededNodes, type SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import { trim } from '../trim.js';
-import { imageOf, install, withFault } from './file-faults.js';
+import { imageOf, install, withFault, type Image } from './file-faults.js';
 import { verifyNode } from './run.js';
 
 const SNAPSHOTS = '--snapshot-interval-ms=1000';
@@ -19,6 +21,13 @@ const damageOn = async (cluster: SeededCluster, node: SeededNode): Promise<strin
   (await verifyNode(cluster, node)).problems.flatMap(({ severity, what }) => (severity === 'damage' ? what : []));
 
 const dataDirOf = ({ name }: SeededNode): string => `${FOLDER}/${name}`;
+
+/** Stops the node, and puts an older copy of one of its folders back. */
+const stopWithOlder = async (cluster: SeededCluster, node: SeededNode, older: Image, place: string): Promise<void> => {
+  await node.stop();
+  const images = { older, newest: imageOf(node.disk, dataDirOf(node)) };
+  install(node.disk, dataDirOf(node), withFault(cluster.simulation, images, { place, harm: 'older' }));
+};
 
 test(
   'verify raises no alarm on nodes that have only some partitions, while those move and after a kill',
@@ -75,14 +84,62 @@ test(
     const older = imageOf(third.disk, dataDirOf(third));
     await client.set('default', 'k', '2');
     await pause(1500);
-    await third.stop();
-    const images = { older, newest: imageOf(third.disk, dataDirOf(third)) };
-    install(third.disk, dataDirOf(third), withFault(cluster.simulation, images, { place: DEFAULT_LOG, harm: 'older' }));
+    await stopWithOlder(cluster, third, older, DEFAULT_LOG);
     expect(await damageOn(cluster, third)).toEqual([expect.stringContaining('older than the rest')]);
     third.start();
     await untilTrue('a new replica', async () => third.disk.files(`${DEFAULT_LOG}/state`).length === 0);
     await cluster.ready([third]);
     expect(await call(third, '/v1/views/default/entries/k')).toBe(2);
     expect(await damageOn(cluster, third)).toEqual([]);
+  }),
+);
+
+const salvageAndStart = async (cluster: SeededCluster, node: SeededNode): Promise<Survey> => {
+  const { clock, rng } = cluster.simulation;
+  let survey: Survey | undefined;
+  if (node.disk.isDown) node.disk.restart();
+  const site = { fs: node.disk, dataDir: dataDirOf(node), clock, rng, scheduler: systemScheduler };
+  await salvageDirectory({ ...site, confirm: async (found) => void (survey = found) });
+  expect(await damageOn(cluster, node)).toEqual([]);
+  node.start();
+  await cluster.ready([node]);
+  return survey!;
+};
+
+const ONE_LOG = { args: ['--topics=default:1', '--journal=false'], views: countsText('default', 1) };
+
+test(
+  'a sole node refuses an older log, and a salvage keeps its records and takes the views from their snapshots',
+  onSeededNodes(async (cluster) => {
+    const { node, client } = await startOneNode(cluster, ONE_LOG);
+    const { offset } = await client.set('default', 'k', '1');
+    const older = imageOf(node.disk, dataDirOf(node));
+    await client.set('default', 'k', '2');
+    await stopWithOlder(cluster, node, older, DEFAULT_LOG);
+    node.start();
+    const codes = async () =>
+      (await ask<Cluster>(node, '/v1/cluster').catch(() => null))?.json.problems?.map(({ code }) => code);
+    await untilTrue('the status to name the loss', async () => (await codes())?.includes('copy-lost') === true);
+    await node.stop();
+
+    const { partitions } = await salvageAndStart(cluster, node);
+    expect(partitions[0]).toMatchObject({ view: 'snapshot', lost: [{ from: offset + 1, to: offset + 1 }] });
+    for (const view of ['default', 'counts']) expect(await call(node, `/v1/views/${view}/entries/k`)).toBe(2);
+    expect(await call(node, '/v1/topics/default/records?from=earliest')).toMatchObject({ records: [{ offset }] });
+  }),
+);
+
+test(
+  'after the salvage of an older log of the metadata, a new topic does not get the records of a forgotten one',
+  onSeededNodes(async (cluster) => {
+    const { node, client } = await startOneNode(cluster, ONE_LOG);
+    await call(node, '/v1/groups/billing/offsets', { method: 'PUT', body: { topic: 'default', to: 'earliest' } });
+    const older = imageOf(node.disk, dataDirOf(node));
+    await call(node, '/v1/topics', { body: { name: 'forgotten' } });
+    await client.set('forgotten', 'k', '1');
+    await stopWithOlder(cluster, node, older, 'group-0000000000');
+    expect(await salvageAndStart(cluster, node)).toMatchObject({ unnamedLogs: 1 });
+    await call(node, '/v1/topics', { body: { name: 'new' } });
+    expect((await ask(node, '/v1/views/new/entries/k')).status).toBe(404);
   }),
 );
