@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import {
   openOrAwait,
@@ -30,6 +30,7 @@ import { TopicBindings } from './intake/postgres/topic-bindings.js';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
 import { CacheFolder } from './snapshots/cache-folder.js';
+import { HostedRecord } from './snapshots/hosted-record.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
 import { ViewHandle, viewHandleToken } from './reads/view-handle.js';
 import { TopicCreation, assertAgreement } from './topic-creation.js';
@@ -92,8 +93,15 @@ const makeViewHost = (
   // A file of SQLite is one node's own, so only a server can have the archives of other clusters.
   const archive: Archive =
     cluster && !options.catalogUrl.startsWith('sqlite:') ? ownedArchive(catalog, ownerOf) : catalog.archive;
+  const record = new HostedRecord({
+    fileSystem: machine.fs,
+    dataDir: options.dataDir,
+    hasOwnCatalog: sqliteFileOf(options.catalogUrl) === resolve(options.dataDir, 'catalog.sqlite'),
+    report: (message) => logger.warn(message),
+  });
   const store = new SnapshotStore({
     fileSystem: machine.fs,
+    record,
     catalog: { legacySnapshots: catalog.legacySnapshots, archive },
     directory,
     host: name,
@@ -140,6 +148,7 @@ const makeViewHost = (
     archive,
     snapshots: {
       store,
+      record,
       peers,
       intervalMs: options.snapshotIntervalMs,
       logBytes: options.snapshotLogBytes,

@@ -65,6 +65,8 @@ import { ViewReader, type ViewReaderOptions } from './reads/view-reader.js';
 import { HostBackups } from './host-backups.js';
 import { RetentionUpkeep } from './maintenance/retention-upkeep.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
+import { after } from './partition/scheduled.js';
+import type { HostedRecord } from './snapshots/hosted-record.js';
 import type { SnapshotStore } from './snapshots/snapshot-store.js';
 import { codeChangeText, type HostEvent } from './host-events.js';
 import { dormantReportsOf, viewReportOf } from './reads/view-stats.js';
@@ -81,6 +83,9 @@ import { AnswerPace } from './reads/answer-pace.js';
 import { QueryHints } from './reads/query-hints.js';
 import { LogView } from './reads/log-view.js';
 import { Leftovers } from './maintenance/leftovers.js';
+
+/** The interval at which the record of hosted views is brought up to date. */
+const RECORD_EVERY_MS = 1000;
 
 /**
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
@@ -109,6 +114,7 @@ export interface ViewHostOptions extends SourceHostsOptions, MemoryBudgetOptions
   /** Without snapshots, every start reads the log from its beginning. */
   readonly snapshots?: {
     readonly store: SnapshotStore;
+    readonly record?: HostedRecord;
     readonly intervalMs: number;
     /** See SnapshotRounds. By default, log size triggers no snapshots. */
     readonly logBytes?: number;
@@ -299,6 +305,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     // A removal that has failed, for example because the archive's database was down, is tried again.
     if (cluster) this.subscription.add(rounds?.ended.subscribe(() => this.leftovers.sweep(cluster.describe())));
     store?.discardEmptyFolders();
+    if (snapshots?.record) this.keepRecord();
     this.digestCheck =
       store === null || digestIntervalMs === undefined
         ? null
@@ -310,6 +317,22 @@ export class ViewHost implements VersionHost, ViewCopies {
             views: () => views.values(),
             differences: views.differences,
           });
+  }
+
+  private keepRecord(): void {
+    this.updateRecord();
+    this.subscription.add(after(this.options.scheduler, RECORD_EVERY_MS).subscribe(() => this.keepRecord()));
+  }
+
+  private updateRecord(): void {
+    // No view is open until the log has reported its topics.
+    const { log, snapshots } = this.options;
+    if (log.topics.length === 0) return;
+    const starts = [...this.hosted.values()].flatMap((view) => [...view.starts.values()]);
+    snapshots?.record?.update(
+      starts.map(({ source }) => source),
+      (source) => snapshots.store.newest(source) !== null,
+    );
   }
 
   private follow(topics: readonly LogTopic[]): void {
@@ -511,6 +534,7 @@ export class ViewHost implements VersionHost, ViewCopies {
     const { cache, clock } = this.parts;
     if (cache !== null) cache.untilMs = clock.monotonicMs() + withinMs;
     await this.rounds?.finish(withinMs);
+    if (!this.subscription.closed) this.updateRecord();
     cache?.folder.sweep();
     await this.derived.finish();
     await cache?.folder.settled();

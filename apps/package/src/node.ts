@@ -3,7 +3,7 @@ import type * as postgres from '#postgres';
 
 export { startStandalone } from '#apps/standalone';
 export * from '#backup';
-export { catalogDamage, openCatalog } from '#catalog';
+export { inspectCatalogFile, openCatalog } from '#catalog';
 export { loadOptions, machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
 export { SqliteDatabase } from '#sqlite';
 export { nodeFileSystem } from '#storage';

@@ -73,6 +73,8 @@ export interface LocalLogNodeOptions {
   readonly scheduler: Scheduler;
   readonly ids: Rng | undefined;
   readonly holds: Beat['holds'];
+  /** False with `--durability os`. */
+  readonly isSynced: boolean;
   /** The id of this node and of its cluster. */
   readonly membership: Membership;
   /** All nodes of the cluster, this one included, as far as known. */
@@ -176,6 +178,7 @@ export class LocalLogNode implements LogNode, LocalNode {
       firstOffset,
       lastOffset: reads.stableOffset,
       now,
+      ...(!this.options.isSynced && { isUnsynced: true }),
       ...(trimmedRecordsEnd < firstOffset && { trimmedRecordsEnd }),
       ...(state.deletedBefore > 0 && { deletedBefore: state.deletedBefore }),
     };

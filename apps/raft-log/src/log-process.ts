@@ -277,6 +277,7 @@ export class LogProcess implements LogCopies, LogNodes {
       scheduler,
       ids,
       holds: parts.holds,
+      isSynced,
       membership: this.membership,
       nodes: () => this.known.describe(),
       leaderOf: (id) => this.leaders.get(id) ?? NO_LEADER,

@@ -48,16 +48,16 @@ export const BLANK_ROW: Omit<SnapshotRow, 'view' | 'slot'> = {
   archiveIncomplete: false,
 };
 
-const TABLE = 'tideline_snapshots';
+export const SNAPSHOT_TABLE = 'tideline_snapshots';
 
 /** No caller opens a transaction on these rows: SQLite has one connection, on which two would end up nested. */
 export const snapshotRowsOf = (dataSource: DataSource): Repository<SnapshotRow> =>
-  dataSource.getRepository<SnapshotRow>(TABLE);
+  dataSource.getRepository<SnapshotRow>(SNAPSHOT_TABLE);
 
 export const snapshotSchema = (dialect: Dialect): EntitySchema<SnapshotRow> =>
   new EntitySchema<SnapshotRow>({
     name: 'Snapshot',
-    tableName: TABLE,
+    tableName: SNAPSHOT_TABLE,
     columns: {
       view: { type: 'text', primary: true },
       partition: { type: 'integer', primary: true },

@@ -35,12 +35,12 @@ is incomplete.`,
 };
 
 const verifyNode = async (dataDir: string): Promise<DirectoryReport> => {
-  const [{ nodeFileSystem: fs }, { verifyNodeDirectory }, { catalogDamage }] = await Promise.all([
+  const [{ nodeFileSystem: fs }, { verifyNodeDirectory }, { inspectCatalogFile }] = await Promise.all([
     import('#storage'),
     import('#backup'),
     import('#catalog'),
   ]);
-  return verifyNodeDirectory({ fs, dataDir, clock: systemClock, rng: systemRng, catalogDamage });
+  return verifyNodeDirectory({ fs, dataDir, clock: systemClock, rng: systemRng, inspectCatalogFile });
 };
 
 const reportLines = (report: DirectoryReport): string[] => {

@@ -383,13 +383,14 @@ describe('a host with snapshots', () => {
     after.open((await time.until(after.list(SOURCE)))[0]).close();
   });
 
-  test('does not use a snapshot that is ahead of the log', async () => {
+  test('does not use a snapshot that is ahead of a log without syncs', async () => {
     const world = await start();
     const { time, log, host, state, listed, tailedFrom } = world;
     const first = await twoSnapshots(world);
     const before = await state(first);
     first.close();
-    const { barrier } = log;
+    const { barrier, extent } = log;
+    log.extent = async (target) => ({ ...(await extent.call(log, target)), isUnsynced: true });
     let hasLeader = false;
     log.barrier = async (target, options) => {
       const found = await barrier.call(log, target, options);

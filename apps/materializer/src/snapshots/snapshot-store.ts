@@ -45,6 +45,7 @@ import {
 } from '#storage';
 import type { SnapshotInfo } from '#views';
 import { EarlierReleases } from './earlier-releases.js';
+import type { HostedRecord } from './hosted-record.js';
 import { writeSnapshotFile, type SnapshotWrite } from './snapshot-file.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 
@@ -76,6 +77,8 @@ export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem;
   /** It is used only for an upgrade from a release up to 0.6.0, and while a node could go back to one. */
   readonly catalog?: Pick<Catalog, 'legacySnapshots' | 'archive'>;
+  /** It is told before all snapshots of a partition are removed. */
+  readonly record?: Pick<HostedRecord, 'forget'>;
   /** Folder of the snapshots; made when the first is written. */
   readonly directory: string;
   /** Names this host to the others; the same after a restart. */
@@ -487,6 +490,7 @@ export class SnapshotStore {
     const { fileSystem, report } = this.options;
     const folder = this.folder(source);
     try {
+      this.options.record?.forget(source);
       this.earlier?.forget(source, folder);
       this.known.delete(folder);
       if (!fileSystem.existsSync(folder) || isOtherCase(fileSystem, folder)) return;

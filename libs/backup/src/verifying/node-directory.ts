@@ -1,7 +1,18 @@
 import { join } from 'node:path';
+import type { CatalogInspection } from '#catalog';
 import { ClusterMetadata, keptCopies } from '#cluster';
+import { topicIdOf } from '#command-log';
+import type { OfflineLog } from '#replica';
+import { isWrittenAfter } from '#wire';
 import { META_GROUP, asNodeId, asOffset, isTidelineError, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
-import { readHostedViews, readNote, snapshotSourcesIn, snapshotsDirectoryOf, type HostedViews } from '#snapshots';
+import {
+  archiveNameOf,
+  readHostedViews,
+  readNote,
+  snapshotSourcesIn,
+  snapshotsDirectoryOf,
+  type HostedViews,
+} from '#snapshots';
 import {
   LogEnds,
   STATE_FILE,
@@ -19,7 +30,6 @@ import {
   type CopyFolder,
   type DirectoryProblem,
   type DirectoryReport,
-  type Membership,
   type NodeMeta,
 } from '#storage';
 import { withLog, type Site } from '../founding/found-cluster.js';
@@ -31,8 +41,8 @@ const CATALOG_FILE = 'catalog.sqlite';
 const PASSES_IN_USE = 2;
 
 export interface VerifyOptions extends Site {
-  /** Says what is wrong with the SQLite file at this path, or returns null. */
-  readonly catalogDamage: (path: string) => string | null;
+  /** Reads the SQLite file at this path. Without it, the archive is not checked. */
+  readonly inspectCatalogFile?: (path: string) => CatalogInspection;
 }
 
 /**
@@ -87,8 +97,8 @@ class DirectoryCheck {
       const membership = meta.membership!;
       const survey = new DirectorySurvey(this.options, membership);
       const hosted = readHostedViews(fs, dataDir, runIdsOf(fs, dataDir).at(-1));
-      const { metadata, logs } = await this.checkLogs(survey, meta, membership);
       const snapshots = await this.readSnapshots(survey);
+      const { metadata, logs } = await this.checkLogs(survey, meta, snapshots);
       const { clusterId, nodeId: node } = membership;
       const { inUse } = this.report;
       const views = new ViewCheck({ dataDir, inUse, clusterId, node, metadata, logs, snapshots, hosted });
@@ -112,9 +122,10 @@ class DirectoryCheck {
   private async checkLogs(
     survey: DirectorySurvey,
     meta: NodeMeta,
-    { nodeId }: Membership,
+    snapshots: readonly ViewSnapshots[],
   ): Promise<{ readonly metadata: ClusterMetadata; readonly logs: Map<GroupId, IntactLog> }> {
     const { fs, dataDir } = this.options;
+    const { nodeId, clusterId } = survey.membership;
     const ends = new LogEnds(fs, dataDir, meta);
     const logs = new Map<GroupId, IntactLog>();
     const own = { group: META_GROUP, name: nodeId };
@@ -124,20 +135,22 @@ class DirectoryCheck {
     if (!hasMetadata) return { metadata: new ClusterMetadata(), logs };
     const { metadata } = survey;
     if (!this.report.inUse) replayJournal(survey.dryRun.fs, dataDir);
-    for (const { group, name: partition, place } of [...metadata.partitions, ...metadata.comingPartitions]) {
+    for (const { group, topic, name: partition, place } of [...metadata.partitions, ...metadata.comingPartitions]) {
       const names = keptCopies(place).filter((name) => nodeOfCopy(name) === nodeId);
       if (names.length === 0) continue;
       // The node opens its newest copy. An earlier one is lost, and is being replaced.
       const copy = { group, name: asNodeId(Math.max(...names)) };
       const wasCreated = metadata.copyNamedAt(group, copy.name)! <= meta.createdUpTo || ends.endOf(copy) !== null;
       if (!this.isIntact(copy, partition, wasCreated)) continue;
-      const { baseOffset, lastOffset } = this.report.groups.find(({ directory }) => directory === this.folderOf(copy))!;
+      const { baseOffset } = this.report.groups.find(({ directory }) => directory === this.folderOf(copy))!;
+      const topicId = topicIdOf(clusterId, topic.partitions[0]);
+      const own = snapshots.filter(
+        ({ source }) => source.topicId === topicId && topic.partitions[source.partition] === group,
+      );
       // The journal of a running node is not read, so its logs cannot be opened, and they may go on beyond their segments.
       const log = this.report.inUse
-        ? { baseOffset, lastOffset: asOffset(Number.MAX_SAFE_INTEGER), bookmarks: null }
-        : await this.opening(copy, () =>
-            withLog(survey.dryRun, copy, async ({ bookmarks }) => ({ baseOffset, lastOffset, bookmarks })),
-          );
+        ? { baseOffset, lastOffset: asOffset(Number.MAX_SAFE_INTEGER), bookmarks: null, overwritten: [] }
+        : await this.opening(copy, () => withLog(survey.dryRun, copy, (opened) => intactLogOf(opened, own)));
       if (log !== null) logs.set(group, log);
     }
     this.excuseGivenUp(metadata, nodeId);
@@ -203,28 +216,43 @@ class DirectoryCheck {
   }
 
   private checkCatalog(snapshots: readonly ViewSnapshots[], hosted: HostedViews | null): void {
-    const { fs, dataDir, catalogDamage } = this.options;
-    if (hosted?.hasOwnCatalog === false) return;
+    const { fs, dataDir, inspectCatalogFile } = this.options;
+    if (inspectCatalogFile === undefined || hosted?.hasOwnCatalog === false) return;
     const file = join(dataDir, CATALOG_FILE);
-    const advice =
-      'put an intact copy back, or remove it with its -wal and -shm files. Only the archive is lost, and other hosts may have it';
-    if (fs.existsSync(file)) {
-      const damage = catalogDamage(file);
-      const what = `the archive of expired entries is lost, because its database cannot be used: ${damage}`;
-      if (damage !== null) this.problems.push(directoryProblem({ severity: 'damage', file, what, advice }));
+    const exists = fs.existsSync(file);
+    const found = exists ? inspectCatalogFile(file) : { filled: [] };
+    const way =
+      'put its newest intact copy back. Only the archive is affected, and the node copies what other hosts have of it';
+    if ('damage' in found) {
+      const what = `the archive of expired entries is lost, because its database cannot be used: ${found.damage}`;
+      const advice = `${way} once you have removed the file with its -wal and -shm`;
+      this.problems.push(directoryProblem({ severity: 'damage', file, what, advice }));
       return;
     }
-    const hadArchive = snapshots.some(({ intact }) => intact.some(({ path }) => readNote(fs, path)?.archivedUntil));
-    if (!hadArchive) return;
-    this.problems.push(
-      directoryProblem({
-        severity: hosted === null ? 'warning' : 'damage',
-        file,
-        what: 'the file is missing, and with it the archive of expired entries',
-        advice: `${hosted === null ? 'nothing, if --catalog-url names another database. Otherwise, ' : ''}put the file back. Without it, the node copies what other hosts have of the archive`,
-      }),
-    );
+    // A note says how far the database had the archive when the snapshot was taken.
+    const lacking = snapshots.filter(({ source, intact }) => {
+      const archivedUntil = (intact.length > 0 && readNote(fs, intact[0].path)?.archivedUntil) || 0;
+      const filled = found.filled.find(
+        ({ view, partition }) => view === archiveNameOf(source) && partition === source.partition,
+      );
+      return (filled?.archivedUntil ?? 0) < archivedUntil;
+    });
+    if (lacking.length === 0) return;
+    const views = [...new Set(lacking.map(({ source }) => source.view))].join(', ');
+    const what = `the file is ${exists ? 'older than the snapshots' : 'missing'}, so archived entries of ${views} are lost`;
+    const advice = hosted === null ? `nothing, if --catalog-url names another database. Otherwise, ${way}` : way;
+    this.problems.push(directoryProblem({ severity: hosted === null ? 'warning' : 'damage', file, what, advice }));
   }
 }
+
+const intactLogOf = async (log: OfflineLog, snapshots: readonly ViewSnapshots[]): Promise<IntactLog> => {
+  const { baseOffset, lastOffset, bookmarks } = log;
+  const overwritten: string[] = [];
+  for (const snapshot of snapshots.flatMap(({ intact }) => intact)) {
+    const isInLog = snapshot.offset > baseOffset && snapshot.offset <= lastOffset;
+    if (isInLog && isWrittenAfter(await log.runAt(snapshot.offset, 1), snapshot)) overwritten.push(snapshot.path);
+  }
+  return { baseOffset, lastOffset, bookmarks, overwritten };
+};
 
 const isWithin = ({ file }: DirectoryProblem, folder: string): boolean => `${file}/`.startsWith(`${folder}/`);

@@ -12,6 +12,8 @@ import { hasStart, type ViewHoldings } from './view-start.js';
 export interface IntactLog extends Pick<GroupReport, 'baseOffset' | 'lastOffset'> {
   /** Null in a directory that is in use. */
   readonly bookmarks: Bookmarks | null;
+  /** The paths of the snapshots at whose offsets the log has later records. */
+  readonly overwritten: readonly string[];
 }
 
 export interface ViewCheckOptions {
@@ -86,7 +88,7 @@ export class ViewCheck {
     const { hosts } = viewHostsOf(place, metadata.members.nodes);
     if (!hosts.includes(node)) return this.reportFiles(source, 'warning');
 
-    const { baseOffset, lastOffset } = holdings.log;
+    const { baseOffset, lastOffset, overwritten } = this.options.logs.get(group)!;
     // With other replicas a view may be ahead of this node's log, and so may that of a node that is writing now.
     const isOnlyLog = keptCopies(place).length === 1 && !inUse;
     const isRun = source.view === topic.name || this.hosted.has(folder);
@@ -96,6 +98,11 @@ export class ViewCheck {
         "put the log's newest files back. Without those, tideline salvage takes the view from the snapshot";
       const lost = { group, fromOffset: asOffset(lastOffset + 1), toOffset: offset };
       this.problems.push(directoryProblem({ severity: 'damage', file, ...lost, what, advice }));
+    }
+    for (const { path: file } of intact.filter(({ path }) => overwritten.includes(path))) {
+      const what = `the log of ${topic.name}/${source.partition} has lost writes: it has later records in the place of this snapshot's`;
+      const advice = "put the log's newest files back, or delete this snapshot to go on without the lost writes";
+      this.problems.push(directoryProblem({ severity: 'damage', file, group, what, advice }));
     }
 
     const ofPartition = (partition: number): ViewHoldings | null =>

@@ -153,15 +153,21 @@ export class OfflineLog {
     return batch;
   }
 
+  /** Resolves with a run of batches that begins with the one which has this offset. */
+  runAt(from: Offset, bytesMax = READ_BYTES): Promise<Buffer> {
+    const { log } = this;
+    return new Promise((resolve, reject) => {
+      log.read({ from, to: log.lastOffset, bytesMax }, (error, batches) =>
+        error === null ? resolve(batches) : reject(error),
+      );
+    });
+  }
+
   /** Yields all batches, in runs. */
   async *read(): AsyncGenerator<Buffer> {
     const { log } = this;
     for (let from = asOffset(log.baseOffset + 1); from <= log.lastOffset;) {
-      const run = await new Promise<Buffer>((resolve, reject) => {
-        log.read({ from, to: log.lastOffset, bytesMax: READ_BYTES }, (error, batches) =>
-          error === null ? resolve(batches) : reject(error),
-        );
-      });
+      const run = await this.runAt(from);
       yield run;
       forEachBatch(run, (at) => {
         from = asOffset(batchLastOffset(run, at) + 1);

@@ -36,6 +36,7 @@ import { DirectoryRuns } from './directory-runs.js';
  *     lock, lock.sqlite    the process that uses the directory (see directory-lock.ts)
  *     runs                 tells the directory from an older copy of it (see directory-runs.ts)
  *     log-ends             tells each log from an older copy of it (see log-ends.ts)
+ *     hosted-views         the views that have had snapshots here (see hosted-views.ts of libs/snapshots)
  *     unfinished           present while a restore or a salvage changes the directory; it names that command
  *     journal/             the newest appends of busy logs, which their segments may lack (see journal/journal.ts)
  *     group-%010d/         this node's first copy of a partition's log, by Raft group

@@ -91,13 +91,17 @@ export const extent = message({ firstOffset: offset, lastOffset: offset });
 
 /**
  * `trimmedRecordsEnd` is the offset after the last trimmed record. It is present only if that is below the first offset. `deletedBefore` is
- * present if the records below it were deleted on request. `now` is the log time by the answering node.
+ * present if the records below it were deleted on request. `now` is the log time by the answering node. `isUnsynced` is
+ * present if that node does not sync its logs, so that a power failure may shorten them.
  */
 const logExtent = joined(
   joined(extent, optionalMember(LEVEL_OF.logStateV2, 'trimmedRecordsEnd', offset)),
   joined(
     optionalMember(LEVEL_OF.compaction, 'deletedBefore', offset),
-    optionalMember(LEVEL_OF.compaction, 'now', logTime),
+    joined(
+      optionalMember(LEVEL_OF.compaction, 'now', logTime),
+      optionalMember(LEVEL_OF.unsyncedLogs, 'isUnsynced', bool),
+    ),
   ),
 );
 export type LogExtent = Decoded<typeof logExtent>;

@@ -12,7 +12,7 @@ import { FOLDER, onSeededNodes, type SeededCluster } from '../seeded-cluster.js'
 import type { SeededNode } from '../seeded-node.js';
 import { trim } from '../trim.js';
 import { imageOf, install, withFault, type Image } from './file-faults.js';
-import { verifyNode } from './run.js';
+import { runVerify, verifyNode } from './run.js';
 
 const SNAPSHOTS = '--snapshot-interval-ms=1000';
 const DEFAULT_LOG = 'group-0000000001';
@@ -65,7 +65,7 @@ test(
     await node.stop();
     const { disk } = node;
     const open = disk.openSync.bind(disk);
-    for (const ending of ['node.meta', 'runs', 'log-ends', '/state', '.log', '.checkpoint', '.snap']) {
+    for (const ending of ['node.meta', 'runs', 'log-ends', 'hosted-views', '/state', '.log', '.checkpoint', '.snap']) {
       disk.openSync = (path, options) => {
         if (!path.endsWith(ending)) return open(path, options);
         throw Object.assign(new Error('EACCES'), { code: 'EACCES' });
@@ -142,4 +142,90 @@ test(
     await call(node, '/v1/topics', { body: { name: 'new' } });
     expect((await ask(node, '/v1/views/new/entries/k')).status).toBe(404);
   }),
+);
+
+/** Lets a node lose a write that only its snapshots prove, as does a separate materializer whose log node was put back as a whole. */
+const loseWrite = async (cluster: SeededCluster, args: readonly string[]): Promise<SeededNode> => {
+  const { node, client } = await startOneNode(cluster, { args: [...ONE_LOG.args, ...args] });
+  await client.set('default', 'k', '1');
+  const older = imageOf(node.disk, dataDirOf(node));
+  for (const value of ['2', '3', '4']) await client.set('default', 'k', value);
+  await stopWithOlder(cluster, node, older, DEFAULT_LOG);
+  for (const path of node.disk.files('log-ends')) node.disk.lose(path);
+  expect(await damageOn(cluster, node)).toEqual([expect.stringContaining('has lost writes: it ends at offset')]);
+  node.start();
+  return node;
+};
+
+const passSnapshot = async (node: SeededNode): Promise<void> => {
+  for (let left = 4; left > 0; left--)
+    await call(node, '/v1/topics/default/records', { body: { records: [{ key: 'other', value: left }] } });
+};
+
+test(
+  'a view whose snapshot is ahead of its log is refused until that snapshot is deleted, also after new writes',
+  onSeededNodes(async (cluster) => {
+    const node = await loseWrite(cluster, ['--request-timeout-ms=1000']);
+    const snapshots = node.disk.files('.snap').filter((path) => path.includes('/default-0/'));
+    const untilRefused = (why: string): Promise<void> =>
+      untilTrue(why, async () => {
+        const status = await ask<Cluster>(node, '/v1/cluster').catch(() => null);
+        return (
+          status?.json.problems?.some(({ code, detail }) => code === 'view-unbuildable' && detail.includes(why)) ===
+          true
+        );
+      });
+    await untilRefused('is ahead of the log');
+    await passSnapshot(node);
+    await pause(3000);
+    await untilRefused('is ahead of the log');
+    await node.stop();
+    node.start();
+    await untilRefused('is older than the records');
+    expect((await ask(node, '/v1/views/default/entries/k')).status).toBeGreaterThanOrEqual(500);
+    await node.stop();
+    expect(await damageOn(cluster, node)).toEqual([expect.stringContaining('it has later records')]);
+
+    for (const path of snapshots) node.disk.lose(path);
+    node.start();
+    await cluster.ready();
+    expect(await call(node, '/v1/views/default/entries/k')).toBe(1);
+  }),
+);
+
+test(
+  'with --durability os, a view is built from its shortened log, and never again from the snapshot that was ahead',
+  onSeededNodes(async (cluster) => {
+    const node = await loseWrite(cluster, ['--durability=os']);
+    await cluster.ready();
+    await passSnapshot(node);
+    await node.stop('SIGKILL');
+    expect(await damageOn(cluster, node)).toEqual([]);
+    node.start();
+    await cluster.ready();
+    expect(await call(node, '/v1/views/default/entries/k')).toBe(1);
+  }),
+);
+
+test(
+  'verify raises no alarm for a projection that is no longer in --views, although the log has left its snapshots behind',
+  onSeededNodes(async (cluster) => {
+    const args = ['--topics=default:1', SNAPSHOTS];
+    const { node, client } = await startOneNode(cluster, { args, views: ONE_LOG.views });
+    await client.set('default', 'k', '1');
+    await node.stop();
+    await cluster.ready([cluster.launch(node.name, 0, args)]);
+    await trim(node, 'default', 'sold');
+    await node.stop();
+    expect(node.disk.files('.snap').filter((path) => path.includes('counts@1'))).not.toEqual([]);
+    expect((await verifyNode(cluster, node)).problems).toEqual([]);
+  }),
+);
+
+// One seed kills its node, and the other stops it. `npm run sim -- --verify` runs any seeds.
+test.each([1, 2])(
+  'whatever file is harmed, the node serves all or both it and verify name the loss (seed %i)',
+  async (seed) => {
+    expect((await runVerify(seed)).failure).toBeNull();
+  },
 );

@@ -30,7 +30,7 @@ export const verifyNode = (
   if (disk.isDown) disk.restart();
   // The catalog of a seeded node is not on its disk.
   const site = { fs: disk, dataDir: `${FOLDER}/${name}`, clock, rng, scheduler: systemScheduler };
-  return verifyNodeDirectory({ ...site, catalogDamage: () => null });
+  return verifyNodeDirectory(site);
 };
 
 const waitUpTo = async (ms: number, condition: () => Promise<boolean>): Promise<boolean> => {

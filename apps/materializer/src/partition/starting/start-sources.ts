@@ -3,6 +3,7 @@ import {
   TidelineError,
   asLogTime,
   asOffset,
+  isTidelineError,
   toTidelineError,
   pause,
   shownViewOf,
@@ -16,7 +17,7 @@ import {
 import { MapView, ViewState, orderUses, type MapViewOptions } from '#maps';
 import { NO_ARCHIVE, type ArchiveState, type SnapshotSource } from '#snapshots';
 import { isLasting, lastingRefusal } from '#views';
-import { snapshotServiceV1 } from '#wire';
+import { isWrittenAfter, snapshotServiceV1 } from '#wire';
 import type { PeerHosts, PeerSnapshot } from '../../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../../snapshots/snapshot-loader.js';
 import type { SnapshotEntry, SnapshotStore } from '../../snapshots/snapshot-store.js';
@@ -81,6 +82,15 @@ interface Candidate extends ChosenSnapshot {
   open(): SnapshotBytes;
 }
 
+interface TimedCandidate extends Candidate {
+  readonly logTime: number;
+}
+
+/** A snapshot of records that the log does not have. */
+interface Misfit extends Candidate {
+  readonly why: string;
+}
+
 const candidateOf = ({ info: { offset, host, bytes }, open }: PeerSnapshot): Candidate => ({
   name: `snapshot at offset ${offset} on ${host}`,
   offset,
@@ -140,6 +150,8 @@ export interface StartSourcesOptions {
 export class StartSources {
   /** The first offset of the log, as it was when the log refused a tail. */
   private logStartOffset = asOffset(1);
+  /** The own snapshot because of which the view is refused. New writes may take the log past it, but do not bring its records back. */
+  private proofOfLoss: Misfit | null = null;
 
   constructor(private readonly options: StartSourcesOptions) {}
 
@@ -261,7 +273,8 @@ export class StartSources {
   /** Returns the best snapshot; null: none is good. */
   async snapshot(wanted: Wanted, request: StartRequest, among?: readonly Candidate[]): Promise<Start | null> {
     const { offset: only, after = 0, notAfter = Infinity, below = Infinity } = wanted;
-    const fitting = (among ?? (await this.candidates())).filter(
+    const candidates = among ?? (await this.candidates());
+    const fitting = candidates.filter(
       ({ offset }) => (only === undefined || offset === only) && offset > after && offset <= notAfter && offset < below,
     );
     const newestOffset = Math.max(...fitting.map(({ offset }) => offset));
@@ -272,7 +285,7 @@ export class StartSources {
       const view = await this.options.loads.take(() => this.read(candidate, request));
       if (view === null || (wanted.isConverted && !view.compacted.isConverted)) continue;
       // If the log was lost or replaced, older snapshots do not belong to it either.
-      if (!(await this.isWithinLog(candidate, request))) return null;
+      if (!(await this.isWithinLog({ ...candidate, logTime: view.logTime }, candidates, request))) return null;
       const { name, own } = candidate;
       return { view, name, archive: own ?? { ...NO_ARCHIVE, archiveIncomplete: true }, isFetched: own === null };
     }
@@ -372,25 +385,64 @@ export class StartSources {
   }
 
   /**
-   * Whether the snapshot is within the log. It can be ahead if the log was lost in a power failure (durability below `sync`) or replaced,
-   * and the view would then skip new records. Only the leader knows the log's end, so it is asked until it answers.
+   * Whether the log has the records that the chosen snapshot was made of. This host's newest one is checked too, because it proves a loss
+   * whichever is chosen. Only the leader knows the log's end, so it is asked until it answers.
+   * @throws (rejects) TidelineError `not-ready` if the log has lost acknowledged writes that a snapshot of this host has
    */
-  private async isWithinLog(candidate: Candidate, request: StartRequest): Promise<boolean> {
-    const { log, scheduler, report } = this.options;
-    while (!request.cancelled) {
+  private async isWithinLog(
+    chosen: TimedCandidate,
+    all: readonly Candidate[],
+    request: StartRequest,
+  ): Promise<boolean> {
+    const { log, scheduler, report, store, source, external } = this.options;
+    const newer = all.filter(({ own, offset }) => external === null && own?.verified && offset > chosen.offset);
+    const checked = [...newer.map((each) => ({ ...each, logTime: each.own!.logTime })), chosen];
+    let misfit: Misfit | null | undefined;
+    let mayLoseWrites = true;
+    while (misfit === undefined && !request.cancelled) {
       try {
         const barrier = await log.barrier(this.target);
-        const { offset } = barrier;
         // A node must get ready while a transaction is open.
         request.logEnds(stableOffsetOf(barrier));
-        if (candidate.offset <= offset) return !request.cancelled;
-        const message = `the ${candidate.name} is ahead of the log, which ends at ${offset}`;
-        report(new TidelineError('storage-damaged', message));
-        return false;
+        const found = await this.firstMisfit(checked, barrier.offset);
+        if (found?.own && external === null) mayLoseWrites = (await log.extent(this.target)).isUnsynced === true;
+        misfit = found;
       } catch {
         await pause(scheduler, LOG_END_RETRY_MS);
       }
     }
+    if (!misfit || request.cancelled) return !request.cancelled;
+    const { name, own, offset, why } = misfit;
+    if (!mayLoseWrites) {
+      this.proofOfLoss = misfit;
+      throw lastingRefusal(
+        `${this.name} is not served, because its log has lost writes: the ${name} ${why}. Put the log's newest files back, or ` +
+          `run tideline salvage, which takes the view from a snapshot that is ahead of its log. To go on without the lost writes, delete ${own!.path}`,
+      );
+    }
+    report(new TidelineError('storage-damaged', `the ${name} ${why}`));
+    // A power failure may shorten a log that is not synced, and its next records must not be taken for those of the snapshot.
+    if (own && external === null)
+      await store!.rejectAfter(source, asOffset(offset - 1), 'the log has lost its records');
     return false;
+  }
+
+  private async firstMisfit(snapshots: readonly TimedCandidate[], logEnd: Offset): Promise<Misfit | null> {
+    const { log, external, source } = this.options;
+    for (const snapshot of snapshots) {
+      if (snapshot.own && snapshot.offset === this.proofOfLoss?.offset) return this.proofOfLoss;
+      if (snapshot.offset > logEnd) return { ...snapshot, why: `is ahead of the log, which ends at ${logEnd}` };
+      if (external !== null) continue;
+      const page = await log
+        .fetch(this.target, snapshot.offset, { maxBytes: 1, maxWaitMs: 0 })
+        .catch((error: unknown) => {
+          // A batch that is trimmed or damaged proves nothing.
+          if (isTidelineError(error, 'offset-out-of-range') || isTidelineError(error, 'storage-damaged')) return null;
+          throw error;
+        });
+      if (page !== null && isWrittenAfter(page.batches, { ...snapshot, view: source.view }))
+        return { ...snapshot, why: 'is older than the records that the log now has at that offset' };
+    }
+    return null;
   }
 }
