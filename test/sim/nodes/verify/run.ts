@@ -17,8 +17,8 @@ const ARGS = ['--snapshot-interval-ms=1000', '--request-timeout-ms=1500'];
 const START_MS = 4000;
 const STATUS_MS = 15_000;
 const POLL_MS = 250;
-/** The windows of the stream close, and the node records the ends of its logs, which takes it up to a second. */
-const CALM_MS = 2500;
+/** The node records the ends of its logs once a second, so a kill any sooner could hide the loss of the last writes. */
+const CALM_MS = 1200;
 const NOTES_SHOWN = 60;
 
 export const FAULT_NAMES = KINDS;
@@ -92,6 +92,7 @@ const play = async (cluster: SeededCluster, seed: number, only: string | undefin
     await cluster.ready();
   }
   await shop.write();
+  await shop.untilStreamHasSent();
   await pause(CALM_MS);
   const expected = await shop.answers();
   shop.assertWhole(expected);

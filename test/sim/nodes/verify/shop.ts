@@ -90,6 +90,14 @@ export class Shop {
     await client.close();
   }
 
+  /** Waits until the window of the last round has closed. */
+  untilStreamHasSent(): Promise<void> {
+    return untilTrue('the last window', async () => {
+      const { text } = await ask(this.node, '/v1/topics/windows/records?from=earliest&limit=1000');
+      return text.includes(`round-${this.rounds}`);
+    });
+  }
+
   async answers(): Promise<Answers> {
     const entries = ({ entries }: { entries: { key: string; value: unknown }[] }): unknown =>
       entries.map(({ key, value }) => `${key}=${JSON.stringify(value)}`).toSorted();
