@@ -416,7 +416,7 @@ export class StartSources {
     if (!mayLoseWrites) {
       this.proofOfLoss = misfit;
       throw lastingRefusal(
-        `${this.name} is not served, because its log has lost writes: the ${name} ${why}. Put the log's newest files back, or ` +
+        `${this.name} is not served, because its log has lost writes: the ${name} ${why}. Put the log's newest files back and start this node again, or ` +
           `run tideline salvage, which takes the view from a snapshot that is ahead of its log. To go on without the lost writes, delete ${own!.path}`,
       );
     }
